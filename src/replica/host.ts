@@ -40,6 +40,7 @@ import type { SiteLease } from './sites/site-lease.ts';
 import type { SiteNames } from './sites/site-names.ts';
 import type { SiteSightings } from './sites/site-sightings.ts';
 import type { SourceContacts } from './sites/source-contacts.ts';
+import type { CallDelays } from '../sys/call-delays.ts';
 
 /** The running configuration. Read a value when it is needed, since a reload may change it. */
 export interface TenantSettings {
@@ -136,6 +137,7 @@ export interface ReplicaHost {
   readonly forkCopies: TaskLimiter;
   readonly load: LoadShedder;
   readonly checkLogins: LoginLimiter;
+  readonly sysDelays: CallDelays;
   readonly roleRetries: RetryQueue;
   readonly groups: () => GroupServices;
   readonly cold: () => ColdReports;

@@ -127,8 +127,9 @@ export const strainedOpenGapMs = 5_000;
 export const backgroundOpenPause = { factor: 2, msMin: 10 } as const;
 /**
  * A replica counts as in use before a restart if it was written this shortly before the server's last write.
+ * This exceeds the minute for which the archive may lack log with the settings of `init`.
  */
-export const inUseBeforeStartMs = 30_000;
+export const inUseBeforeStartMs = 75_000;
 /** Replica directories that a starting server reads at once. */
 export const startFileReadsMax = 16;
 /** A tenant's takeover and restart check go first for this long after a request for it. */

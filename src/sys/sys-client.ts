@@ -23,6 +23,7 @@ import {
   sysMethods,
 } from './sys-calls.ts';
 import type { SysStore } from './sys-store.ts';
+import type { CallDelays } from './call-delays.ts';
 
 /** Sends a body to the sys tenant's leader. Fails as `not-leader` or `unavailable` while none is known. */
 type AskSysLeader = (body: object, timeoutMs: number) => Promise<unknown>;
@@ -33,6 +34,7 @@ export interface SysClientOptions {
   readonly remote: AskSysLeader;
   readonly box: SecretBox;
   readonly clock: Clock;
+  readonly delays?: CallDelays;
   /** Called when a role row change made by this server is durable. */
   readonly onRoleRow?: (before: RoleRow, after: RoleRow) => void;
 }
@@ -83,15 +85,20 @@ class SysCaller {
     method: Method,
     parameters: SysParameters<Method>,
   ): Promise<SysValue<Method>> {
-    const { clock } = this.#options;
+    const { clock, delays } = this.#options;
     const deadline = clock.now() + sysCallMs;
-    for (;;) {
-      try {
-        return await this.#askOnce(method, parameters, deadline);
-      } catch (error) {
-        if (!mayRepeat(method, error) || clock.now() + sysCallRetryMs >= deadline) throw error;
+    const noteEnd = delays?.begin();
+    try {
+      for (;;) {
+        try {
+          return await this.#askOnce(method, parameters, deadline);
+        } catch (error) {
+          if (!mayRepeat(method, error) || clock.now() + sysCallRetryMs >= deadline) throw error;
+        }
+        await sleep(clock, sysCallRetryMs);
       }
-      await sleep(clock, sysCallRetryMs);
+    } finally {
+      noteEnd?.();
     }
   }
 

@@ -13,6 +13,7 @@ import { SiteLease } from '../../src/replica/sites/site-lease.ts';
 import { SiteSightings } from '../../src/replica/sites/site-sightings.ts';
 import { LoginLimiter } from '../../src/standby/network/login-limiter.ts';
 import { SiteMoves } from '../../src/standby/site-moves.ts';
+import { CallDelays } from '../../src/sys/call-delays.ts';
 
 /** The parts that `server/compose.ts` supplies. The load shedder takes no samples, so it is never busy. */
 export function processDefaults(clock: Clock) {
@@ -56,6 +57,7 @@ export function hostDefaults(clock: Clock, onFatal: (error: unknown) => void) {
     takeovers: new TaskLimiter(takeoversAtOnceMax),
     returns: new TaskLimiter(returnsAtOnceMax),
     forkCopies: new TaskLimiter(1),
+    sysDelays: new CallDelays(clock),
     checkLogins: new LoginLimiter(),
     roleRetries: new RetryQueue(clock),
     siteLease: ungrantedLease(clock, onFatal),

@@ -4,7 +4,8 @@
  * tenants that were in use go first, because their log may not have reached their standbys and archives. A
  * tenant with a protection mode or an unfinished role change moves ahead once the sys tenant has named it.
  *
- * A cold replica waits here too, but has no turn in the background.
+ * A cold replica waits here too, but has no turn in the background. A wake leaves the cold mark on disk, so
+ * some of those were warm before the restart. Once that is noticed, the same kinds of tenants move ahead.
  *
  * A dormant replica must never vote, acknowledge log, or be reported as missing.
  */
@@ -43,6 +44,12 @@ export class DormantReplicas {
   >();
   /** The replicas that had a cold mark at the start, and have not opened since. */
   readonly #foundCold = new Set<TenantId>();
+  /** Those of them that have not been ranked, and those that are about to be. */
+  readonly #unranked = new Set<TenantId>();
+  readonly #toRank: TenantId[] = [];
+  /** The latest write before the restart, among the replicas that have been inspected. */
+  #lastWriteMs = 0;
+  #urgentRoles: Promise<ReadonlySet<TenantId>> | null = null;
   #isClosed = false;
 
   constructor(options: DormantOptions) {
@@ -55,6 +62,7 @@ export class DormantReplicas {
         const { load, takeovers } = options.host;
         return load.wasSaturated || (load.isBusy && takeovers.running > 0);
       },
+      hasBacklog: () => options.host.sysDelays.isSlow || options.host.checkLogins.hasBacklog,
       open: id => this.#open(id).catch(onFatal),
       wakeEnded: id => this.#dormancyOf(id)?.wake?.ended ?? Promise.resolve(),
     });
@@ -70,11 +78,14 @@ export class DormantReplicas {
       else {
         replica.becomeCold(dormancy, cold);
         this.#foundCold.add(replica.id);
+        this.#unranked.add(replica.id);
       }
       this.watch(replica, dormancy);
     }
     const ids = files.flatMap(({ tenant, cold }) => (cold === undefined ? tenant.id : []));
-    if (ids.length > 0) Promise.all([this.#openInBackground(ids), this.#readRoles()]).catch(host.onFatal);
+    if (ids.length === 0) return;
+    this.#urgentRoles = this.#readRoles();
+    Promise.all([this.#openInBackground(ids), this.#urgentRoles]).catch(host.onFatal);
   }
 
   /** Has a dormant replica opened and its leader elected. Resolves when it is no longer dormant. */
@@ -89,6 +100,7 @@ export class DormantReplicas {
     dormant.wake.want(demand);
     if (kind === 'opening') dormant.wake.beginOpening();
     this.#queue.want(id, demand);
+    if (demand === 'owed' && this.#unranked.delete(id)) this.#rankSoon(id);
     await dormant.opened.promise;
   }
 
@@ -148,6 +160,7 @@ export class DormantReplicas {
 
   /** Resolves when the database has opened too, or has failed to. */
   async #open(id: TenantId): Promise<void> {
+    this.#unranked.delete(id);
     const wasWarm = this.#foundCold.delete(id) && (await this.#hasWokenSinceMark(id));
     if (this.#isClosed) return;
     for (let read = this.#reads.get(id); read !== undefined; read = this.#reads.get(id)) {
@@ -186,15 +199,46 @@ export class DormantReplicas {
    * that it should lead.
    */
   async #openInBackground(ids: readonly TenantId[]): Promise<void> {
+    const { inUse, idle } = await this.#byLastWrite(ids);
+    const priorityOf = (id: TenantId): number => this.#dormancyOf(id)?.priority ?? 0;
+    idle.sort((one, other) => priorityOf(one) - priorityOf(other));
+    this.#queue.openInBackground(idle, inUse);
+  }
+
+  /** The first read of the cold records reveals most stale marks together, so they are ranked together. */
+  #rankSoon(id: TenantId): void {
+    // A tenant whose record stands has not woken.
+    if (this.#options.host.cold().standing(id) !== null || this.#toRank.push(id) > 1) return;
+    Promise.resolve()
+      .then(() => this.#rank(this.#toRank.splice(0)))
+      .catch(this.#options.host.onFatal);
+  }
+
+  async #rank(marked: readonly TenantId[]): Promise<void> {
+    const ifWarm = async (id: TenantId) =>
+      !this.#isClosed && (await this.#hasWokenSinceMark(id)) ? [id] : [];
+    const warm: TenantId[] = [];
+    for await (const ids of pipelined(marked, startFileReadsMax, ifWarm)) warm.push(...ids);
+    const { inUse, idle } = await this.#byLastWrite(warm);
+    // A replica may have opened meanwhile, and even have cooled again.
+    for (const id of inUse) if (this.#foundCold.has(id)) this.#queue.hurry(id);
+    if (idle.length === 0) return;
+    this.#urgentRoles ??= this.#readRoles();
+    const urgent = await this.#urgentRoles;
+    for (const id of idle) if (urgent.has(id) && this.#foundCold.has(id)) this.#queue.hurry(id);
+  }
+
+  /** Both lists begin with the latest write. A replica that has opened since the start is left out. */
+  async #byLastWrite(ids: readonly TenantId[]): Promise<Record<'inUse' | 'idle', TenantId[]>> {
     const withTime = async (id: TenantId) => ({ id, writtenMs: await this.#inspect(id) });
     const all = [];
-    for await (const each of pipelined(ids, startFileReadsMax, withTime)) all.push(each);
+    for await (const each of pipelined(ids, startFileReadsMax, withTime))
+      if (this.#queue.has(each.id)) all.push(each);
     all.sort((one, other) => other.writtenMs - one.writtenMs);
     const lastMs = all.find(({ writtenMs }) => writtenMs < unreadableMs)?.writtenMs ?? 0;
-    const inUse = all.filter(({ writtenMs }) => writtenMs > lastMs - inUseBeforeStartMs);
-    const priorityOf = (id: TenantId): number => this.#dormancyOf(id)?.priority ?? 0;
-    const idle = all.slice(inUse.length).sort((one, other) => priorityOf(one.id) - priorityOf(other.id));
-    this.#queue.openInBackground([...inUse, ...idle].map(({ id }) => id));
+    this.#lastWriteMs = Math.max(this.#lastWriteMs, lastMs);
+    const inUse = all.filter(({ writtenMs }) => writtenMs > this.#lastWriteMs - inUseBeforeStartMs);
+    return { inUse: inUse.map(({ id }) => id), idle: all.slice(inUse.length).map(({ id }) => id) };
   }
 
   /**
@@ -214,27 +258,34 @@ export class DormantReplicas {
     }
   }
 
-  async #readRoles(): Promise<void> {
+  /** Returns the tenants with protection or an unfinished role change, and opens those without a cold mark. */
+  async #readRoles(): Promise<ReadonlySet<TenantId>> {
     const { store, clock } = this.#options.host;
+    const urgent = new Set<TenantId>();
     for (let after = tenantId(1); !this.#isClosed; ) {
       try {
         const page = await store.roleSummaries(after);
-        if (page.length === 0) return;
+        if (page.length === 0) break;
         for (const role of page) {
           after = role.id;
+          if (role.isProtected || role.switchoverStatus !== 'NORMAL') urgent.add(role.id);
           const replica = this.#options.replicas.get(role.id);
           if (replica?.dormant === undefined || replica.cold !== undefined) continue;
           replica.dormant.role = role;
           if (role.switchoverStatus !== 'NORMAL') void this.want(replica, 'peer');
-          else if (role.isProtected) void this.want(replica, 'owed');
+          else if (role.isProtected) {
+            void this.want(replica, 'owed');
+            this.#queue.hurry(role.id);
+          }
         }
       } catch (error) {
         if (!isSurvivable(error)) throw error;
         // The sys tenant's leader runs an earlier release. It has opened all its replicas, and their messages
         // will open the local ones.
-        if (isObError(error, 'OBS_NODE_BAD_REQUEST')) return;
+        if (isObError(error, 'OBS_NODE_BAD_REQUEST')) break;
         await sleep(clock, leadRetryMs);
       }
     }
+    return urgent;
   }
 }

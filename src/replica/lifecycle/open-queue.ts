@@ -15,6 +15,10 @@
  * login. While the server is behind with those, it opens only a trickle of replicas that nobody waits for.
  * Those can be the whole warm set after a restart, or every cold tenant after a failover. At full speed they
  * would make all calls to `sys` time out, and the retries would keep it so.
+ *
+ * A tenant that may have unshipped log, or whose protection a restart has interrupted, goes before those
+ * (N5). It also takes a free slot of the guests, so that the next one begins as soon as one has recovered.
+ * That stops only while `sys` or the other site has a backlog, which more opens would lengthen.
  */
 import type { TenantId } from '../../base/scalars.ts';
 import type { Asker } from '../../logstream/election-turn.ts';
@@ -46,6 +50,8 @@ export interface OpenQueueOptions {
   readonly isBusy: () => boolean;
   /** The server cannot keep up with the tenants that are already open. */
   readonly isStrained: () => boolean;
+  /** Open tenants are queued for `sys` or for another site, even if this server has time to spare. */
+  readonly hasBacklog: () => boolean;
   /** Must not reject. */
   readonly open: (id: TenantId) => Promise<void>;
   /** Called just before `open`, for a replica that a client or a guest waits for. */
@@ -59,9 +65,10 @@ export class OpenQueue {
   readonly #clients = new Set<TenantId>();
   readonly #guests = new Set<TenantId>();
   readonly #owed = new Set<TenantId>();
+  readonly #hurried = new Set<TenantId>();
   /** May list replicas that no longer wait. So may `#background`. Both are taken from the end. */
   readonly #peers: TenantId[] = [];
-  #background: TenantId[] = [];
+  #background: Record<'inUse' | 'idle', TenantId[]> = { inUse: [], idle: [] };
   /** The waiting replicas of `#peers`, in the order of their first requests. */
   readonly #peersByAge = new Set<TenantId>();
   #isOldestNext = false;
@@ -83,6 +90,11 @@ export class OpenQueue {
     this.#waiting.set(id, null);
   }
 
+  /** The replica's open has not begun. */
+  has(id: TenantId): boolean {
+    return this.#waiting.has(id);
+  }
+
   /** Does nothing for a replica whose open has begun. */
   want(id: TenantId, demand: Demand): void {
     const before = this.#waiting.get(id);
@@ -100,9 +112,16 @@ export class OpenQueue {
     this.#admit();
   }
 
+  /** Opens a replica before the `owed` ones, and faster than the trickle. */
+  hurry(id: TenantId): void {
+    if (!this.#waiting.has(id)) return;
+    this.#hurried.add(id);
+    this.#admit();
+  }
+
   /** Starts the background lane. Call once. */
-  openInBackground(order: readonly TenantId[]): void {
-    this.#background = order.toReversed();
+  openInBackground(idle: readonly TenantId[], inUse: readonly TenantId[] = []): void {
+    this.#background = { inUse: inUse.toReversed(), idle: idle.toReversed() };
     this.#nextInBackground();
   }
 
@@ -115,6 +134,7 @@ export class OpenQueue {
     this.#clients.clear();
     this.#guests.clear();
     this.#owed.clear();
+    this.#hurried.clear();
     this.#peersByAge.clear();
   }
 
@@ -126,6 +146,11 @@ export class OpenQueue {
     if (this.#clients.size > 0 && this.#clientWakes < clientWakesMax) this.#addWakeLater();
     for (const id of this.#guests) {
       if (this.#guestWakes >= this.#guestSlots) break;
+      void this.#open(id);
+    }
+    for (const id of this.#hurried) {
+      if (this.#guestWakes >= Math.min(this.#guestSlots, clientWakesMin) || this.#options.hasBacklog()) break;
+      this.#guests.add(id);
       void this.#open(id);
     }
     while (this.#peerOpens < openingsAtOnce.peer) {
@@ -155,7 +180,8 @@ export class OpenQueue {
   }
 
   #nextOwed(): TenantId | undefined {
-    if (this.#owed.size === 0 || this.#takeIdleTurn()) return first(this.#owed);
+    const next = first(this.#hurried) ?? first(this.#owed);
+    if (next === undefined || this.#takeIdleTurn()) return next;
     this.#owedRetry ??= this.#options.clock.after(openTurnMsMax / 10, () => {
       this.#owedRetry = null;
       this.#admit();
@@ -165,8 +191,8 @@ export class OpenQueue {
 
   /** Whether a replica that nobody waits for may open now. */
   #takeIdleTurn(): boolean {
-    const { clock, isStrained } = this.#options;
-    if (isStrained() && clock.now() < this.#trickleAt) return false;
+    const { clock, isStrained, hasBacklog } = this.#options;
+    if ((isStrained() || hasBacklog()) && clock.now() < this.#trickleAt) return false;
     this.#trickleAt = clock.now() + strainedOpenGapMs;
     return true;
   }
@@ -180,6 +206,7 @@ export class OpenQueue {
   #open(id: TenantId): Promise<void> {
     this.#waiting.delete(id);
     this.#owed.delete(id);
+    this.#hurried.delete(id);
     this.#peersByAge.delete(id);
     const isForGuest = this.#guests.delete(id);
     if (this.#clients.delete(id)) {
@@ -200,8 +227,13 @@ export class OpenQueue {
 
   #nextInBackground(): void {
     const isYielding = this.#clients.size > 0 || this.#peerOpens >= openingsAtOnce.peer;
-    if (isYielding || !this.#takeIdleTurn()) return this.#pauseBackground(openTurnMsMax / 10);
-    const id = this.#pop(this.#background);
+    if (isYielding) return this.#pauseBackground(openTurnMsMax / 10);
+    const { inUse, idle } = this.#background;
+    let id = this.#options.hasBacklog() ? undefined : this.#pop(inUse);
+    if (id === undefined) {
+      if (this.#hurried.size > 0 || !this.#takeIdleTurn()) return this.#pauseBackground(openTurnMsMax / 10);
+      id = this.#pop(inUse) ?? this.#pop(idle);
+    }
     if (id !== undefined) this.#run(id, tookMs => this.#pauseBackground(tookMs));
   }
 

@@ -21,6 +21,7 @@ type WiredLater =
   | 'siteMoves'
   | 'sourceContacts'
   | 'store'
+  | 'sysDelays'
   | 'takeovers';
 
 export type ProcessHost = Omit<TenantHost, WiredLater>;

@@ -27,6 +27,7 @@ import { sysClient } from '../../sys/sys-client.ts';
 import { catalogueCalls } from './catalogue.ts';
 import { toLeader } from './encrypted-calls.ts';
 import type { TenantComponents, TenantComponentsOptions } from './tenants.ts';
+import { CallDelays } from '../../sys/call-delays.ts';
 
 /** Only `box` exists when the host is created. */
 type Components = Pick<TenantComponents, 'box' | 'cold' | 'control' | 'events' | 'groups' | 'replicas'>;
@@ -46,7 +47,9 @@ export function createHost(
       op,
       body,
     );
+  const sysDelays = new CallDelays(options.host.clock);
   const store = sysClient({
+    delays: sysDelays,
     local: () => parts.replicas.sys?.store ?? null,
     remote: (body, timeoutMs) => askSysStore(parts.control.node, self, body, timeoutMs),
     box: parts.box,
@@ -76,6 +79,7 @@ export function createHost(
     durableEnds: new DurableEnds({ ...options.host, dataDirectory: config.dataDirectory }),
     sourceContacts: new SourceContacts({ ...options.host, dataDirectory: config.dataDirectory }),
     store,
+    sysDelays,
     archiveIds: new ArchiveIds({ ...options.host, store }),
   };
 }

@@ -14,12 +14,21 @@ import { checkLoginsMax } from '../limits.ts';
 interface Line {
   running: number;
   responses: number;
+  /** The logins that have ended without a response since the last one. */
+  silences: number;
   /** Each tenant adds at most a few entries. */
   readonly waiting: { readonly tenant: object | undefined; readonly start: () => void }[];
 }
 
 export class LoginLimiter {
   readonly #lines = new Map<string, Line>();
+
+  /** Logins queue for a site that responds. A dead site does not count: sparing it would help nobody. */
+  get hasBacklog(): boolean {
+    return [...this.#lines.values()].some(
+      ({ waiting, silences }) => waiting.length > 0 && silences < 2 * checkLoginsMax,
+    );
+  }
 
   /** Moves that tenant's waiting logins to the front. */
   hurry(tenant: object): void {
@@ -30,7 +39,7 @@ export class LoginLimiter {
   }
 
   async run<Value>(site: string, login: () => Promise<Value>, tenant?: object): Promise<Value> {
-    const line = this.#lines.get(site) ?? { running: 0, responses: 0, waiting: [] };
+    const line = this.#lines.get(site) ?? { running: 0, responses: 0, silences: 0, waiting: [] };
     this.#lines.set(site, line);
     if (line.running < checkLoginsMax) line.running += 1;
     else await new Promise<void>(start => line.waiting.push({ tenant, start }));
@@ -44,6 +53,7 @@ export class LoginLimiter {
     } finally {
       line.running -= 1;
       if (!isSilent) line.responses += 1;
+      line.silences = isSilent ? line.silences + 1 : 0;
       const seemsDead = line.responses === responses;
       const next = line.waiting.splice(0, seemsDead ? checkLoginsMax : checkLoginsMax - line.running);
       line.running += next.length;

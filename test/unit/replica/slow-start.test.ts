@@ -48,7 +48,13 @@ const endless = () => new Promise(() => {});
  * A restarted server with the replicas `t0` and up. It has opened `t40`, which was written last, and its
  * clock stands still.
  */
-async function restarted(count = eagerReplicasMax + 1, roles = [], priorityOf = () => 0, pool = {}) {
+async function restarted(
+  count = eagerReplicasMax + 1,
+  roles = [],
+  priorityOf = () => 0,
+  pool = {},
+  markOf = _n => undefined,
+) {
   const dataDirectory = mkdtempSync(join(tmpdir(), 'obstandby-start-'));
   onTestFinished(() => rmSync(dataDirectory, { recursive: true }));
   const write = (_, n) => {
@@ -58,7 +64,7 @@ async function restarted(count = eagerReplicasMax + 1, roles = [], priorityOf = 
     writeFileSync(databaseFile, Buffer.alloc(4096));
     mkdirSync(log, { recursive: true });
     writeFileSync(join(log, '000000000000.clog'), '');
-    utimesSync(join(log, '000000000000.clog'), 0, n === newest ? 1_003 : 1_000 - n * 10);
+    utimesSync(join(log, '000000000000.clog'), 0, n === newest ? 10_003 : 10_000 - n * 30);
     const birth = { members: ['a'], learners: [] };
     const file = {
       replicaId: n + 1,
@@ -68,6 +74,7 @@ async function restarted(count = eagerReplicasMax + 1, roles = [], priorityOf = 
       birth,
       state: 'HERE',
       hasLog: true,
+      cold: markOf(n),
     };
     return writeReplicaFile(nodeDisk, dataDirectory, file);
   };
@@ -102,7 +109,17 @@ async function restarted(count = eagerReplicasMax + 1, roles = [], priorityOf = 
       wakes.set(record.name, wake);
       wake.follow(replica);
     };
-    return { log, record, leadership: null, want, continueWake, whenAwake: nothing, close: nothing, replica };
+    return {
+      log,
+      record,
+      leadership: null,
+      want,
+      continueWake,
+      noteVisit: nothing,
+      whenAwake: nothing,
+      close: nothing,
+      replica,
+    };
   });
   const handlers = new Map();
   const onMessages = ({ tenantId }, handler) => {
@@ -190,6 +207,41 @@ test('a pre-vote opens a replica and is kept for it, with the priority that the 
   expect(registry.replica(firstId + 7).file.priority).toBe(0);
 });
 
+test.for([
+  ['have never been cold', undefined],
+  ['have woken since their cold marks', { number: 1, proposalId: 1, snapshot: '{}', fingerprint: 1 }],
+])(
+  'of tenants that %s, a saturated server holds back none that is protected or was in use',
+  async ([, mark]) => {
+    const roles = [{ id: firstId + 30, role: 'PRIMARY', switchoverStatus: 'NORMAL', isProtected: true }];
+    const { host, registry, births } = await restarted(undefined, roles, undefined, {}, n =>
+      n === newest ? undefined : mark,
+    );
+    host.load.wasSaturated = true;
+    if (mark) for (let n = eagerReplicasMax; n >= 0; n -= 1) registry.want(`t${n}`, 'owed');
+    const urgent = ['t0', 't1', 't2', 't30', 't40'];
+    await until(() => {
+      if (!mark) host.clock.advance(20);
+      expect([...births.keys()]).toEqual(expect.arrayContaining(urgent));
+    });
+    expect(births.size).toBeLessThanOrEqual(urgent.length + 1);
+  },
+);
+
+test('a calm server opens no crowd of idle tenants while restart checks queue for the other site', async () => {
+  const { host, registry, births, opened } = await restarted();
+  const response = Promise.withResolvers();
+  const logins = Array.from({ length: 10 }, () => host.checkLogins.run('oslo', () => response.promise));
+  for (let n = 10; n < 30; n += 1) registry.want(`t${n}`, 'owed');
+  registry.want('t50', 'client');
+  await opened('t50');
+  expect([...births.keys()]).toEqual(['t40', 't10', 't50']);
+  response.resolve();
+  await Promise.all(logins);
+  host.clock.advance(openTurnMsMax);
+  await opened('t29');
+});
+
 test('protected tenants and unfinished role changes do not wait for the background', async () => {
   const plain = { role: 'STANDBY', switchoverStatus: 'NORMAL', isProtected: false };
   const { births, opened } = await restarted(undefined, [
@@ -242,6 +294,7 @@ test('clients do not wait behind other servers, whose newest and oldest requests
   const clock = new ManualClock();
   const begun = [];
   const queue = new OpenQueue({
+    hasBacklog: () => false,
     clock,
     isStrained: () => false,
     isBusy: () => false,
@@ -264,6 +317,7 @@ test.for(['calm', 'busy'] as const)('a %s server adds wakes one at a time, up to
   const [clock, begun] = [new ManualClock(), []];
   const open = async id => void begun.push(id);
   const queue = new OpenQueue({
+    hasBacklog: () => false,
     clock,
     isStrained: () => false,
     isBusy: () => state === 'busy',
@@ -286,6 +340,7 @@ test.for(['owed', 'background'])('a strained server opens only a trickle of %s r
   const [clock, begun, idle] = [new ManualClock(), [], [0, 1, 2, 3]];
   let isStrained = true;
   const queue = new OpenQueue({
+    hasBacklog: () => false,
     clock,
     isBusy: () => true,
     isStrained: () => isStrained,
@@ -307,9 +362,31 @@ test.for(['owed', 'background'])('a strained server opens only a trickle of %s r
   expect(await begunWithin(strainedOpenGapMs / 4)).toEqual([2, 3]);
 });
 
+test('in a backlog, hurried replicas get every turn of the trickle', async () => {
+  const [clock, begun] = [new ManualClock(), []];
+  const open = async id => void begun.push(id);
+  const queue = new OpenQueue({
+    clock,
+    isBusy: () => false,
+    isStrained: () => false,
+    hasBacklog: () => true,
+    open,
+    wakeEnded: endless,
+  });
+  for (const id of [0, 1, 2, 3, 4]) queue.add(id);
+  queue.openInBackground([0, 1]);
+  queue.want(2, 'owed');
+  queue.hurry(3);
+  queue.hurry(4);
+  for (let passed = 0; passed < 2.5 * strainedOpenGapMs; passed += 100)
+    await turn().then(() => clock.advance(100));
+  expect(begun).toEqual([0, 3, 4]);
+});
+
 test('guests take no slot of a client, and wake one at a time while clients do', async () => {
   const [begun, ends] = [[], new Map()];
   const queue = new OpenQueue({
+    hasBacklog: () => false,
     clock: new ManualClock(),
     isStrained: () => false,
     isBusy: () => true,
@@ -407,6 +484,7 @@ test('the background pauses for longer when opens take longer', async () => {
     await sleep(clock, tookMs);
   };
   const queue = new OpenQueue({
+    hasBacklog: () => false,
     clock,
     isStrained: () => false,
     isBusy: () => false,

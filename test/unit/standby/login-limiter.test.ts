@@ -16,7 +16,7 @@ function rig(count: number) {
       })
       .catch(() => {});
   for (let index = 0; index < count; index++) add('one');
-  return { started, add };
+  return { started, add, limiter };
 }
 
 test('a response lets one more login begin, and other sites do not wait', async () => {
@@ -31,6 +31,20 @@ test('a response lets one more login begin, and other sites do not wait', async 
 });
 
 const timeout = () => new ObError('OBS_PEER_TIMEOUT', { address: 'one', what: 'the login', timeoutMs: 1 });
+
+test('logins that queue are a backlog only while the site responds', async () => {
+  expect(rig(checkLoginsMax).limiter.hasBacklog).toBe(false);
+  const { started, limiter } = rig(1_000);
+  expect(limiter.hasBacklog).toBe(true);
+  for (let round = 0; round < 2; round++) {
+    for (const login of started) login.reject(timeout());
+    await turn();
+  }
+  expect(limiter.hasBacklog).toBe(false);
+  started.at(-1).resolve();
+  await turn();
+  expect(limiter.hasBacklog).toBe(true);
+});
 
 test('at a dead site, a thousand logins have all begun after four timeouts', async () => {
   const { started } = rig(1_000);
