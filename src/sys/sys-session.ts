@@ -5,8 +5,8 @@
  *
  * A group of plans (`sys-plan.ts`) and single statements is sent to the worker whole. If that fails, or if
  * the group has a `transaction`, the session holds the writer and runs each change under a savepoint. Every
- * statement then takes a turn of the event loop, while the changes of all sessions wait. On a saturated server
- * that can outlast their callers' timeouts, so whatever runs during a recovery must be a plan.
+ * statement then takes a turn of the event loop, while the changes of all sessions wait. On a saturated
+ * server that can outlast their callers' timeouts, so whatever runs during a recovery must be a plan.
  *
  * Must never report the outcome of a change, even a refusal, before its group has committed: it may rest on
  * an earlier change of that group.
@@ -105,7 +105,7 @@ export class SysSession {
     return this.#holdReads(tenant, this.#submit({ statement: sysStatement(sql, parameters) }));
   }
 
-  /** Leaves out each `CREATE … IF NOT EXISTS` whose object exists. A new leader usually finds all of them. */
+  /** Leaves out each `CREATE … IF NOT EXISTS` whose object exists. A new leader usually finds them all. */
   async withoutExisting(statements: readonly string[]): Promise<string[]> {
     const names = new Set((await this.query('SELECT name FROM sqlite_schema')).map(({ name }) => name));
     return statements.filter(sql => !names.has(/^CREATE \w+ IF NOT EXISTS (\w+)/.exec(sql)?.[1]));

@@ -258,7 +258,7 @@ export class DormantReplicas {
     }
   }
 
-  /** Returns the tenants with protection or an unfinished role change, and opens those without a cold mark. */
+  /** Returns the tenants with protection or an unfinished role change. Opens those without a cold mark. */
   async #readRoles(): Promise<ReadonlySet<TenantId>> {
     const { store, clock } = this.#options.host;
     const urgent = new Set<TenantId>();

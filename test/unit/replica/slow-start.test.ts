@@ -115,7 +115,7 @@ async function restarted(
       leadership: null,
       want,
       continueWake,
-      noteVisit: nothing,
+      noteVisit: () => {},
       whenAwake: nothing,
       close: nothing,
       replica,
