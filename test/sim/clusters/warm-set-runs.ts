@@ -61,6 +61,11 @@ async function switchBackBesideClient(world: SiteRoles): Promise<void> {
   const { a, b } = world;
   await world.scheduler.sleep(settleMs);
   await world.mustWrite(b, 't3');
+  // The write does not wait for its standby, which would be planned as a cold one until it has woken.
+  await world.eventually('the standby of t3 has woken', async () => {
+    const { cold, waking } = await world.call<TenantInfo>(a, 'tenant-show', { name: 't3' });
+    return cold !== true && waking !== true;
+  });
   const rolesAtHandovers: string[] = [];
   const undo = applyPatches([
     wrap(
