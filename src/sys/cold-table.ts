@@ -141,7 +141,8 @@ export class ColdTable {
 
   /** Stores a pending record. Null if the role row has changed, or if the tenant has a record. */
   propose(intent: ColdIntent): Promise<ColdEntry | null> {
-    return this.#session.batched(this.#proposeAll, intent, intent.id);
+    // It reads the next number, which every other change of this table raises.
+    return this.#session.batched(this.#proposeAll, intent, intent.id, { goesFirst: true });
   }
 
   readonly #proposeAll = async (
@@ -404,9 +405,10 @@ const entryOf = ({ record, row }: Stored, change: number): ColdEntry => ({
   change,
 });
 
+/** Leaves out the tenants that have woken, so that a plan does not conflict with their role changes. */
 async function read(reader: Pick<Draft, 'query'>, ids: readonly TenantId[]): Promise<Stored[]> {
   const rows = await reader.query(
-    `${withRoles} WHERE tenant_id IN (SELECT value FROM json_each(?))`,
+    `${withRoles} WHERE tenant_id IN (SELECT value FROM json_each(?)) AND record IS NOT NULL`,
     JSON.stringify(ids),
   );
   return rows.flatMap(row => storedOf(row) ?? []);

@@ -37,11 +37,19 @@ const tenantsPerQueryMax = 500;
 /** Changes in one commit. The first of them waits for the statements of all. */
 const changesPerCommitMax = 64;
 
+/**
+ * Items in one batch. A call that timed out is repeated while its first attempt still waits. In one batch,
+ * `work` settles the two. In two batches they conflict, which slows their group until more calls time out.
+ */
+const itemsPerBatchMax = 500;
+
 /** The value of a `statement` is the number of rows that it changed. */
 type Change =
-  | { readonly plan: Plan<unknown> }
+  | { readonly plan: Plan<unknown>; readonly goesFirst?: boolean }
   | { readonly statement: StatementRequest }
   | { readonly work: (statements: Statements) => Promise<unknown> };
+
+const isFirst = (change: Change): boolean => 'plan' in change && change.goesFirst === true;
 
 type Outcome = { readonly value: unknown } | { readonly error: unknown };
 
@@ -132,15 +140,19 @@ export class SysSession {
    * As `change`, but one call of `work` takes all the items that wait for it, and returns a result for each.
    * An item may overtake other changes that have not resolved. Of the rows that `rowsOf` reads, it must
    * change only those of `tenant`, or none if that is null.
+   *
+   * Set `goesFirst` if `work` reads a value that other tenants' changes write. The batch then precedes the
+   * rest of its group, and so does not conflict with them.
    */
   async batched<Item, Result>(
     work: (draft: Draft, items: readonly Item[]) => Result[] | Promise<Result[]>,
     item: Item,
     tenant: TenantId | null,
+    { goesFirst = false }: { readonly goesFirst?: boolean } = {},
   ): Promise<Result> {
     this.#mustBeOpen();
     let batch = this.#batches.get(work);
-    if (batch === undefined || batch.items.length >= changesPerCommitMax) {
+    if (batch === undefined || batch.items.length >= itemsPerBatchMax) {
       const items: Item[] = [];
       const close = (): void => {
         if (this.#batches.get(work)?.items === items) this.#batches.delete(work);
@@ -149,7 +161,7 @@ export class SysSession {
         close();
         return work(draft, items);
       };
-      const results = this.#submit<Result[]>({ plan });
+      const results = this.#submit<Result[]>({ plan, goesFirst });
       batch = { items, results: results.finally(close) };
       this.#batches.set(work, batch);
     }
@@ -197,7 +209,8 @@ export class SysSession {
   }
 
   /** If this rejects, its error is the outcome of every change in the group. */
-  async #commitGroup(group: readonly Change[]): Promise<ReadonlyMap<Change, Outcome>> {
+  async #commitGroup(changes: readonly Change[]): Promise<ReadonlyMap<Change, Outcome>> {
+    const group = [...changes.filter(isFirst), ...changes.filter(change => !isFirst(change))];
     const [first] = group;
     if (group.length === 1 && first !== undefined && 'statement' in first)
       return new Map([[first, { value: await runChange(this.#writer, first) }]]);
