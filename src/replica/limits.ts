@@ -123,6 +123,8 @@ export const waitRecheckMs = 250;
 export const openTurnMsMax = 1_000;
 /** A server that cannot keep up begins to open one replica that nobody waits for at this interval. */
 export const strainedOpenGapMs = 5_000;
+/** The same while calls to `sys` are slow. It is finite, so that replicas open even if that never ends. */
+export const slowSysOpenGapMs = 60_000;
 /** The pause after a background open: this multiple of its duration, and at least this long. */
 export const backgroundOpenPause = { factor: 2, msMin: 10 } as const;
 /**

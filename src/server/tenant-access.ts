@@ -189,12 +189,12 @@ export function peerDirectory(parts: Parts): PeerDirectory {
         if (userTenant.leadership !== null)
           return parts.local.verifier.peerTenant(userTenant.replica, userTenant.leadership);
         if (userTenant.replica.leads) throw notReady(name, 'it is being opened');
-        if (userTenant.isWaking) throw waking(name);
+        if (userTenant.isWaking) throw waking(parts, name);
         throw peersElsewhere(parts, name, userTenant.log.state().leader);
       }
       // This must not be reported as dropped, so that its standbys keep waiting.
       if (registry.findFailed(name) !== undefined) throw notReady(name, 'it failed to open');
-      if (registry.absence(name) !== undefined) throw waking(name);
+      if (registry.absence(name) !== undefined) throw waking(parts, name);
       const [node] = nodesFor(parts, name);
       if (node !== undefined) throw peersElsewhere(parts, name, node);
       // Neither may a tenant be reported as dropped before this server has the topology.
@@ -245,9 +245,17 @@ const endpointsOf = (host: TenantHost, node: NodeId | null): NodeEndpoints | nul
 
 const notReady = (tenant: string, why: string): ObError => new ObError('OBS_PEER_NOT_READY', { tenant, why });
 
-/** Responds at once, since a login timeout makes a site look dead. `isWaking` makes the caller retry. */
-const waking = (tenant: string): ObError =>
-  new ObError('OBS_PEER_NOT_READY', { tenant, why: 'it is being opened', isWaking: true });
+/**
+ * Responds at once, since a login timeout makes a site look dead. `isWaking` makes the caller retry, and
+ * `isBehind` makes it open fewer of its other tenants.
+ */
+const waking = ({ host }: Parts, tenant: string): ObError =>
+  new ObError('OBS_PEER_NOT_READY', {
+    tenant,
+    why: 'it is being opened',
+    isWaking: true,
+    ...(host.sysDelays.repliesLate && { isBehind: true }),
+  });
 
 /** The sys tenant has no role that changes: it is primary in its cluster, for ever. */
 function sysInfo({ replica }: SysTenant): TenantInfo {

@@ -88,17 +88,20 @@ class SysCaller {
     const { clock, delays } = this.#options;
     const deadline = clock.now() + sysCallMs;
     const noteEnd = delays?.begin();
+    let hasReplied = false;
     try {
       for (;;) {
         try {
-          return await this.#askOnce(method, parameters, deadline);
+          const value = await this.#askOnce(method, parameters, deadline);
+          hasReplied = true;
+          return value;
         } catch (error) {
           if (!mayRepeat(method, error) || clock.now() + sysCallRetryMs >= deadline) throw error;
         }
         await sleep(clock, sysCallRetryMs);
       }
     } finally {
-      noteEnd?.();
+      noteEnd?.(hasReplied);
     }
   }
 

@@ -9,6 +9,7 @@ import type { TenantHost } from '../../src/replica/host.ts';
 import { PeerLink } from '../../src/replica/leader/peer-link.ts';
 import { RolePeers } from '../../src/replica/leader/role-peers.ts';
 import { SiteNames } from '../../src/replica/sites/site-names.ts';
+import { peerDirectory } from '../../src/server/tenant-access.ts';
 import { peerHandshakesMax } from '../../src/standby/limits.ts';
 import { connectLeader } from '../../src/standby/network/leader-connect.ts';
 import { connectPeer } from '../../src/standby/network/log-client.ts';
@@ -29,13 +30,9 @@ import { hostDefaults } from '../support/host-defaults.ts';
 
 afterEach(closeSites);
 
-/** The line to a site that takes a login, and answers no request. */
-async function lineToMuteSite({ hasRoute }: { readonly hasRoute: boolean }) {
-  const tenant = testTenant(await openLog());
-  tenant.control = () => new Promise(() => {});
-  const { address } = await serve(tenant);
-  const { net, clock, random, cluster, site, credential } = connectOptions(address);
-  const host = {
+function hostFor(address) {
+  const { net, clock, random, cluster, site } = connectOptions(address);
+  return {
     ...hostDefaults(clock, expect.unreachable),
     net,
     clock,
@@ -46,7 +43,20 @@ async function lineToMuteSite({ hasRoute }: { readonly hasRoute: boolean }) {
     siteNames: new SiteNames(),
     advertise: () => null,
   } as unknown as TenantHost;
-  const route: PeerRoute = { addresses: [address], tenant: 'shop', credential };
+}
+
+const routeTo = (address): PeerRoute => ({
+  addresses: [address],
+  tenant: 'shop',
+  credential: connectOptions(address).credential,
+});
+
+/** The line to a site that takes a login, and answers no request. */
+async function lineToMuteSite({ hasRoute }: { readonly hasRoute: boolean }) {
+  const tenant = testTenant(await openLog());
+  tenant.control = () => new Promise(() => {});
+  const { address } = await serve(tenant);
+  const [host, route] = [hostFor(address), routeTo(address)];
   const peers = new RolePeers({
     link: new PeerLink({ host, localTenant: 'shop', incarnation: null }),
     checkLogins: new LoginLimiter(),
@@ -189,3 +199,20 @@ test('a login wakes a dormant tenant and waits for it, unless nothing waits for 
   (await connectLeader(options)).close();
   expect(wanted).toBe(2);
 });
+
+test.for([true, false])(
+  'a login learns whether the sys tenant of the other site is late: %s',
+  async isLate => {
+    const directory = peerDirectory({
+      registry: { replica: () => undefined, find: () => ({ leadership: null, replica: {}, isWaking: true }) },
+      host: { sysDelays: { repliesLate: isLate } },
+    });
+    const { address } = await serve(testTenant(null), { directory });
+    const host = hostFor(address);
+    const link = new PeerLink({ host, localTenant: 'shop', incarnation: null, mayWait: true });
+    await expect(link.connect(routeTo(address), roleEpoch(1))).rejects.toMatchObject({
+      code: 'OBS_PEER_NOT_READY',
+    });
+    expect(host.sysDelays.isLateAtOtherSite).toBe(isLate);
+  },
+);

@@ -141,6 +141,7 @@ export class PeerLink {
       credential: route.credential,
       incarnation,
       mayWait: () => mayWait === true,
+      onBehind: () => host.sysDelays.noteReport(),
       onPeer: (peer: { readonly site: string; readonly cluster: string }) => {
         host.siteNames.learn(peer.site, peer.cluster, route.addresses);
         host.sightings.heard(peer.site, 'login');

@@ -167,6 +167,10 @@ export class TenantLeader extends LeaderServices implements Leadership {
     return row.unfollowed !== undefined;
   }
 
+  get roleRevision(): number {
+    return this.role.view().row.revision;
+  }
+
   get isOpening(): boolean {
     const view = this.role.view();
     const { row, running, writesRefused } = view;

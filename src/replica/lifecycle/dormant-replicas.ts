@@ -62,7 +62,11 @@ export class DormantReplicas {
         const { load, takeovers } = options.host;
         return load.wasSaturated || (load.isBusy && takeovers.running > 0);
       },
-      hasBacklog: () => options.host.sysDelays.isSlow || options.host.checkLogins.hasBacklog,
+      backlog() {
+        const { sysDelays, checkLogins } = options.host;
+        if (sysDelays.isSlow) return 'sys';
+        return sysDelays.isLateAtOtherSite || checkLogins.hasBacklog ? 'other site' : null;
+      },
       open: id => this.#open(id).catch(onFatal),
       wakeEnded: id => this.#dormancyOf(id)?.wake?.ended ?? Promise.resolve(),
     });

@@ -18,7 +18,9 @@
  *
  * A tenant that may have unshipped log, or whose protection a restart has interrupted, goes before those
  * (N5). It also takes a free slot of the guests, so that the next one begins as soon as one has recovered.
- * That stops only while `sys` or the other site has a backlog, which more opens would lengthen.
+ *
+ * While the other site has a backlog, both kinds open at a trickle. While this site's `sys` has one, they
+ * almost stop, because even the trickle would begin recoveries faster than they end.
  */
 import type { TenantId } from '../../base/scalars.ts';
 import type { Asker } from '../../logstream/election-turn.ts';
@@ -30,6 +32,7 @@ import {
   extraWakeMs,
   openingsAtOnce,
   openTurnMsMax,
+  slowSysOpenGapMs,
   strainedOpenGapMs,
 } from '../limits.ts';
 
@@ -50,8 +53,8 @@ export interface OpenQueueOptions {
   readonly isBusy: () => boolean;
   /** The server cannot keep up with the tenants that are already open. */
   readonly isStrained: () => boolean;
-  /** Open tenants are queued for `sys` or for another site, even if this server has time to spare. */
-  readonly hasBacklog: () => boolean;
+  /** What open tenants are queued for, even if this server has time to spare. */
+  readonly backlog: () => 'sys' | 'other site' | null;
   /** Must not reject. */
   readonly open: (id: TenantId) => Promise<void>;
   /** Called just before `open`, for a replica that a client or a guest waits for. */
@@ -75,8 +78,8 @@ export class OpenQueue {
   #pause: Timer | null = null;
   #extraWake: Timer | null = null;
   #owedRetry: Timer | null = null;
-  /** When a strained server may next open a replica that nobody waits for. */
-  #trickleAt = 0;
+  /** When it last began to open a replica that nobody waits for. */
+  #idleTurnAt = Number.NEGATIVE_INFINITY;
   /** Wakes that a client waits for, whichever lane has opened them. */
   #clientWakes = 0;
   #guestWakes = 0;
@@ -149,7 +152,8 @@ export class OpenQueue {
       void this.#open(id);
     }
     for (const id of this.#hurried) {
-      if (this.#guestWakes >= Math.min(this.#guestSlots, clientWakesMin) || this.#options.hasBacklog()) break;
+      if (this.#guestWakes >= Math.min(this.#guestSlots, clientWakesMin)) break;
+      if (this.#options.backlog() !== null) break;
       this.#guests.add(id);
       void this.#open(id);
     }
@@ -191,9 +195,11 @@ export class OpenQueue {
 
   /** Whether a replica that nobody waits for may open now. */
   #takeIdleTurn(): boolean {
-    const { clock, isStrained, hasBacklog } = this.#options;
-    if ((isStrained() || hasBacklog()) && clock.now() < this.#trickleAt) return false;
-    this.#trickleAt = clock.now() + strainedOpenGapMs;
+    const { clock, isStrained } = this.#options;
+    const [backlog, sinceMs] = [this.#options.backlog(), clock.now() - this.#idleTurnAt];
+    if (backlog === 'sys' && sinceMs < slowSysOpenGapMs) return false;
+    if ((backlog !== null || isStrained()) && sinceMs < strainedOpenGapMs) return false;
+    this.#idleTurnAt = clock.now();
     return true;
   }
 
@@ -229,7 +235,7 @@ export class OpenQueue {
     const isYielding = this.#clients.size > 0 || this.#peerOpens >= openingsAtOnce.peer;
     if (isYielding) return this.#pauseBackground(openTurnMsMax / 10);
     const { inUse, idle } = this.#background;
-    let id = this.#options.hasBacklog() ? undefined : this.#pop(inUse);
+    let id = this.#options.backlog() === null ? this.#pop(inUse) : undefined;
     if (id === undefined) {
       if (this.#hurried.size > 0 || !this.#takeIdleTurn()) return this.#pauseBackground(openTurnMsMax / 10);
       id = this.#pop(inUse) ?? this.#pop(idle);

@@ -50,6 +50,8 @@ export class Wake {
   #replica: TenantReplica | undefined;
   /** The end of the log when the leader became known. */
   #replayTo: Lsn | undefined;
+  /** As of the last check of the time. */
+  #roleRevision: number | undefined;
 
   constructor(host: WakeHost, tenant: string, demand: Demand, logins?: string) {
     this.logins = logins;
@@ -159,7 +161,11 @@ export class Wake {
     const now = clock.now();
     const ms = now - (this.#leftQueueAt ?? now);
     const stage = this.#stage;
-    if (this.#isOnlySlow()) this.renew();
+    // A role change takes many commits of `sys`, whose leader may be busy while this server is not.
+    const roleRevision = this.#replica?.leadership?.roleRevision;
+    const hasAdvanced = stage === 'taking-role' && roleRevision !== this.#roleRevision;
+    this.#roleRevision = roleRevision;
+    if (hasAdvanced || this.#isOnlySlow()) this.renew();
     const leftMs = Math.min(this.#stageSince + wakeStageMs - now, wakeMsMax - ms);
     if (leftMs > 0) {
       this.#timer = clock.after(leftMs, () => this.#checkTime());

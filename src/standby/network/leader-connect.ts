@@ -21,6 +21,8 @@ export interface LeaderConnectOptions extends Omit<PeerConnectOptions, 'address'
   readonly inTurn?:
     | ((address: NetAddress, login: () => Promise<PeerConnection>) => Promise<PeerConnection>)
     | undefined;
+  /** Called when the site reports that it cannot keep up with the tenants that it is waking. */
+  readonly onBehind?: () => void;
 }
 
 /** If no node leads, throws the most useful error of `connectPeer`: OBS_PEER_NOT_LEADER in an election. */
@@ -46,7 +48,7 @@ export async function connectLeader(options: LeaderConnectOptions): Promise<Peer
 export const isWaking = ({ details }: ObError): boolean => details['isWaking'] === true;
 
 async function tryEach(options: LeaderConnectOptions, timeoutMs: number): Promise<PeerConnection> {
-  const { addresses, clock, inTurn, ...login } = options;
+  const { addresses, clock, inTurn, onBehind, ...login } = options;
   let deadline = clock.now() + timeoutMs;
   const waiting = [...addresses];
   const asked: NetAddress[] = [];
@@ -67,6 +69,7 @@ async function tryEach(options: LeaderConnectOptions, timeoutMs: number): Promis
       return await (inTurn?.(address, connect) ?? connect());
     } catch (error) {
       if (!isObError(error) || !mayLeadElsewhere(error)) throw error;
+      if (error.details['isBehind'] === true) onBehind?.();
       const known: ObError | null = failure;
       const isNewer =
         (error.kind === 'not-leader' || isWaking(error)) && known !== null && isLeaderless(known);

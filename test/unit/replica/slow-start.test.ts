@@ -23,6 +23,7 @@ import {
   openTurnMsMax,
   wakeMsMax,
   wakeStageMs,
+  slowSysOpenGapMs,
   strainedOpenGapMs,
 } from '../../../src/replica/limits.ts';
 import { OpenQueue } from '../../../src/replica/lifecycle/open-queue.ts';
@@ -126,13 +127,14 @@ async function restarted(
     handlers.set(tenantId, handler);
     return () => handlers.delete(tenantId);
   };
+  const clock = new ManualClock();
   const host = {
-    ...hostDefaults(new ManualClock(), expect.unreachable),
+    ...hostDefaults(clock, expect.unreachable),
     cluster: { links: { onMessages }, isConnected: () => false },
     store: { roleSummaries: async after => roles.filter(({ id }) => id > after) },
     pool,
     load: { isBusy: false, admit: async () => {} },
-    clock: new ManualClock(),
+    clock,
     disk: nodeDisk,
     logger: silentLogger,
     dataDirectory,
@@ -242,6 +244,17 @@ test('a calm server opens no crowd of idle tenants while restart checks queue fo
   await opened('t29');
 });
 
+test('a calm server opens no crowd of idle tenants while the other site reports that it is behind', async () => {
+  const { host, registry, births, opened } = await restarted();
+  host.sysDelays.noteReport();
+  for (let n = 10; n < 30; n += 1) registry.want(`t${n}`, 'owed');
+  registry.want('t50', 'client');
+  await opened('t50');
+  expect([...births.keys()]).toEqual(['t40', 't10', 't50']);
+  host.clock.advance(3 * strainedOpenGapMs);
+  await opened('t29');
+});
+
 test('protected tenants and unfinished role changes do not wait for the background', async () => {
   const plain = { role: 'STANDBY', switchoverStatus: 'NORMAL', isProtected: false };
   const { births, opened } = await restarted(undefined, [
@@ -258,7 +271,7 @@ test('a dormant replica is reported as present and dormant, and no report opens 
   const { host, registry, replicas, births } = await restarted(undefined, [role]);
   expect(replicas.ids()).toHaveLength(eagerReplicasMax + 1);
   expect(replicas.find(firstId)).toMatchObject({ replicaId: 1, isDormant: true, failure: null });
-  expect(() => peerDirectory({ registry }).find('t0')).toThrow(
+  expect(() => peerDirectory({ host, registry }).find('t0')).toThrow(
     expect.objectContaining({ code: 'OBS_PEER_NOT_READY' }),
   );
   const info = new TenantHandlers({ host, registry }).tenantInfo(firstId);
@@ -294,7 +307,7 @@ test('clients do not wait behind other servers, whose newest and oldest requests
   const clock = new ManualClock();
   const begun = [];
   const queue = new OpenQueue({
-    hasBacklog: () => false,
+    backlog: () => null,
     clock,
     isStrained: () => false,
     isBusy: () => false,
@@ -317,7 +330,7 @@ test.for(['calm', 'busy'] as const)('a %s server adds wakes one at a time, up to
   const [clock, begun] = [new ManualClock(), []];
   const open = async id => void begun.push(id);
   const queue = new OpenQueue({
-    hasBacklog: () => false,
+    backlog: () => null,
     clock,
     isStrained: () => false,
     isBusy: () => state === 'busy',
@@ -340,7 +353,7 @@ test.for(['owed', 'background'])('a strained server opens only a trickle of %s r
   const [clock, begun, idle] = [new ManualClock(), [], [0, 1, 2, 3]];
   let isStrained = true;
   const queue = new OpenQueue({
-    hasBacklog: () => false,
+    backlog: () => null,
     clock,
     isBusy: () => true,
     isStrained: () => isStrained,
@@ -362,14 +375,17 @@ test.for(['owed', 'background'])('a strained server opens only a trickle of %s r
   expect(await begunWithin(strainedOpenGapMs / 4)).toEqual([2, 3]);
 });
 
-test('in a backlog, hurried replicas get every turn of the trickle', async () => {
+test.for([
+  ['sys', slowSysOpenGapMs],
+  ['other site', strainedOpenGapMs],
+])('a backlog (%s) allows one open in %i ms, and hurried replicas get each', async ([backlog, gapMs]) => {
   const [clock, begun] = [new ManualClock(), []];
   const open = async id => void begun.push(id);
   const queue = new OpenQueue({
     clock,
     isBusy: () => false,
     isStrained: () => false,
-    hasBacklog: () => true,
+    backlog: () => backlog,
     open,
     wakeEnded: endless,
   });
@@ -378,15 +394,14 @@ test('in a backlog, hurried replicas get every turn of the trickle', async () =>
   queue.want(2, 'owed');
   queue.hurry(3);
   queue.hurry(4);
-  for (let passed = 0; passed < 2.5 * strainedOpenGapMs; passed += 100)
-    await turn().then(() => clock.advance(100));
+  for (let passed = 0; passed < 2.5 * gapMs; passed += 100) await turn().then(() => clock.advance(100));
   expect(begun).toEqual([0, 3, 4]);
 });
 
 test('guests take no slot of a client, and wake one at a time while clients do', async () => {
   const [begun, ends] = [[], new Map()];
   const queue = new OpenQueue({
-    hasBacklog: () => false,
+    backlog: () => null,
     clock: new ManualClock(),
     isStrained: () => false,
     isBusy: () => true,
@@ -466,6 +481,25 @@ test.for(['the server calms down', 'its time is up'])(
   },
 );
 
+test.for(['it stores no further step', 'its time is up'])(
+  'a leader that waits for a slow sys on another server keeps its slot until %s',
+  async until => {
+    const { registry, wakes, pass } = await stuck({ leader: 'a', leads: true });
+    const { replica } = registry.find('t0');
+    replica.leadership = { isTakingRole: true, roleRevision: 1 };
+    const storeSteps = async ms => {
+      for (let passed = 0; passed < ms; passed += wakeStageMs) {
+        replica.leadership.roleRevision += 1;
+        await pass(wakeStageMs);
+      }
+    };
+    await storeSteps(3 * wakeStageMs);
+    expect(wakes.get('t0').outcome).toBeNull();
+    await (until === 'its time is up' ? storeSteps(wakeMsMax - 3 * wakeStageMs) : pass(wakeStageMs));
+    expect(wakes.get('t0').outcome.details.stage).toBe('taking-role');
+  },
+);
+
 test('a change of the replica ends its wake while the clock stands still', async () => {
   const { registry, wakes, opened, pass } = await stuck({ leader: 'a', leads: true });
   const { replica } = registry.find('t0');
@@ -484,7 +518,7 @@ test('the background pauses for longer when opens take longer', async () => {
     await sleep(clock, tookMs);
   };
   const queue = new OpenQueue({
-    hasBacklog: () => false,
+    backlog: () => null,
     clock,
     isStrained: () => false,
     isBusy: () => false,
