@@ -106,9 +106,9 @@ export interface LogStreamOptions {
   readonly onRole?: (change: RoleChange) => void;
   /**
    * If given, a healthy leader does not transfer to a better member by itself. This is called repeatedly, and
-   * calls `transfer`.
+   * calls `transfer`. `mayStay` means that this replica is fit to lead, and the other is only preferred.
    */
-  readonly onSuccessor?: (node: NodeId) => void;
+  readonly onSuccessor?: (node: NodeId, mayStay: boolean) => void;
   /** Requests `beginRebuild`, a copy and `finishRebuild`. It is called repeatedly until that is done. */
   readonly onRebuild?: (need: RebuildNeed) => void;
   /** Called after a flashback removed the committed log after `to`, before any new log replaces it. */

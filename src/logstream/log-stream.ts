@@ -177,7 +177,7 @@ export class LogStream implements LogAccess, ReplicatedLog {
         replied: reply => this.#settle(reply),
         roleChanged: change => this.#onRole(change),
         // Not inside the step, which cannot take another input.
-        successorFound: ({ node }) => queueMicrotask(() => options.onSuccessor?.(node)),
+        successorFound: ({ node, mayStay }) => queueMicrotask(() => options.onSuccessor?.(node, mayStay)),
         rebuildWanted: ({ peer, base }) => options.onRebuild?.({ peer, base }),
         cutBack: to => options.onCutBack?.(to),
         failed: error => this.#onFailed(error),

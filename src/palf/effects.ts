@@ -155,7 +155,7 @@ export type PalfEffect =
   /** The leader known to this replica has changed. */
   | { readonly kind: 'leaderHint'; readonly leader: NodeId | null }
   /** This member should lead instead. It repeats until a transfer is requested (`drainsBeforeTransfer`). */
-  | { readonly kind: 'successor'; readonly node: NodeId }
+  | { readonly kind: 'successor'; readonly node: NodeId; readonly mayStay: boolean }
   | { readonly kind: 'reply'; readonly token: Token; readonly outcome: PalfOutcome }
   /** Requests at least one flushed group, starting at the boundary `from` and ending no later than `to`. */
   | {

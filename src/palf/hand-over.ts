@@ -164,7 +164,7 @@ export class HandOver {
     const isDue = peer.fitterCount >= sightings && now >= notBefore && !mayWait;
     if (!isDue || this.#transfer !== undefined || this.#host.isBusy) return;
     peer.fitterCount = 0;
-    if (settings.drainsBeforeTransfer && isHealthy) return out.successor(peer.node);
+    if (settings.drainsBeforeTransfer && isHealthy) return out.successor(peer.node, isOptional);
     this.#transfer = {
       target: peer.node,
       token: undefined,

@@ -44,8 +44,8 @@ export class Outbox {
     this.reply(token, { kind: 'refused', refusal });
   }
 
-  successor(node: NodeId): void {
-    this.#effects.push({ kind: 'successor', node });
+  successor(node: NodeId, mayStay: boolean): void {
+    this.#effects.push({ kind: 'successor', node, mayStay });
   }
 
   trace(trace: PalfTrace): void {

@@ -55,13 +55,24 @@ function untilConfirmed({ replyHold, log }: Replica, clock: Clock): Promise<void
   });
 }
 
-/** Transfers to each better member that the log names, one at a time. After a failure it is named again. */
-export function followSuccessors(replica: Replica, host: ReplicaHost): (node: NodeId) => void {
+/**
+ * Transfers to each better member that the log names, one at a time. The log names it until that succeeds.
+ *
+ * A new leader calls `sys` several times before it serves. While those calls are slow, a transfer would pause
+ * the tenant for long and slow them further, so a leader that is fit stays.
+ */
+export function followSuccessors(
+  replica: Replica,
+  host: ReplicaHost,
+): (node: NodeId, mayStay: boolean) => void {
   let isRunning = false;
-  return node => {
+  return (node, mayStay) => {
     if (isRunning) return;
     isRunning = true;
-    const transfer = (): Promise<void> => transferAfterWrites(replica, node, host, { isOptional: true });
+    const transfer = async (): Promise<void> => {
+      if (mayStay && host.sysDelays.isSlow) return;
+      await transferAfterWrites(replica, node, host, { isOptional: true });
+    };
     host.returns
       .run(transfer)
       .catch(ignoreSurvivable)

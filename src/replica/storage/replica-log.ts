@@ -37,7 +37,7 @@ export interface ReplicaLogOptions {
   readonly initial?: InitialLog;
   readonly birth?: ReplicaBirth;
   readonly onRole?: (change: RoleChange) => void;
-  readonly onSuccessor?: (node: NodeId) => void;
+  readonly onSuccessor?: (node: NodeId, mayStay: boolean) => void;
   readonly onRebuild?: (need: RebuildNeed) => void;
   readonly onCutBack?: (to: LogPosition) => void;
 }

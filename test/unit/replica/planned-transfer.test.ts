@@ -1,6 +1,6 @@
 import { expect, test, vi } from 'vitest';
 import { transferStandbyWaitMs } from '../../../src/replica/limits.ts';
-import { transferAfterWrites } from '../../../src/replica/planned-transfer.ts';
+import { followSuccessors, transferAfterWrites } from '../../../src/replica/planned-transfer.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 
 /** Starts a transfer at a leader whose replies wait for a standby. */
@@ -34,5 +34,31 @@ test('a standby that is away does not stop a transfer', async () => {
   const { clock, transfer, done } = await protectedTransfer();
   clock.advance(transferStandbyWaitMs);
   await done;
+  expect(transfer).toHaveBeenCalledOnce();
+});
+
+/** A leader whose log has just named a better member, while calls to `sys` are slow. */
+async function namedWhileSysIsSlow({ mayStay }) {
+  const transfer = vi.fn(async () => {});
+  const sysDelays = { isSlow: true };
+  const follow = followSuccessors({ log: { transfer } }, { returns: { run: work => work() }, sysDelays });
+  const name = async () => {
+    follow('n2', mayStay);
+    await new Promise(setImmediate);
+  };
+  await name();
+  return { transfer, sysDelays, name };
+}
+
+test('a leader returns to its primary zone only once sys keeps up', async () => {
+  const { transfer, sysDelays, name } = await namedWhileSysIsSlow({ mayStay: true });
+  expect(transfer).not.toHaveBeenCalled();
+  sysDelays.isSlow = false;
+  await name();
+  expect(transfer).toHaveBeenCalledOnce();
+});
+
+test('a leader that is stopped, full or damaged hands over although sys is slow', async () => {
+  const { transfer } = await namedWhileSysIsSlow({ mayStay: false });
   expect(transfer).toHaveBeenCalledOnce();
 });
