@@ -126,6 +126,8 @@ export async function startPostgres(
 /** After each statement, psql prints a line that says whether it failed. */
 function queriesOf({ stdin, stdout }: ChildProcessByStdio<Writable, Readable, null>): Query {
   const lines = createInterface({ input: stdout })[Symbol.asyncIterator]();
+  // A write to a psql that has ended fails. The end of its output reports that below.
+  stdin.on('error', () => {});
   return async sql => {
     stdin.write(`${sql};\n\\echo failed: :ERROR :LAST_ERROR_MESSAGE\n`);
     const printed: string[] = [];
