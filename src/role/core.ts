@@ -532,12 +532,19 @@ export class RoleCore {
 
   #learn(row: RoleRow): void {
     if (row.revision < this.#row.revision) return;
+    const wasFenced = this.#row.fenced !== null;
     this.#row = row;
     if (this.#fencing !== null && !mustStop(row, this.#fencing)) this.#fencing = null;
     // The refusal concerned the epoch that this site has lost. A later promotion runs its own checks.
     if (!holdsWrites(row)) this.#unconfirmed = null;
     else for (const notice of this.#notices) this.#stopFor(notice);
     this.#outputs.push({ kind: 'changed' });
+    // The response to the write that cleared the fence may be lost, so any procedure may learn it first.
+    if (wasFenced && searches(row)) this.#start('start-pulling', this.#startPulling());
+  }
+
+  *#startPulling(): Procedure<undefined> {
+    yield* call('local', 'startPulling');
   }
 
   #progress(report: StepReport): void {

@@ -102,6 +102,7 @@ function* keepPulling(context: RoleContext): Procedure<void> {
   const kind = row.operation?.kind ?? null;
   if (row.role !== 'STANDBY' || kind === 'activate' || kind === 'reopen' || kind === 'to-standby') return;
   if (isUnfinished(row) && row.switchoverStatus !== 'PREPARE SWITCHING TO PRIMARY') return;
+  if (row.fenced !== null) return;
   try {
     yield* call('local', 'startPulling');
   } catch (error) {

@@ -85,7 +85,9 @@ export interface LocalTenant {
   stopPulling(): Promise<void>;
   /** Pulls from the restore source, if any. Throws OBS_ROLE_NOT_STANDBY while the engine is writable. */
   startPulling(): Promise<void>;
-  /** Durably makes that site the restore source, with its last handshake's credential, and starts pulling. */
+  /** Durably makes that site the restore source, with its last handshake's credential. */
+  setSource(address: string): Promise<void>;
+  /** Like `setSource`, and starts pulling. */
   follow(address: string): Promise<void>;
   /** Applies the received log up to `scn`, regardless of the apply delay and the other group members. */
   applyUntil(scn: Scn): Promise<void>;

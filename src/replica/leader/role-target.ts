@@ -26,7 +26,7 @@ export interface TenantPull {
   stop(): Promise<void>;
   /** Ends pulling permanently, before the engine is promoted. */
   close(): Promise<void>;
-  follow(address: string): Promise<void>;
+  follow(address: string, options?: { readonly starts: boolean }): Promise<void>;
   caughtUpTo(end: Lsn, waitMs: number): Promise<void>;
   contact(): SourceContact;
   /** Returns `position` of the local log with its closed SCN. */
@@ -204,6 +204,10 @@ export class RoleTarget implements LocalTenant {
     apply.setDelay(this.#pull.delayMs);
     apply.start();
     await this.#pull.start();
+  }
+
+  setSource(address: string): Promise<void> {
+    return this.#pull.follow(address, { starts: false });
   }
 
   follow(address: string): Promise<void> {

@@ -321,11 +321,11 @@ export class StandbyPull implements TenantPull {
    * Only a login shows which route the site accepts. The pull tries the likeliest one meanwhile, because the
    * commits of a new primary may be waiting for it.
    */
-  async follow(address: string): Promise<void> {
+  async follow(address: string, { starts }: { readonly starts: boolean } = { starts: true }): Promise<void> {
     const { host, link, knownEpoch, routesTo } = this.#options;
     const pullBy = async (service: PeerRoute): Promise<void> => {
       await this.setSource({ service, location: this.#source?.location ?? null, delayMs: this.delayMs });
-      await this.start();
+      if (starts) await this.start();
     };
     const routes = await routesTo(address);
     const [likeliest] = routes;

@@ -174,7 +174,7 @@ export function* completeFence(context: RoleContext, sign: EpochSign | null): Pr
     end.lsn <= cut.lsn ? { transactions: 0, end } : yield* call('local', 'countSuffix', cut);
   // The first newer epoch starts at the fork point. The log before it is common history.
   const prefix = end.lsn < cut.lsn || (end.lsn === cut.lsn && end.checksum === cut.checksum);
-  if (prefix) yield* followNewer(context, row.fenced.by, sign);
+  if (prefix) yield* takeNewerAsSource(context, row.fenced.by, sign);
   row = yield* change(
     context,
     each => {
@@ -200,18 +200,23 @@ export function* completeFence(context: RoleContext, sign: EpochSign | null): Pr
 }
 
 /**
- * Starts pulling from the newer primary. A sign from an archive names only the site, so its address comes
- * from the list of downstream standbys. Failing that, this site's earlier source leads to it.
+ * Makes the newer primary the source. A sign from an archive names only the site, so its address comes from
+ * the list of downstream standbys. Failing that, this site's earlier source leads to it.
+ *
+ * The core starts the pull when the fence is cleared. If log arrived before that, a rerun after a crash or a
+ * failed write would count the newer primary's commits as this site's lost ones (W4).
  */
-function* followNewer(context: RoleContext, by: SiteAddress, sign: EpochSign | null): Procedure<void> {
+function* takeNewerAsSource(context: RoleContext, by: SiteAddress, sign: EpochSign | null): Procedure<void> {
   let address = sign?.address ?? by.address;
   if (address === null) {
     const { site } = sign ?? by;
     const followers = yield* call('peers', 'followers');
     address = followers.find(each => each.site === site)?.address ?? null;
   }
-  if (address === null) yield* call('local', 'startPulling');
-  else yield* call('local', 'follow', address);
+  // A concurrent run may have cleared the fence, and its pull must go on.
+  if (context.row().fenced === null) return;
+  yield* call('local', 'stopPulling');
+  if (address !== null) yield* call('local', 'setSource', address);
 }
 
 /**

@@ -165,7 +165,7 @@ function* cancel(context: RoleContext, request: Request<'cancel'>): Procedure<Co
       return { ...each, ...given, switchoverStatus: 'NORMAL', operation: null, step: null };
     },
   );
-  if (row.role === 'STANDBY') yield* call('local', 'startPulling');
+  if (row.role === 'STANDBY' && row.fenced === null) yield* call('local', 'startPulling');
   return { kind: 'cancelled' };
 }
 

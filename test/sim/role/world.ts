@@ -431,6 +431,9 @@ export class World {
         assert(!site.engineOpen, 'a site that is open for writes does not pull');
         site.pulling = site.restoreSource !== null;
         return undefined;
+      case 'local.setSource':
+        site.restoreSource = effect.parameters[0];
+        return undefined;
       case 'local.follow':
         site.restoreSource = effect.parameters[0];
         site.pulling = true;
@@ -647,7 +650,6 @@ export class World {
       const sign = { epoch: source.row.epoch, site: '', address: null };
       this.epochSeen(site, { ...sign, certainty: 'opened', openings: [] });
     }
-    if (site.row.fenced !== null) return false;
     if ((source.core?.view().logRefused ?? null) !== null) return false;
     site.contact = { end: { lsn: source.end.lsn, scn: source.end.scn }, time: this.now };
     return this.#copy(site, source.log);

@@ -65,6 +65,7 @@ class SlowSite {
     demote: () => this.#slowly('demote'),
     stopPulling: () => this.#slowly('stop'),
     startPulling: () => this.#slowly('start'),
+    setSource: () => this.#slowly('setSource'),
     follow: () => this.#slowly('follow'),
     caughtUpTo: () => Promise.resolve(),
     holds: () => Promise.resolve(true),
