@@ -200,7 +200,10 @@ export class ApplyLoop {
       this.#applied = { lsn: read.start.lsn, scn: laterScn(this.#applied.scn, closedBefore(read)) };
     const due = this.#delayMs > 0 ? this.#oldEnough(read) : read;
     this.#isKeptBack = due.bytes.length === 0;
-    if (this.#isKeptBack) return false;
+    if (this.#isKeptBack) {
+      queueMicrotask(() => this.#settled());
+      return false;
+    }
     const chunk = this.#withinLimit(due);
     if (chunk.bytes.length === 0) return false;
     this.#handed = chunk.end.lsn;

@@ -236,3 +236,22 @@ test('a member of a group applies only as far as the others are complete, and as
   expect(apply.stalledMember).toBeNull();
   expect([apply.applied.lsn, clock.dueWithin(Number.POSITIVE_INFINITY)]).toEqual([ends[1].lsn, 0]);
 });
+
+test('a wait for rest ends when the delay holds back a batch that was being gathered', async () => {
+  const rig = new Rig(60_000);
+  const { apply, handed, log, clock } = rig;
+  rig.append();
+  clock.advance(120_000);
+  apply.start();
+  await turn();
+  rig.append();
+  const young = await log.read(handed[0].chunk.end.lsn, applyBytes);
+  rig.recent = () => young;
+  handed[0].answer();
+  await turn();
+  let isIdle = false;
+  void apply.idle().then(() => (isIdle = true));
+  clock.advance(followerApplyGatherMs);
+  await turn();
+  expect({ isIdle, batches: handed.length }).toEqual({ isIdle: true, batches: 1 });
+});
