@@ -51,7 +51,7 @@ import { type UserTenant, untilWritable } from '../replica/user-tenant.ts';
 import { Verifier } from '../replica/verify/verifier.ts';
 import type { CommandResult, RoleCommand } from '../role/commands.ts';
 import { type RoleChange, roleChangesOf } from '../role/history.ts';
-import { isUnfinished, type RoleRow } from '../role/row.ts';
+import { isUncounted, isUnfinished, type RoleRow } from '../role/row.ts';
 import { refuseUnfinished } from '../role/transition.ts';
 import { parseArchiveDest } from '../sys/archive-dest.ts';
 import type { StoredArchiveDest } from '../sys/sys-store.ts';
@@ -185,7 +185,7 @@ export class TenantHandlers implements LocalOperations {
     await userTenant.pull.setSource(stored);
     const { row } = userTenant.role.view();
     // The role manager controls pulling in a role change: a failover sets a bound that its rollback removes.
-    if (row.role === 'STANDBY' && !isUnfinished(row)) await userTenant.pull.start();
+    if (row.role === 'STANDBY' && !isUnfinished(row) && !isUncounted(row)) await userTenant.pull.start();
   }
 
   async recoverStandby(name: string, until: Parameters<LocalOperations['recoverStandby']>[1]): Promise<void> {
@@ -207,7 +207,7 @@ export class TenantHandlers implements LocalOperations {
       await userTenant.role.command({ kind: 'set-recovery-until', until: previous });
       throw error;
     }
-    await userTenant.pull.start();
+    if (!isUncounted(userTenant.role.view().row)) await userTenant.pull.start();
   }
 
   async forgetFollower(name: string, site: string): Promise<void> {

@@ -46,6 +46,7 @@ import {
   type FailoverOverride,
   fenceOf,
   holdsWrites,
+  isUncounted,
   isUnfinished,
   type RoleRow,
 } from './row.ts';
@@ -132,6 +133,8 @@ export class RoleCore {
   #isSearchDeferred = false;
   /** The last epoch in which this replaced member found no other member primary at its site. */
   #groupClosedEpoch = 0;
+  /** True if the log after the fork point is gone, so that no retry can count it. */
+  #isSuffixRecycled = false;
   /** Why the last attempt to finish a deferred role change failed. */
   #deferredFailure: ObError | null = null;
   #lane: Running | null = null;
@@ -544,7 +547,9 @@ export class RoleCore {
   }
 
   *#startPulling(): Procedure<undefined> {
-    yield* call('local', 'startPulling');
+    yield* this.#insist(function* (context) {
+      if (searches(context.row())) yield* call('local', 'startPulling');
+    });
   }
 
   #progress(report: StepReport): void {
@@ -612,6 +617,7 @@ export class RoleCore {
     if (archiveToFence(row) !== null && !isUnfinished(row))
       this.#startErrand('fence-archive', this.#fenceArchive());
     if (this.#booting) return;
+    if (this.#canCountSuffix()) this.#startErrand('complete-fence', this.#retryFence());
     if (isOwed(row)) this.#startErrand('finish-deferred', this.#finishDeferred());
     if (decidedOrder(row) !== undefined) return;
     if (isLeftOut(row)) this.#startErrand('await-group', this.#open());
@@ -645,6 +651,27 @@ export class RoleCore {
     this.#epochSeen(newer);
     // The task restarts at once if the row does not record the fence yet.
     yield* call('timer', 'sleep', this.#context.settings.fenceRetryMs);
+  }
+
+  #canCountSuffix(): boolean {
+    return isUncounted(this.#row) && this.#row.fenced?.cut !== null && !this.#isSuffixRecycled;
+  }
+
+  /** Completes a fence after a failed step. A repeated fence notice does that too, but none may be sent. */
+  *#retryFence(): Procedure<undefined> {
+    // A run that is only slow must finish by itself, because its sign may give a better fork point.
+    const isDue = (): boolean =>
+      this.#canCountSuffix() && [...this.#waiting.values()].every(({ name }) => this.#errands.has(name));
+    for (let tries = 1; this.#canCountSuffix(); tries += 1) {
+      yield* pause(this.#context, tries);
+      try {
+        if (isDue()) yield* load(this.#context);
+        if (isDue()) yield* completeFence(this.#context, null);
+      } catch (error) {
+        if (!(error instanceof ObError) || error.code === 'OBS_ROLE_STOPPED') throw error;
+        this.#isSuffixRecycled = error.code === 'OBS_LOG_RECYCLED';
+      }
+    }
   }
 
   *#confirm(): Procedure<undefined> {

@@ -92,6 +92,9 @@ export interface FencedRecord {
   readonly time: WallMicros;
 }
 
+/** True while a fenced site has not counted its lost commits. It must take no log, which would count too. */
+export const isUncounted = ({ fenced }: RoleRow): boolean => fenced !== null && fenced.suffix === null;
+
 /** The fence of this site's log, even while a failover that was forced past it is still undecided. */
 export const fenceOf = (row: RoleRow): FencedRecord | null =>
   row.fenced ?? (holdsWrites(row) ? null : (row.operation?.fenced ?? null));

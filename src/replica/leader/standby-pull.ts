@@ -319,7 +319,7 @@ export class StandbyPull implements TenantPull {
 
   /**
    * Only a login shows which route the site accepts. The pull tries the likeliest one meanwhile, because the
-   * commits of a new primary may be waiting for it.
+   * commits of a new primary may be waiting for it. Without `starts`, only the source is stored.
    */
   async follow(address: string, { starts }: { readonly starts: boolean } = { starts: true }): Promise<void> {
     const { host, link, knownEpoch, routesTo } = this.#options;

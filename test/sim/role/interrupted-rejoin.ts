@@ -21,11 +21,13 @@ export const rejoinMutants: Readonly<Record<string, Mutant>> = {
 
 /** Returns the number of failed writes. Throws on a broken invariant. */
 export function runInterruptedRejoin(seed: number, mutant?: Mutant): number {
+  // No fence notice then reaches the old primary, and no report completes the certificate.
+  const isArchiveOnly = seed % 5 === 0;
   let failures = 0;
   let isStoreFailing = true;
   const world = new World({
     sites: 2,
-    transport: seed % 2 === 0 ? 'network' : 'both',
+    transport: isArchiveOnly ? 'archive' : seed % 2 === 0 ? 'network' : 'both',
     random: integers(seed),
     check: checkAll,
     mutant: (site, effect, ...rest) => {
@@ -45,6 +47,7 @@ export function runInterruptedRejoin(seed: number, mutant?: Mutant): number {
   world.writeBudget = 20;
   world.settle();
   world.crash('A');
+  if (isArchiveOnly) old.restoreSource = 'archive';
   command(world, 'B', 'activate', true);
   restart(world, 'A');
 
@@ -56,7 +59,8 @@ export function runInterruptedRejoin(seed: number, mutant?: Mutant): number {
   for (let round = 0; round < 4; round += 1) restart(world);
 
   const lost = primary.row.certificate?.lostTransactions;
-  if (lost !== 0) throw new InvariantBroken(`W4: seed ${seed}: ${lost} commits are certified as lost, not 0`);
+  if (lost !== 0 && !isArchiveOnly)
+    throw new InvariantBroken(`W4: seed ${seed}: ${lost} commits are certified as lost, not 0`);
   if (old.row.fenced !== null || old.log.length !== primary.log.length)
     throw new InvariantBroken(`W11: seed ${seed}: the old primary has not forked, but does not follow`);
   checkAtRest(world);

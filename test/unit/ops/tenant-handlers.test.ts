@@ -12,7 +12,10 @@ const identity = { tenant: 'orders', incarnation: 'i', site: 'here' };
 const standby = newStandbyRow(identity, roleEpoch(1), []);
 
 /** The verbs over one tenant that is led here, and the commands that its role manager is given. */
-function planeOver(row: RoleRow): {
+function planeOver(
+  row: RoleRow,
+  pull = {},
+): {
   readonly plane: TenantHandlers;
   readonly commands: RoleCommand['kind'][];
 } {
@@ -29,9 +32,14 @@ function planeOver(row: RoleRow): {
       return Promise.resolve();
     },
   };
-  const leadership = { role, local, markOpened: () => Promise.resolve() };
+  const leadership = {
+    role,
+    local,
+    standbyProtection: { awaitedBy: null },
+    markOpened: () => Promise.resolve(),
+  };
   const waits = { next: () => Promise.resolve() };
-  const userTenant = { role, leadership, lead: () => leadership, replica: { leads: true, waits } };
+  const userTenant = { role, pull, leadership, lead: () => leadership, replica: { leads: true, waits } };
   const clock = new ManualClock();
   const host = {
     ...hostDefaults(clock, expect.unreachable),
@@ -65,3 +73,18 @@ test('an opening that stopped after its decision is finished', async () => {
   await plane.openTenant('orders');
   expect(commands).toEqual(['resume']);
 });
+
+test.each([
+  ['a standby', null, 2],
+  ['a fenced site that has not counted its loss', { suffix: null }, 0],
+])(
+  'a new source and RECOVER STANDBY start the pull only where it is safe: %s',
+  async (_, fenced, expected) => {
+    let starts = 0;
+    const pull = { source: null, setSource: () => {}, recoverUntil: () => {}, start: () => (starts += 1) };
+    const { plane } = planeOver({ ...standby, fenced }, pull);
+    await plane.setLogRestoreSource('orders', '');
+    await plane.recoverStandby('orders', { kind: 'unlimited' });
+    expect(starts).toBe(expected);
+  },
+);
