@@ -48,8 +48,6 @@ export const loginCodeMs = 600_000;
 export const sessionMs = 43_200_000;
 /** How long a scrape waits for the disk to report its free space. */
 export const scrapeDiskWaitMs = 1_000;
-/** Leader changes that one role change command survives. */
-export const roleLeaderChangesMax = 3;
 /**
  * Limits for setting a protection mode: the wait for standby reports, the allowed standby lag, and the wait
  * for the mode to take effect.

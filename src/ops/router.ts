@@ -51,6 +51,7 @@ import type { Random } from '../platform/random.ts';
 import type { WhileAwake } from './while-awake.ts';
 import { decryptJson, encryptJson } from '../rpc/encrypted-json.ts';
 import { isLedElsewhere } from '../rpc/leader-calls.ts';
+import { acrossLeaderChanges } from '../rpc/leader-changes.ts';
 import { parseBody } from '../rpc/node-body.ts';
 import type { SecretBox } from '../rpc/secret-box.ts';
 import type { ApiTokens } from './api-tokens.ts';
@@ -63,7 +64,7 @@ import {
 } from './cluster-status.ts';
 import type { EventLog } from './events/event-log.ts';
 import { LargeResults, resultOf } from './large-results.ts';
-import { acrossLeaderChanges, roleChanges } from './role-retry.ts';
+import { roleChanges } from './role-retry.ts';
 import type { ServerConditions } from './server-conditions.ts';
 import { planSignUp } from './sign-up.ts';
 import { type StalledChangeOptions, unlessStalled } from './stalled-change.ts';

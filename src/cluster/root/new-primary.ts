@@ -11,6 +11,7 @@ import {
   takenUploadSchema,
 } from '../../replica/creation/provisioner.ts';
 import { newPrimaryRow } from '../../role/row.ts';
+import { acrossLeaderChanges } from '../../rpc/leader-changes.ts';
 import { parseBody } from '../../rpc/node-body.ts';
 import type { StoredTenant } from '../../sys/sys-store.ts';
 import { localityText, parseLocality } from '../locality.ts';
@@ -48,7 +49,10 @@ export async function createPrimary(
   await createReplicas(context, record, replicas);
   const call = { findMs: tenantOpenMs, timeoutMs: tenantOpenMs, repeatable: true };
   const body = { tenantId, ...content, sealed: options.seal({ rootPassword }) };
-  await options.leaders.ask(tenantId, `tenant '${name}'`, 'tenant.finish', body, call);
+  // Two new replicas may stand for election together, so the first leader can change without any fault.
+  await acrossLeaderChanges(() =>
+    options.leaders.ask(tenantId, `tenant '${name}'`, 'tenant.finish', body, call),
+  );
   return { incarnation, pageBytes };
 }
 
@@ -80,7 +84,7 @@ export async function takeSmallUpload(
   return parseBody(takenUploadSchema, await ask(holder.nodeId, 'upload.take', { id })).upload;
 }
 
-/** Throws OBS_ADOPT_REPLICAS if a server or the leader is lost meanwhile. */
+/** Throws OBS_ADOPT_REPLICAS if a server is lost meanwhile, or the leader keeps changing. */
 export async function adoptSmall(
   context: RootContext,
   record: StoredTenant,

@@ -4,7 +4,7 @@
  */
 import { readFile } from 'node:fs/promises';
 import type { Progress } from '../../api/tenant-types.ts';
-import { ObError } from '../../base/errors.ts';
+import { isSurvivable, ObError } from '../../base/errors.ts';
 import { lsn, scn } from '../../base/scalars.ts';
 import { newPrimaryRow, newStandbyRow } from '../../role/row.ts';
 import type { StoredRestoreSource, StoredTenant } from '../../sys/sys-store.ts';
@@ -78,14 +78,22 @@ export class LocalProvisioner implements Provisioner {
     const userTenant = registry.replica(id)?.userTenant;
     if (userTenant === undefined) throw new ObError('OBS_SERVER_NO_SUCH_TENANT', { tenant: id });
     await untilWritable(host, userTenant);
-    if (database !== undefined) {
-      await mustNotBeFull(host, userTenant.record.name);
-      await userTenant.role.inTurn(() => loadPages(userTenant, Buffer.from(database, 'base64')));
+    const { proposalId } = userTenant.log.state();
+    try {
+      if (database !== undefined) {
+        await mustNotBeFull(host, userTenant.record.name);
+        await userTenant.role.inTurn(() => loadPages(userTenant, Buffer.from(database, 'base64')));
+      }
+      if (autoVacuum) await turnOnAutoVacuum(userTenant.engine);
+      await createUsers(userTenant.engine, rootPassword, defaults);
+      // After this checkpoint the files show that a log existed, so a missing log is reported, not recreated.
+      await userTenant.engine.checkpoint();
+    } catch (error) {
+      // Each step has its own error for a lost term. All steps are idempotent, so the next leader can finish.
+      const now = userTenant.log.state();
+      if (!isSurvivable(error) || (now.role === 'leader' && now.proposalId === proposalId)) throw error;
+      throw new ObError('OBS_ROLE_STOPPED', { tenant: userTenant.record.name }, error);
     }
-    if (autoVacuum) await turnOnAutoVacuum(userTenant.engine);
-    await createUsers(userTenant.engine, rootPassword, defaults);
-    // After this checkpoint the files show that a log existed, so a missing log is reported, not recreated.
-    await userTenant.engine.checkpoint();
   }
 
   /** Only this server gets the copy. Other replicas join it as learners. */

@@ -11,6 +11,7 @@ import { RootTenants } from '../../../src/cluster/root/root-tenants.ts';
 import { RootTasks } from '../../../src/cluster/root/root-tasks.ts';
 import { LogStream } from '../../../src/logstream/log-stream.ts';
 import { doubleHash } from '../../../src/mysql/scrambles.ts';
+import { PalfCore } from '../../../src/palf/core.ts';
 import { RoleTarget } from '../../../src/replica/leader/role-target.ts';
 import { smallUploadBytesMax } from '../../../src/replica/limits.ts';
 import { firstRow, withInternalSession, writeInternally } from '../../../src/sql/internal-session.ts';
@@ -127,7 +128,7 @@ test('a small file is born with all its replicas, whatever its header says', () 
     expect(changes).not.toHaveBeenCalled();
   }));
 
-test.for(['demote', 'promote'])('a sign-up whose leader moves as it is about to %s can be repeated', step =>
+test.for(['demote', 'promote'])('a sign-up whose leader moves as it is about to %s succeeds', step =>
   play({ sizes: [3, 1] }, async world => {
     const { a } = world;
     const real = RoleTarget.prototype[step];
@@ -142,7 +143,6 @@ test.for(['demote', 'promote'])('a sign-up whose leader moves as it is about to 
       return real.call(this);
     });
     onTestFinished(() => [spy, demotions].forEach(each => each.mockRestore()));
-    await signUp(world, a).catch(error => expect(error.code).toBe('OBS_ADOPT_REPLICAS'));
     await signUp(world, a);
     expect(isMoved).toBe(true);
     await world.mustWrite(a, 'acme');
@@ -228,3 +228,54 @@ test('a sign-up that a crash has interrupted gets no standby, and its repetition
     await signUp(world, a);
     await world.eventually('b has a standby', async () => replicasOf(b, 'acme').length === 1);
   }));
+
+/** A follower rejects the tenant's `nth` entry, because it has made a promise to another candidate. */
+function deposeAtEntry(site, name, nth) {
+  const [{ step }, { append }] = [PalfCore.prototype, LogStream.prototype];
+  const fault = { entries: 0, isDue: false, core: null, hasHappened: false };
+  LogStream.prototype.append = function (entry) {
+    const isOfTenant = replicasOf(site, name).some(({ log }) => log === this);
+    fault.isDue = isOfTenant && (fault.entries += 1) === nth;
+    return append.call(this, entry);
+  };
+  PalfCore.prototype.step = function (input, ...rest) {
+    if (fault.isDue) fault.core ??= this;
+    if (this !== fault.core || input.message?.kind !== 'ack' || fault.hasHappened)
+      return step.call(this, input, ...rest);
+    fault.hasHappened = true;
+    const { proposal } = input.message;
+    return step.call(
+      this,
+      { ...input, message: { kind: 'reject', proposal, promised: proposal + 1 } },
+      ...rest,
+    );
+  };
+  return () => {
+    LogStream.prototype.append = append;
+    PalfCore.prototype.step = step;
+    return fault.hasHappened;
+  };
+}
+
+const waysToCreate = {
+  'a sign-up': (world, name) => signUp(world, world.a, { name }),
+  'a creation': (world, name) => world.call(world.a, 'tenant-create', { name }),
+  'an adoption': (world, name) => adopt(world, name, 'CREATE TABLE small (id INTEGER PRIMARY KEY)'),
+};
+
+test.for(Object.keys(waysToCreate))('%s succeeds if its first leader is deposed at any entry', way =>
+  play({ sizes: [3, 1] }, async world => {
+    const { a } = world;
+    const failures = [];
+    let nth = 0;
+    for (let isDeposed = true; isDeposed; ) {
+      nth += 1;
+      const name = `acme${nth}`;
+      const restore = deposeAtEntry(a, name, nth);
+      await waysToCreate[way](world, name).catch(error => failures.push(`entry ${nth}: ${error.code}`));
+      isDeposed = restore();
+    }
+    expect(failures.join(', ')).toBe('');
+    expect(nth).toBeGreaterThan(2);
+  }),
+);

@@ -2,8 +2,7 @@
 import { expect, test, vi } from 'vitest';
 import type { ErrorCode } from '../../../src/base/catalogue.ts';
 import { ObError } from '../../../src/base/errors.ts';
-import { roleLeaderChangesMax } from '../../../src/ops/limits.ts';
-import { acrossLeaderChanges } from '../../../src/ops/role-retry.ts';
+import { acrossLeaderChanges, leaderChangesMax } from '../../../src/rpc/leader-changes.ts';
 
 function failing(...codes: ErrorCode[]) {
   return vi.fn(() => {
@@ -30,5 +29,5 @@ test('if no leader follows, the outcome stays unknown', async () => {
 test('the number of attempts is bounded', async () => {
   const run = failing(...Array<ErrorCode>(10).fill('OBS_ROLE_STOPPED'));
   await expect(acrossLeaderChanges(run)).rejects.toMatchObject({ code: 'OBS_ROLE_STOPPED' });
-  expect(run).toHaveBeenCalledTimes(roleLeaderChangesMax + 1);
+  expect(run).toHaveBeenCalledTimes(leaderChangesMax + 1);
 });
