@@ -1,4 +1,4 @@
-/** A role change command that outlives the leader it was given to. */
+/** A command that outlives the leader it was given to. */
 import { expect, test, vi } from 'vitest';
 import type { ErrorCode } from '../../../src/base/catalogue.ts';
 import { ObError } from '../../../src/base/errors.ts';
