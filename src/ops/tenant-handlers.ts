@@ -380,7 +380,7 @@ export class TenantHandlers implements LocalOperations {
     progress?: Progress,
   ): Promise<StepReport[]> {
     const { role } = this.#registry.get(name);
-    this.#mustHaveLease(role.view().row);
+    await this.#mustHaveLease(role.view().row);
     return steps(await role.command({ kind: 'switchover-to-primary', verify }, progress));
   }
 
@@ -390,7 +390,7 @@ export class TenantHandlers implements LocalOperations {
     progress?: Progress,
   ): Promise<SwitchoverOutcome> {
     const { role, archive } = this.#registry.get(name);
-    this.#mustHaveLease(role.view().row);
+    await this.#mustHaveLease(role.view().row);
     const operationId = this.#host.random.uuid();
     if (!planOnly) await archive.prepareSwitchover();
     const result = await role.command({ kind: 'switchover', operationId, planOnly }, progress);
@@ -411,7 +411,7 @@ export class TenantHandlers implements LocalOperations {
   ): Promise<FailoverOutcome> {
     const tenant = this.#registry.get(name);
     const { role, sharedProbe } = tenant.lead();
-    if (options.automatic === undefined) this.#mustHaveLease(role.view().row);
+    if (options.automatic === undefined) await this.#mustHaveLease(role.view().row);
     if (!options.force) await this.#host.catalogue.refresh();
     const operationId = this.#host.random.uuid();
     const result = await sharedProbe.during(silentSite, () =>
@@ -429,8 +429,8 @@ export class TenantHandlers implements LocalOperations {
   }
 
   /** A standby that was promoted without the site's lease would acknowledge nothing. */
-  #mustHaveLease(row: RoleRow): void {
-    if (row.role === 'STANDBY' && !isUnfinished(row) && !this.#host.siteLease.isHeld)
+  async #mustHaveLease(row: RoleRow): Promise<void> {
+    if (row.role === 'STANDBY' && !isUnfinished(row) && !(await this.#host.siteLease.isHeldAfterRenewal()))
       throw new ObError('OBS_FAILOVER_NO_LEASE', { tenant: row.tenant });
   }
 
@@ -457,7 +457,7 @@ export class TenantHandlers implements LocalOperations {
       kind === 'switchover-to-primary' ||
       (kind === 'activate' && command.automatic === undefined)
     )
-      this.#mustHaveLease(role.view().row);
+      await this.#mustHaveLease(role.view().row);
     if (kind === 'switchover' && command.catchesUp === true) await archive.prepareSwitchover();
     return sharedProbe.during(silentSite ?? undefined, () => role.command(command, progress));
   }

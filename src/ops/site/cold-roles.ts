@@ -94,7 +94,7 @@ export interface ColdRolesOptions {
   /** Resolves when the servers that respond report the new roles. */
   readonly publish: () => Promise<unknown>;
   readonly advertise: () => string | null;
-  readonly hasLease: () => boolean;
+  readonly hasLease: () => Promise<boolean>;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
@@ -290,7 +290,7 @@ export class ColdRoles {
   switchOver(peer: string, standbys: readonly ColdStandby[], planOnly: boolean): Promise<RoleRow[]> {
     const { archives, clock } = this.#options;
     return this.#during(planOnly ? [] : idsOf(standbys), true, async () => {
-      if (!this.#options.hasLease() || !(await this.#responds(peer))) return [];
+      if (!(await this.#options.hasLease()) || !(await this.#responds(peer))) return [];
       const intact = await this.#intact(standbys);
       const fit = await withLease(clock, () => archives.continued(intact, planOnly));
       if (planOnly) return fit.map(({ row, request }) => taken(row, request));

@@ -56,6 +56,8 @@ export class SiteLease {
   readonly #core = new ServerLease();
   readonly #listeners = new Set<() => void>();
   #waiting: { readonly since: MonoMs; readonly waiter: LeaseWaiter }[] = [];
+  /** Commands that wait for the response to a renewal that has not been sent yet. */
+  readonly #awaitingRenewal: (() => void)[] = [];
   #termsKey: string | null = null;
   #isRenewing = false;
   #isStopped = false;
@@ -75,6 +77,16 @@ export class SiteLease {
 
   get isHeld(): boolean {
     return !this.#core.isRequired || this.#core.isHeld(momentOf(this.#options.clock));
+  }
+
+  /**
+   * Like `isHeld`, but false only after another renewal. The root service may just have regained the lease,
+   * or disabled automatic failover, and a command that follows at once must not be refused.
+   */
+  async isHeldAfterRenewal(): Promise<boolean> {
+    if (!this.isHeld && this.#isRenewing)
+      await new Promise<void>(resolve => this.#awaitingRenewal.push(resolve));
+    return this.isHeld;
   }
 
   /** Null unless a lease is both required and held. */
@@ -142,6 +154,7 @@ export class SiteLease {
   async #renewWhileRequired(): Promise<void> {
     const { clock, askRoot } = this.#options;
     while (this.#core.isRequired && !this.#isStopped) {
+      const awaiting = this.#awaitingRenewal.splice(0);
       const request = this.#core.request(momentOf(clock));
       const thresholdMs = this.#core.grant?.thresholdMs ?? Number.POSITIVE_INFINITY;
       try {
@@ -151,11 +164,13 @@ export class SiteLease {
         if (!isSurvivable(error)) throw error;
       }
       this.#review();
+      for (const resolve of awaiting) resolve();
       const isCalm = this.#waiting.length === 0 && this.isHeld;
       const pauseMs = isCalm ? siteLeaseRenewMs(this.#core.grant?.thresholdMs ?? 0) : siteLeaseRetryMs;
       if (this.#core.isRequired) await sleep(clock, pauseMs);
     }
     this.#isRenewing = false;
+    for (const resolve of this.#awaitingRenewal.splice(0)) resolve();
   }
 
   #review(): void {

@@ -254,7 +254,7 @@ export class ColdComponents implements Service {
           ?.from?.replaceAll(',', ';') ?? null,
       fence: (id, claim) => this.#encrypted.ask(this.#leaderOf(id), 'cold.fence', [id, claim]),
       publish: () => site.tellServers(send => this.#encrypted.ask(send, 'cold.poll', null)),
-      hasLease: () => host.siteLease.isHeld,
+      hasLease: () => host.siteLease.isHeldAfterRenewal(),
     });
     return async () => {
       this.roles?.stop();

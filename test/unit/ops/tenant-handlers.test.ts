@@ -1,8 +1,11 @@
 import { expect, test } from 'vitest';
+import { ObError } from '../../../src/base/errors.ts';
 import { roleEpoch, wallMicros } from '../../../src/base/scalars.ts';
 import { TenantHandlers } from '../../../src/ops/tenant-handlers.ts';
 import type { TenantHost } from '../../../src/replica/host.ts';
 import type { TenantRegistry } from '../../../src/replica/lifecycle/tenant-registry.ts';
+import { siteLeaseRetryMs } from '../../../src/replica/limits.ts';
+import { SiteLease } from '../../../src/replica/sites/site-lease.ts';
 import type { RoleCommand } from '../../../src/role/commands.ts';
 import { newOperation, newPrimaryRow, newStandbyRow, type RoleRow } from '../../../src/role/row.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
@@ -15,6 +18,7 @@ const standby = newStandbyRow(identity, roleEpoch(1), []);
 function planeOver(
   row: RoleRow,
   pull = {},
+  ofHost = {},
 ): {
   readonly plane: TenantHandlers;
   readonly commands: RoleCommand['kind'][];
@@ -29,7 +33,7 @@ function planeOver(
       commands.push(kind);
       view.row = { ...row, role: 'PRIMARY', switchoverStatus: 'NORMAL' };
       local.writable = true;
-      return Promise.resolve();
+      return Promise.resolve({ steps: [] });
     },
   };
   const leadership = {
@@ -43,6 +47,7 @@ function planeOver(
   const clock = new ManualClock();
   const host = {
     ...hostDefaults(clock, expect.unreachable),
+    ...ofHost,
     dataDirectory: '/unused',
     clock: { now: () => clock.now(), after: (_: number, call: () => void) => call() },
   };
@@ -88,3 +93,25 @@ test.each([
     expect(starts).toBe(expected);
   },
 );
+
+test.each([
+  ['automatic failover has just been disabled', 'promoted'],
+  ['the root service is away', 'OBS_FAILOVER_NO_LEASE'],
+  ['the server stops', 'OBS_FAILOVER_NO_LEASE'],
+])('a promotion without the lease waits for one renewal: %s', async (event, expected) => {
+  const clock = new ManualClock();
+  let askRoot = () => Promise.reject(new ObError('OBS_CLUSTER_NO_LEADER'));
+  const siteLease = new SiteLease({ clock, askRoot: () => askRoot(), onFatal: expect.unreachable });
+  siteLease.require();
+  await new Promise(resolve => setImmediate(resolve));
+  if (expected === 'promoted') askRoot = async () => ({ grant: null });
+  const outcome = planeOver(standby, {}, { siteLease })
+    .plane.switchoverToPrimary('orders', { verify: false })
+    .then(
+      () => 'promoted',
+      ({ code }) => code,
+    );
+  if (event === 'the server stops') siteLease.stop();
+  clock.advance(siteLeaseRetryMs);
+  expect(await outcome).toBe(expected);
+});
