@@ -287,7 +287,7 @@ export const observerMutants: readonly Mutant[] = [
       ),
     ],
     caughtBy: /^X4.*after the last failover/,
-    seed: 155,
+    seed: 5228,
   },
 ];
 
