@@ -15,13 +15,16 @@ export class FailureLog {
     this.#subject = subject;
   }
 
-  /** `what` completes "failed to", and names no tenant. */
-  note(what: string, error: ObError): void {
+  /** `what` completes "failed to", and names no tenant. `tenant` is one of those that are affected. */
+  note(what: string, error: ObError, tenant?: string): void {
     const { clock, logger } = this.#ports;
     const cause = `${what} ${error.code}`;
     if (clock.now() - (this.#loggedAt.get(cause) ?? Number.NEGATIVE_INFINITY) < sameFailureLoggedMs) return;
     this.#loggedAt.set(cause, clock.now());
-    logger.warn({ ...error.toJSON() }, `${this.#subject}: failed to ${what}`);
+    logger.warn(
+      { ...error.toJSON(), ...(tenant !== undefined && { tenant }) },
+      `${this.#subject}: failed to ${what}`,
+    );
   }
 
   /** Notes a survivable failure, and turns it into undefined. */

@@ -12,6 +12,7 @@ import type { StreamServices } from '../logstream/stream-services.ts';
 import type { PalfSettings } from '../palf/settings.ts';
 import type { Clock } from '../platform/clock.ts';
 import type { Disk } from '../platform/disk.ts';
+import type { FailureLog } from '../platform/failure-log.ts';
 import type { LoadShedder } from '../platform/load-shedder.ts';
 import type { Logger } from '../platform/logger.ts';
 import type { ClientTls, Net } from '../platform/net.ts';
@@ -139,6 +140,8 @@ export interface ReplicaHost {
   readonly checkLogins: LoginLimiter;
   readonly sysDelays: CallDelays;
   readonly roleRetries: RetryQueue;
+  /** Shared by all role managers, because an outage of `sys` gives thousands of them the same failure. */
+  readonly roleFailures: FailureLog;
   readonly groups: () => GroupServices;
   readonly cold: () => ColdReports;
   readonly settings: TenantSettings;

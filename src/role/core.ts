@@ -78,6 +78,8 @@ export type RoleOutput =
       readonly outcome: Outcome<CommandResult | ControlReply>;
     }
   | { readonly kind: 'progress'; readonly token: number; readonly report: StepReport }
+  /** Work that no caller waits for has failed. */
+  | { readonly kind: 'task-failed'; readonly task: string; readonly error: ObError }
   /** The row, the reason for refusing writes or the running role change has changed. */
   | { readonly kind: 'changed' };
 
@@ -422,6 +424,7 @@ export class RoleCore {
         return undefined;
       } catch (error) {
         if (!(error instanceof ObError)) throw error;
+        this.#report(error);
         if (!mustStop(this.#row, sign)) return undefined;
       }
       yield* call('timer', 'sleep', this.#context.settings.fenceRetryMs);
@@ -435,6 +438,7 @@ export class RoleCore {
         return yield* load(this.#context);
       } catch (error) {
         if (!(error instanceof ObError) || error.code === 'OBS_ROLE_STOPPED') throw error;
+        this.#report(error);
       }
       yield* call('timer', 'sleep', this.#context.settings.fenceRetryMs);
     }
@@ -471,6 +475,7 @@ export class RoleCore {
         return yield* step(this.#context);
       } catch (error) {
         if (!(error instanceof ObError) || error.code === 'OBS_ROLE_STOPPED') throw error;
+        this.#report(error);
         if (holdsWrites(this.#row)) this.#wait(error);
       }
       yield* call('timer', 'sleep', this.#context.settings.fenceRetryMs);
@@ -556,6 +561,12 @@ export class RoleCore {
     for (const token of this.#active?.tokens ?? []) this.#outputs.push({ kind: 'progress', token, report });
   }
 
+  /** Leaves a trace of a failure that no caller receives. The end of the leader's term is no failure. */
+  #report(error: ObError): void {
+    if (error.code === 'OBS_ROLE_STOPPED') return;
+    this.#outputs.push({ kind: 'task-failed', task: must(this.#active, 'a procedure').name, error });
+  }
+
   #start(
     name: string,
     procedure: Procedure<CommandResult | ControlReply | undefined>,
@@ -591,6 +602,8 @@ export class RoleCore {
       this.#outputs.push({ kind: 'effect', effectId, effect: next.value });
     } catch (error) {
       if (!(error instanceof ObError)) throw error;
+      // Token 0 belongs to a role change that the core started itself.
+      if (running.tokens.every(token => token === 0)) this.#report(error);
       this.#end(running, { kind: 'failed', error });
     } finally {
       this.#active = before;
@@ -669,6 +682,7 @@ export class RoleCore {
         if (isDue()) yield* completeFence(this.#context, null);
       } catch (error) {
         if (!(error instanceof ObError) || error.code === 'OBS_ROLE_STOPPED') throw error;
+        this.#report(error);
         this.#isSuffixRecycled = error.code === 'OBS_LOG_RECYCLED';
       }
     }

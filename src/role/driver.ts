@@ -22,6 +22,8 @@ export interface RoleDriverOptions {
   readonly clock: RoleClock;
   /** Called when the row, the reason for refusing writes or the running role change has changed. */
   readonly onChange?: (view: RoleView) => void;
+  /** Called when work that no caller waits for has failed. The core decides whether to repeat it. */
+  readonly onTaskFailed?: (task: string, error: ObError) => void;
   /** Called when a port throws an uncatalogued error or an invariant breaks. The process must exit. */
   readonly onFatal: (error: unknown) => void;
 }
@@ -169,6 +171,9 @@ export class RoleDriver {
       }
       case 'progress':
         this.#callers.get(output.token)?.progress?.(output.report);
+        return;
+      case 'task-failed':
+        this.#options.onTaskFailed?.(output.task, output.error);
         return;
       case 'changed':
         return;

@@ -3,6 +3,7 @@ import { ObError } from '../../src/base/errors.ts';
 import { scn } from '../../src/base/scalars.ts';
 import { TaskLimiter } from '../../src/base/task-limiter.ts';
 import type { Clock } from '../../src/platform/clock.ts';
+import { FailureLog } from '../../src/platform/failure-log.ts';
 import { LoadShedder } from '../../src/platform/load-shedder.ts';
 import { silentLogger } from '../../src/platform/logger.ts';
 import { nodeRandom } from '../../src/platform/random.ts';
@@ -60,6 +61,7 @@ export function hostDefaults(clock: Clock, onFatal: (error: unknown) => void) {
     sysDelays: new CallDelays(clock),
     checkLogins: new LoginLimiter(),
     roleRetries: new RetryQueue(clock),
+    roleFailures: new FailureLog({ clock, logger: silentLogger }, 'role manager'),
     siteLease: ungrantedLease(clock, onFatal),
     siteMoves: new SiteMoves(),
     sightings: new SiteSightings(clock),

@@ -207,6 +207,7 @@ export abstract class LeaderServices {
         this.#peers.setSwitching(view.running?.startsWith('switchover') === true);
         onChange(view);
       },
+      onTaskFailed: (task, error) => host.roleFailures.note(`finish the task "${task}"`, error, record.name),
       onFatal: host.onFatal,
     });
     this.#started.resolve(this.#role);

@@ -162,6 +162,13 @@ function fencedAdvice(
       `This copy has transactions that the primary at site ${by.site} does not have. Their log is recycled, so they cannot be counted. ` +
         'Save them and follow that primary',
     );
+  if (suffix === null && cut !== null)
+    return {
+      code: 'wait-for-divergence',
+      text:
+        `Wait: this site is counting the transactions that the primary at site ${by.site} does not have. ` +
+        `If that lasts, look for "role manager" in the log of the tenant's leader. ${lastCopy}`,
+    };
   if (suffix === null)
     return {
       code: 'wait-for-divergence',

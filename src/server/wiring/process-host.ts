@@ -11,6 +11,7 @@ type WiredLater =
   | 'forkCopies'
   | 'groups'
   | 'returns'
+  | 'roleFailures'
   | 'roleRetries'
   | 'self'
   | 'settings'

@@ -14,6 +14,7 @@ import { streamServices } from '../../logstream/stream-services.ts';
 import { ClosedEndRequests } from '../../replica/follower/follower-scns.ts';
 import { SourceContacts } from '../../replica/sites/source-contacts.ts';
 import type { ClusterPorts, TenantHost } from '../../replica/host.ts';
+import { FailureLog } from '../../platform/failure-log.ts';
 import { RetryQueue } from '../../replica/leader/retry-queue.ts';
 import { returnsAtOnceMax, takeoversAtOnceMax } from '../../replica/limits.ts';
 import { PollScheduler } from '../../replica/follower/poll-scheduler.ts';
@@ -72,6 +73,7 @@ export function createHost(
     checkLogins: new LoginLimiter(),
     siteMoves: new SiteMoves(),
     roleRetries: new RetryQueue(options.host.clock),
+    roleFailures: new FailureLog(options.host, 'role manager'),
     settings,
     self,
     siteId,

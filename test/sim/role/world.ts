@@ -280,6 +280,7 @@ export class World {
           break;
         }
         case 'progress':
+        case 'task-failed':
         case 'changed':
           break;
       }

@@ -16,3 +16,13 @@ test('a cause is logged once for all tenants, and again if it lasts; a bug is th
   expect(warn).toHaveBeenCalledTimes(3);
   await expect(fail(new TypeError('a bug'))).rejects.toThrow('a bug');
 });
+
+test('the first tenant that has a failure is named in its record', () => {
+  const warn = vi.fn();
+  const logger = { ...silentLogger, warn };
+  const failures = new FailureLog({ clock: new ManualClock(), logger }, 'role manager');
+  for (const tenant of ['one', 'two']) failures.note('start', new ObError('OBS_SERVER_CLOSING'), tenant);
+  expect(warn.mock.calls).toEqual([
+    [expect.objectContaining({ code: 'OBS_SERVER_CLOSING', tenant: 'one' }), 'role manager: failed to start'],
+  ]);
+});

@@ -18,6 +18,7 @@ class SlowSite {
   row: RoleRow = newPrimaryRow({ tenant: 'shop', incarnation: 'i', site: 'A' }, wallMicros(1));
   readonly calls: string[] = [];
   readonly fatal: unknown[] = [];
+  readonly failures: string[] = [];
   mode: AccessMode = 'APPEND';
   held: { readonly name: string; readonly go: () => void } | null = null;
   hold: string | null = null;
@@ -120,6 +121,7 @@ class SlowSite {
       onChange: view => {
         if (until(view.row)) settle();
       },
+      onTaskFailed: (task, { code }) => this.failures.push(`${task} ${code}`),
       onFatal: error => {
         this.fatal.push(error);
         settle();
@@ -202,6 +204,48 @@ test('writes are refused while the change of mode before them still runs; the fe
   // Nothing of the switchover came after the sign.
   expect(site.calls.filter(call => call === 'append')).toHaveLength(1);
   expect(site.row.sealed).toBeNull();
+  await driver.close();
+});
+
+test('a failure to record a newer epoch is reported, although no caller waits for it', async () => {
+  const site = new SlowSite();
+  const driver = await site.start();
+  site.ports.store.compareAndSet = () => Promise.reject(new ObError('OBS_CLUSTER_NO_LEADER'));
+  driver.epochSeen(newer);
+  await expect.poll(() => site.failures).toEqual(['heed-epoch OBS_CLUSTER_NO_LEADER']);
+  await driver.close();
+});
+
+test('a fenced site reports each failed attempt to count its lost commits, from its start on', async () => {
+  const site = new SlowSite();
+  const by = { epoch: newer.epoch, site: 'B', address: null };
+  const fenced = { by, ownEpoch: roleEpoch(1), cut: at(3), heir: null, suffix: null, time: wallMicros(1) };
+  site.row = {
+    ...site.row,
+    role: 'STANDBY',
+    switchoverStatus: 'NORMAL',
+    operation: null,
+    step: null,
+    fenced,
+  };
+  site.ports.local.countSuffix = () => Promise.reject(new ObError('OBS_CLUSTER_NO_LEADER'));
+  let sleeps = 0;
+  site.ports.timer.sleep = () => (++sleeps === 1 ? Promise.resolve() : new Promise(() => {}));
+  const driver = await site.start(() => true);
+  await expect
+    .poll(() => site.failures)
+    .toEqual(['boot OBS_CLUSTER_NO_LEADER', 'complete-fence OBS_CLUSTER_NO_LEADER']);
+  await driver.close();
+});
+
+test('a failure that a caller receives is not reported as well', async () => {
+  const site = new SlowSite();
+  const driver = await site.start();
+  site.ports.store.compareAndSet = () => Promise.reject(new ObError('OBS_CLUSTER_NO_LEADER'));
+  await expect(
+    driver.command({ kind: 'switchover-to-standby', operationId: 'x', verify: false }),
+  ).rejects.toMatchObject({ code: 'OBS_CLUSTER_NO_LEADER' });
+  expect(site.failures).toEqual([]);
   await driver.close();
 });
 

@@ -91,6 +91,16 @@ test('a fenced site names the new primary by the address it pulled from, where t
   );
 });
 
+test('a fenced site waits for the other site only while it does not know the fork point', () => {
+  const by = { epoch: roleEpoch(2), ...rome };
+  const stepWith = cut => {
+    const fenced = { ownEpoch: roleEpoch(1), by, cut, heir: null, suffix: null, time: wallMicros(3) };
+    return nextStep({ ...situation, view: viewOf({ ...primary, fenced }) });
+  };
+  expect(stepWith(null)).toMatch(/^Wait for site rome to report/);
+  expect(stepWith(position)).toMatch(/^Wait: this site is counting .* look for "role manager" in the log/);
+});
+
 test('a primary that has just learned of a newer epoch says to wait', () => {
   const stale = new ObError('OBS_ROLE_EPOCH_STALE', { tenant: 'orders', mine: 1, newer: 2, site: 'rome' });
   expect(nextStep({ ...situation, view: viewOf(primary, stale) })).toMatch(
