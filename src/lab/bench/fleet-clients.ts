@@ -1,7 +1,7 @@
 /** The fleet benchmark's active tenants. Each has one client that writes steadily through the proxy. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { createPool, type Pool } from 'mysql2/promise';
-import { type Fleet, password } from './fleet-sites.ts';
+import { countByMessage, type Fleet, password } from './fleet-sites.ts';
 
 const writeEveryMs = 200;
 const giveUpMs = 300_000;
@@ -95,8 +95,7 @@ export class ActiveClients {
         this.#pauseMs = Math.max(this.#pauseMs, performance.now() - client.acknowledgedAt);
         Object.assign(client, { sentAt, acknowledgedAt: performance.now() });
       } catch (error) {
-        const kind = (error as Error).message.replaceAll(/\d+/g, 'N');
-        this.errors.set(kind, (this.errors.get(kind) ?? 0) + 1);
+        countByMessage(this.errors, error as Error);
       }
       await sleep(writeEveryMs);
     }

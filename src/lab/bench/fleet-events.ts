@@ -211,6 +211,9 @@ export class FleetEvents {
       errors += count;
     }
     this.#clients.errors.clear();
+    for (const [message, count] of this.#fleet.retryCauses)
+      this.#note(`  ${count} retries since the previous event: ${message}`);
+    this.#fleet.retryCauses.clear();
     return errors;
   }
 

@@ -31,6 +31,12 @@ const mode = 'maximum-availability';
 
 export const secondsSince = (started: number): number => (performance.now() - started) / 1_000;
 
+/** Messages that differ only in their numbers, such as those of tenants, count as one. */
+export function countByMessage(counts: Map<string, number>, { message }: Error): void {
+  const kind = message.replaceAll(/\d+/g, 'N');
+  counts.set(kind, (counts.get(kind) ?? 0) + 1);
+}
+
 /** At most `count` items, evenly spread. */
 export const spread = <Item>(items: readonly Item[], count: number): Item[] =>
   Array.from(
@@ -76,6 +82,8 @@ export class Fleet {
   readonly regulars: readonly string[];
   readonly servers: readonly LocalSite[];
   readonly proxy: LocalProxy;
+  /** The number of retries by the message of their error, until the reader clears it. */
+  readonly retryCauses = new Map<string, number>();
   /** The sites, named for the roles with which they begin. */
   readonly cluster: LocalCluster;
   readonly standby: LocalCluster;
@@ -293,6 +301,7 @@ export class Fleet {
         return await work(attempt);
       } catch (error) {
         if (this.#isEnded || performance.now() > deadline) throw error;
+        countByMessage(this.retryCauses, error as Error);
       }
       this.#retries += 1;
       await sleep(retryMs);
