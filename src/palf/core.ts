@@ -1,6 +1,6 @@
 /**
- * The consensus core of one replica of a log stream: `step(input, now) → effects`. Pure: no await, clock,
- * randomness or IO. It throws only for broken invariants, never because of a disk or another member.
+ * The consensus core of one replica of a log stream: `step(input, now, …) → effects`. Pure: no await,
+ * clock, randomness or IO. It throws only for broken invariants, never because of a disk or another member.
  *
  * A replica is a follower (`elector`: votes, leases and starting elections; `receiver`, `record-acceptor`:
  * adopting the leader's log and record), a candidate (`candidacy`), or the leader (`leadership`, with

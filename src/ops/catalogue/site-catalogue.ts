@@ -228,7 +228,10 @@ export class SiteCatalogue {
 
   readonly restoreUsers: CataloguePorts['restoreUsers'] = (...call) => this.#ports.restoreUsers(...call);
 
-  /** Cold handovers claim no epoch in the archive. Below theirs, a restored site's records would be stale. */
+  /**
+   * A switchover of a cold tenant raises its epoch without writing to the archive. A tenant that is restored
+   * from that archive must open above that epoch, or the other sites would ignore its records as outdated.
+   */
   async openAbove({ incarnation, epoch }: TenantRecord): Promise<void> {
     const { store } = this.#ports;
     await store.update();

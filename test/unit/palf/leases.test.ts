@@ -137,7 +137,7 @@ test.each([
   },
 );
 
-test('whoever restarts with whichever lease and is cut off, two never hold one', () => {
+test('two leaders never hold a lease together, even after a restart with another lease length', () => {
   for (let seed = 1; seed <= 40; seed++) {
     const arbiter = seed % 2 === 0 ? { arbiter: 'z' } : {};
     const rig = new PalfRig(seed, seed % 2 === 0 ? ['a', 'b'] : ['a', 'b', 'c'], [], {
