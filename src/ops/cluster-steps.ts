@@ -58,7 +58,8 @@ export function clusterProblems(cluster: ClusterInfo): Problem[] {
         `${name} is running without ${degraded.map(nodeId => addressOf(cluster, nodeId)).join(', ')} (degraded)`,
         'Bring the server back and its replica is upgraded automatically. Until then, new commits are stored only on the remaining replicas.',
       );
-    // If no replica has opened, the tenant's own status has the failure, and these only repeat it.
+    // If every replica has failed to open, the tenant's own status reports that failure. The problems below
+    // only repeat it, so they are marked with it as their cause.
     const hasFailed = replicas.length > 0 && present.filter(failureOf).length >= replicas.length;
     const marked = (problem: Problem): Problem => (hasFailed ? { ...problem, cause: 'replica' } : problem);
     steps.push(
@@ -84,7 +85,10 @@ export function clusterProblems(cluster: ClusterInfo): Problem[] {
   return steps;
 }
 
-/** The name stays taken until the drop, so neither a restore nor a new standby can come first. */
+/**
+ * The next step for a tenant that has lost all its replicas. The tenant keeps its name until it is dropped,
+ * so the operator must drop it before a restore or a new standby can use that name.
+ */
 export const noReplicaStep = (name: string): string =>
   `If another site has a standby, run obstandby failover ${name} --force there. Free its name here: obstandby tenant drop ${name} --force. ` +
   `If it has no standby, then take it from its archive: obstandby tenant undrop ${name}`;

@@ -86,7 +86,10 @@ const sessionChanges: ReadonlySet<string> = new Set([
   ...Object.keys(fleetOperations),
 ]);
 
-/** HTTP statuses of the errors that a route throws. Any other error is 400, or 503 if it is transient. */
+/**
+ * HTTP statuses of the errors that a route throws. Any other `ObError` is 400 if its kind is `invalid`, and
+ * 503 otherwise.
+ */
 const statuses: Partial<Record<ErrorCode, number>> = {
   OBS_API_UNAUTHORIZED: 401,
   OBS_API_LOGIN_EXPIRED: 401,
@@ -133,7 +136,7 @@ export class HttpApi {
     this.#backend = backend;
   }
 
-  /** Listens; resolves with the port. Throws OBS_SERVER_ADDRESS_IN_USE. */
+  /** Listens; resolves with the port. Throws OBS_SERVER_CANNOT_LISTEN. */
   async start(): Promise<number> {
     const { host, port } = this.#options;
     try {
@@ -284,6 +287,6 @@ export class HttpApi {
   }
 }
 
-/** Integers beyond 2^53 and bytes have no JSON form of their own. */
+/** JSON has no form for a bigint, so one is sent as a decimal string. */
 const jsonValue = (_key: string, value: unknown): unknown =>
   typeof value === 'bigint' ? value.toString() : value;

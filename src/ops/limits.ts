@@ -58,9 +58,11 @@ export const protectionEffectMs = 12_000;
 
 /** The metric of causes is renewed after this many intervals of the dashboard. */
 export const causeSampleIntervals = 20;
-/** A scrape waits this long for that, and then reports the previous causes. */
+/** A scrape waits this long for the metric of causes to be renewed, and then reports the previous causes. */
 export const causeScrapeMs = 250;
 /** `status` waits this long for a server to report its condition. */
 export const conditionCallMs = 500;
-/** `status` advises below this free disk space, which is before the alert at 2 GiB. */
+/**
+ * `status` warns when the free disk space is below this, so that it warns before the alert at 2 GiB fires.
+ */
 export const lowDiskBytes = 3_221_225_472;

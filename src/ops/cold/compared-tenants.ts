@@ -12,7 +12,10 @@ import type { StandbyArchives } from './standby-archives.ts';
 
 type List = (except: ReadonlySet<TenantId>) => Promise<readonly TenantInfo[]>;
 
-/** The server that reports a tenant may not have seen its latest entry yet. */
+/**
+ * Whether the status may be reused: it shows a healthy cold tenant, and agrees with the cold entry. The
+ * server that reported it may not have seen the latest entry yet, and its outdated status must not be kept.
+ */
 const isSettled = (info: TenantInfo, entry: ColdEntry): boolean =>
   info.cold === true &&
   info.writesRefused === null &&

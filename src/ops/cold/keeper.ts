@@ -43,9 +43,12 @@ export interface ColdKeeperOptions extends Pick<ColdWatermarksOptions, 'heedFail
 interface Link {
   /** The site that the route has led to. Null after a beat has failed. */
   reached: { readonly site: string; readonly route: SiteRoute } | null;
-  /** It outlasts the connection, so that a reconnection reads only the changes. */
+  /**
+   * The beat holds the position up to which the other site's changes have been read. It is kept when the
+   * connection fails, so that a new connection reads only the later changes.
+   */
   followed: { readonly site: string; readonly beat: Beat } | null;
-  /** Infinite while a round runs. */
+  /** When the next round of the beat may begin. Infinite while a round runs. */
   dueAt: number;
   /** Settles with the next round that begins. */
   awaited?: PromiseWithResolvers<void> | undefined;
@@ -162,17 +165,21 @@ export class ColdKeeper {
       return;
     const isOlder = ({ time }: ColdEntry, ms: number): boolean => wall - time > ms * 1_000;
     const entries = [...view.entries.values()];
-    // This server leads the sys tenant, so servers that seem to deny it a majority are only late with their
-    // heartbeats. A probe still ends the clearance of a tenant that has a replica here.
+    // This server leads the sys tenant, so a majority of the sys replicas is up. If the topology shows no
+    // such majority, the servers' heartbeats are only late. The tenants with a replica on this server then
+    // keep their records, or late heartbeats would wake them all. That is safe because this server still
+    // removes a primary's record when another site probes it (`LocalColdTenants.noteProbe`).
     const areLate = speakerOf(topology, sysTenantId) === null;
     const lacksMajority = ({ id }: ColdEntry): boolean =>
       speakerOf(topology, id) === null &&
       !(areLate && coldVoters(topology, id)?.includes(host.self) === true);
-    // After a restart, such a primary cannot open without its archive, and only its leader reports that.
+    // This primary cooled while its archive was unavailable, and the site has restarted since. It now needs
+    // the archive to open, and only a leader reports that, so the tenant is woken.
     const owesArchiveCheck = ({ role, owes, number }: ColdEntry): boolean =>
       role === 'PRIMARY' && owes?.archive === true && number <= table.site.run;
     await table.release(entries.filter(owesArchiveCheck));
-    // Another site may take a tenant without a majority for dead, so it loses its clearance.
+    // A tenant without a majority cannot answer another site, which may take it for dead and fail over. Its
+    // record is removed, so that it loses its clearance (the right to skip parts of the restart check).
     await table.release(
       entries.filter(each => lacksMajority(each) || (each.isPending === true && each.isDue === true)),
     );
@@ -181,7 +188,8 @@ export class ColdKeeper {
       each =>
         coldVoters(topology, each.id) === null || (each.isPending === true && isOlder(each, pendingMsMax)),
     );
-    // A wake during an outage could not check everything, and would need another when the outage ends.
+    // An audit waits until the tenant's paired site and archive are reachable. Otherwise it could not check
+    // everything, and the tenant would have to wake again when the outage ends.
     const isReachable = (each: ColdEntry): boolean =>
       (each.peer === null || isHeard(table.site, each.peer, wall)) &&
       (table.archives[watermarkKeyOf(each) ?? '']?.problem ?? null) === null;

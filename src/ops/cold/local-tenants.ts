@@ -72,8 +72,10 @@ export class LocalColdTenants implements ColdReports {
   }
 
   /**
-   * Another site asks for a cold primary, and takes it for dead if it has no leader for long. So its record
-   * goes now, and its clearance expires before then (W1). The other site repeats its request if this fails.
+   * Called when another site asks for a tenant. If a cold primary stays without a leader for long, that site
+   * takes it for dead and may fail over. A cold record lets the next leader skip parts of the restart check
+   * (its clearance), so this server removes the record now, and the clearance expires before such a failover
+   * (W1). If the removal fails, the other site's next request repeats it.
    */
   noteProbe(id: TenantId): void {
     const { host, view } = this.#options;
@@ -84,7 +86,10 @@ export class LocalColdTenants implements ColdReports {
       .then(() => this.#thawing.delete(id), host.onFatal);
   }
 
-  /** Looks at these tenants, or at all if something has changed that concerns them all. */
+  /**
+   * Wakes the cold replicas whose records are gone or due, and announces that their status may have changed.
+   * It visits only `changed`, unless a condition has changed on which the status of every tenant depends.
+   */
   review(changed: Iterable<TenantId>): void {
     const { host, registry, view, topology, isEnabled } = this.#options;
     const { head } = view;
@@ -97,7 +102,8 @@ export class LocalColdTenants implements ColdReports {
           isHeard(head, peer, host.clock.wall()),
         ]),
       head?.run,
-      // With an archive promise, reading the archive is what lets a restarted primary accept writes.
+      // A paired site may have promised to claim its failovers in the archive. A restarted primary may then
+      // accept writes once that archive has been read, so its status depends on those reads.
       head?.promised && [head.promised, head.checked, Object.values(head.archives).map(isArchiveRead)],
       head?.decisions?.map(({ time, sites }) => [time, sites]),
       host.siteLease.held?.isAssured,

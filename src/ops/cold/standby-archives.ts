@@ -27,7 +27,7 @@ export class StandbyArchives {
     this.#failures = new FailureLog(host, 'cold tenants');
   }
 
-  /** Uses the last check, without waiting. */
+  /** Returns the report with the current obstacle to a failover, from the last archive check. Never waits. */
   withObstacle<Report extends LeaderReport>(
     info: Report,
     { id, archived, givenTo, peer }: ColdEntry,
@@ -43,7 +43,8 @@ export class StandbyArchives {
     const problem = (own ?? promisedArchiveFailure(this.#host, peer))?.message;
     if (problem !== undefined)
       return { ...info, standby: { ...standby, obstacle: { kind: 'refused', problem } } };
-    // An obstacle from when the tenant cooled stands until its location has been read.
+    // The report may carry an obstacle from the time when the tenant cooled. It is kept until the archive's
+    // location has been read, because no newer result exists before that.
     return location === undefined ? info : { ...info, standby };
   }
 

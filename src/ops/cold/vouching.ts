@@ -81,7 +81,8 @@ export class Vouching {
     if (replica.kind !== 'cold' || replica.cold !== mark) return false;
     if (found !== undefined && found === (mark?.fingerprint ?? found)) return true;
     const context = { tenant: replica.file.tenant.name };
-    // A wake leaves the mark on disk, so after a start this is usual for a tenant that was warm.
+    // A wake does not remove the replica's cold mark from the disk. After a server start, a tenant that was
+    // warm therefore looks like a cold one with changed files. That is normal, so it is not a warning.
     if (host.cold().standing(id) === null)
       host.logger.info(context, 'a replica has changed since it was last cold; opening it');
     else host.logger.warn(context, 'the files of a cold replica have changed; opening it to check them');

@@ -58,8 +58,9 @@ export interface ColdWatermarkOptions {
 }
 
 /**
- * How often the notices are still read after the last cold tenant has left. Only successful rounds count,
- * because an outage of the archive also keeps the woken tenants from marking their wakes there.
+ * The number of rounds for which the notices are still read after the last cold tenant has woken. The paired
+ * site takes a tenant for cold until the tenant marks its wake in the archive, and may announce a failover
+ * meanwhile (Z10). Only successful rounds count, because an outage of the archive also delays those marks.
  */
 const lateRounds = closedTicketMs / watermarkRoundMs;
 
@@ -161,7 +162,8 @@ export class ColdWatermark {
       await this.#beginWriting(store, heeded);
       if (this.#rounds++ % rounds === 0) this.#scn = closedScn;
     } else if (this.tickets().join() !== this.#open.join()) {
-      // The next watermark overwrites the only sign that the archive was replaced.
+      // The tickets have changed, so a watermark is about to be written between rounds. The stored one is
+      // checked first: it is the only sign that the archive was replaced, and the write would destroy it.
       await this.#checkStored(this.#destination);
     }
     await this.#publish(store, watermarkRoundMs * rounds);
@@ -173,13 +175,19 @@ export class ColdWatermark {
     this.#stepAt = now + (isCrowded ? crowdedPublishGapMs : publishGapMs);
   }
 
-  /** A whole round has succeeded, so the tenants that cooled without this archive can use it (Z13). */
+  /**
+   * Wakes the tenants that cooled while this archive was unavailable, so that they archive the log that it
+   * lacks (Z13). Call it after a whole round has succeeded, which shows that the archive works again.
+   */
   wakeUnarchived(members: readonly ColdEntry[]): Promise<void> {
     const owing = members.filter(({ owes, isDue, isPending }) => owes?.archive && !isDue && !isPending);
     return this.#options.table.flag(owing, { isDue: true });
   }
 
-  /** This leadership has vouched for no tenant here, so it leaves the stored watermark as it is. */
+  /**
+   * Reads only the notices, for a location at which this root service has had no cold tenant. It has nothing
+   * to publish there, so it leaves the stored watermark as it is.
+   */
   async #listen(store: ObjectStore, now: number): Promise<void> {
     if (now < this.#listenAt) return;
     await this.#beginWriting(store, await this.#heedNotices(store));
@@ -187,14 +195,20 @@ export class ColdWatermark {
     this.#listenAt = now + watermarkRoundMs;
   }
 
-  /** Follows all of a round's reading, because a full or read-only archive still shows its notices. */
+  /**
+   * Deletes the heeded notices, and checks once that the archive is writable. Call it after all reads of a
+   * round: a full or read-only archive fails here, but its notices must still be heeded.
+   */
   async #beginWriting(store: ObjectStore, heeded: readonly string[]): Promise<void> {
     for (const key of heeded.slice(0, deletedNoticesMax)) await store.delete(key);
     if (!this.#isWritable) (await this.#options.open(this.#tenant, 'write'))?.release();
     this.#isWritable = true;
   }
 
-  /** If the archive was emptied or put back, its tenants wake, and their archivers repair it. */
+  /**
+   * Compares the stored watermark with the expected one. If the archive was emptied or replaced by an older
+   * copy, this wakes the tenants whose log it may lack, and their archivers repair it.
+   */
   async #checkStored({ store, mustBeMounted }: Destination): Promise<void> {
     const { clock, table, writer } = this.#options;
     const stored = await readWatermark(store, writer);
@@ -206,7 +220,7 @@ export class ColdWatermark {
           members.some(({ archive, time }) => archive !== null && time < clock.wall() - margin)
         : (stored?.scn ?? 0) < this.#published.scn - margin;
     if (isLost) {
-      // An unmounted archive looks empty too, but nothing can repair it.
+      // An unmounted archive looks empty too, but waking the tenants would not repair it, so this throws.
       await mustBeMounted();
       await table.flag(members, { isDue: true });
     }
@@ -225,7 +239,8 @@ export class ColdWatermark {
     );
     const ofEarlierRuns = unlisted.filter(({ number }) => number < table.site.run);
     await table.flag(ofEarlierRuns, { isUnlisted: true });
-    // An earlier root service had the time to list these, so the store has probably lost its last watermarks.
+    // These tenants cooled well after the stored watermark was written, under an earlier root service that
+    // had the time to list them. The store has probably lost its last writes, so the tenants are woken.
     const newer = unlisted.filter(
       each => stored !== null && each.time > stored.scn + margin && table.isInherited(each),
     );
@@ -236,9 +251,10 @@ export class ColdWatermark {
   }
 
   /**
-   * A primary whose archive another site has claimed wakes, and its restart check fences it. The paired
-   * site's failover claims nothing for its cold tenants, and names them all in one notice. Returns the
-   * notices that may be deleted.
+   * Acts on the notices that other sites have left in the archive, and returns those that may be deleted. A
+   * notice of a claim names one cold primary by its ticket. That primary is woken, and its restart check
+   * fences it. A failover of the paired site writes no claims for cold tenants, but names them all in one
+   * failover notice, which goes to `heedFailover`.
    */
   async #heedNotices(store: ObjectStore): Promise<readonly string[]> {
     const { table, view, writer, heedFailover } = this.#options;

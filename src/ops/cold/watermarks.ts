@@ -57,7 +57,11 @@ export class ColdWatermarks {
     }
   }
 
-  /** Any warm primary may have woken just before this leadership began, and a wake leaves no location. */
+  /**
+   * Watches the archive locations of the warm primaries too. Any of them may have woken just before this
+   * server began to lead the root service, and may still be named in a failover notice (Z10). A wake removes
+   * the cold record with its location, so the records do not show which locations need this.
+   */
   async watchWarm(): Promise<void> {
     const { host, view } = this.#options;
     for (let after: TenantId | undefined = sysTenantId; after !== undefined; ) {

@@ -18,7 +18,7 @@ import type { RouteFeed } from './route-feed.ts';
 const progressSchema = z.array(z.tuple([z.int(), z.int()]));
 export type ReadProgress = z.output<typeof progressSchema>;
 
-/** Release 0.1.0 names no tenants, and responds with all whatever is asked. */
+/** A server of release 0.1.0 sends no `tenants`, and ignores the field: it responds with all its tenants. */
 const progressRequest = z.object({ tenants: z.array(z.int()).optional() });
 
 export interface ClusterRelayOptions {
@@ -37,7 +37,10 @@ export class ClusterRelay {
   readonly #watched = new Set<NodeId>();
   /** The lag by server, then by tenant. */
   readonly #lagMs = new Map<string, Map<number, number>>();
-  /** The progress at which all servers were level, by tenant. It is forgotten at `#levelUntil`. */
+  /**
+   * By tenant, the SCN at which all replicas were last found to be equal. `measureLag` skips a tenant whose
+   * local replica is still at that SCN. The map is cleared at `#levelUntil`.
+   */
   readonly #level = new Map<number, number | undefined>();
   #levelUntil = 0;
 

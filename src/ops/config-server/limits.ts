@@ -1,10 +1,16 @@
 /** Fixed intervals and limits of the config server. */
 
-/** The pauses before the samples that follow a change of leader or role. The first gathers a burst. */
+/**
+ * After a change of leader or role, a tenant's route is sampled once after each of these pauses. The first
+ * pause lets a burst of changes share one sample.
+ */
 export const changeSamplePausesMs: readonly number[] = [5, 20, 50, 150, 400];
 /** The time limit of a request for the progress of another server's replicas. */
 export const progressCallMs = 1_000;
-/** Replicas that were level with an unchanged leader are asked again only at this interval. */
+/**
+ * If a tenant's replicas had all caught up with the leader, and the leader has not advanced since, their lag
+ * is measured again only at this interval.
+ */
 export const levelSampleMs = 10_000;
 /** The pause after a round grows by this much for each sampled tenant, up to the maximum. */
 export const tenantSampleMsPerTenant = 1;
@@ -13,7 +19,10 @@ export const tenantSampleMsMax = 5_000;
 export const sampledAtOnceMax = 5_000;
 /** Idle tenants that each round also samples, in rotation. */
 export const sweptTenants = 100;
-/** The minimum time between two catalogs, per listed tenant. */
+/**
+ * A catalog is the site's record with its list of tenants. After one is published, the sample that follows a
+ * change of leader or role publishes no other for this long, per tenant of the site.
+ */
 export const topologyMsPerTenant = 0.04;
 /** Interval at which expired links are removed. */
 export const pruneMs = 60_000;

@@ -102,7 +102,8 @@ export function rootServiceInfo(site: SiteRecord, clusterId: number, wallMicros:
       role: leader ? 'LEADER' : 'FOLLOWER',
       sql_port: parseAddress(site.servers.find(({ id }) => id === server)?.sqlAddress ?? '')?.port ?? 0,
     })),
-    // Roles belong to tenants. The root service of every site is its own primary.
+    // The protocol expects a role for the whole cluster, but here only tenants have roles. The response
+    // describes the root service, which is never a standby of another site.
     Type: 'PRIMARY',
     timestamp: wallMicros,
   };

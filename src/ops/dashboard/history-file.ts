@@ -6,8 +6,9 @@ import type { Logger } from '../../platform/logger.ts';
 import { LagHistory } from './lag-history.ts';
 
 /**
- * Each chunk takes a turn of the event loop, and a server's HTTP API opens only after the last one. Node's
- * default would be almost a turn for each warm tenant, and turns are slow while a site recovers.
+ * The output chunk size for decompression. Each chunk takes a turn of the event loop, and a starting server
+ * opens its HTTP API only after the last one. Node's default size would need almost a turn for each warm
+ * tenant, and turns are slow while a site recovers.
  */
 const chunkSize = 16 * 1_048_576;
 

@@ -48,7 +48,8 @@ export function overviewOf(
   { time, jobs, site, tenants, cluster, registered, siteNames: heard, proxies }: SiteStatus,
   trendOf: (tenant: TenantInfo) => TenantSummary['trend'],
 ): Omit<Overview, 'time' | 'intervalMs'> {
-  // A server that leads no tenant has not heard from the other sites itself.
+  // A server learns the names of other sites through the tenants that it leads, and it may lead none. The
+  // registered links supply the names that it lacks.
   const siteNames = {
     ...Object.fromEntries(registered.map(({ site }) => [site.id, site.clusterName])),
     ...heard,

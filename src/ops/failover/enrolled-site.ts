@@ -1,8 +1,10 @@
 /**
  * Driver of `role/observer/site-core.ts` for one enrolment, while this server leads the root service: renews
- * the lease with both grantors, answers the servers and the other site, and runs the failover.
+ * this site's lease with both grantors (the observer and the paired site), answers the servers and the paired
+ * site, and runs the failover.
  *
- * Must never act on a result of the core before `#settled` has passed it.
+ * Must never act on a result of the core before `#settled` has returned it. Until then, the state behind the
+ * result may not be durable, or this server may no longer lead.
  */
 import type { SiteFinding } from '../../api/site/site-types.ts';
 import type { TenantOutcome } from '../../api/tenant-batch.ts';
@@ -120,7 +122,11 @@ export class EnrolledSite {
     return this.#settled(this.core.confirms(revocation));
   }
 
-  /** Withdraws the assurance for a manual failover. `#consider` derives the revocation from its role row. */
+  /**
+   * Called by a manual failover. Withdraws this site's assurance (its statement to the observer that it has
+   * not replaced a primary of the other site), and returns the lease that the failover must wait for. This
+   * does not revoke that lease: `#consider` does so when it finds the failover in the tenant's role row.
+   */
   async revoke({ site, planOnly }: RevokeRequest): Promise<PeerLease | null> {
     const { core } = this;
     const { clock } = this.#ports;
@@ -128,7 +134,8 @@ export class EnrolledSite {
       this.#manualAt = clock.now();
       core.assure(false);
     }
-    // An unresponsive observer must not block an override. The next renewal that reaches it notifies it.
+    // The failover waits until the observer knows of the withdrawal, but not if the observer is unreachable,
+    // which would block an operator's override. The next renewal that reaches the observer then notifies it.
     const isTold = (): boolean => {
       const { observer } = this.#heard;
       if (core.state.phase !== 'on' || observer instanceof ObError) return true;
@@ -150,7 +157,10 @@ export class EnrolledSite {
     return this.#settled(answer);
   }
 
-  /** Resolves once a grantor has stored them. Throws OBS_FAILOVER_NO_CONSENT. */
+  /**
+   * A waiver voids a primary's promise to its standby, so that no automatic failover relies on the promise.
+   * Resolves once a grantor has stored the waivers. Throws OBS_FAILOVER_NO_CONSENT.
+   */
   async waive(waivers: readonly Waiver[]): Promise<void> {
     const { core } = this;
     for (const waiver of waivers) core.request(waiver);
@@ -237,7 +247,8 @@ export class EnrolledSite {
       if (answer.other !== undefined)
         this.#ports.sightings?.heard(core.peer.id, 'observer', sent.at - answer.other.silentMs);
       if (to === 'observer' && answer.outcome === 'unknown') core.forgotten();
-      // If this leader began after the readmission, it sees no revocation, only the time of the failover.
+      // This site owes a reinstatement if the other site has replaced it. A root service that started after
+      // this site got its lease back never sees the revocation, only a new time of the last failover.
       if (core.isRevoked || core.state.failedOverAt !== failedOverAt)
         this.#owesReinstatement = core.state.enrolment.reinstates;
       if (this.#mayReinstate && this.#undone === null) this.#work.wake();
@@ -258,7 +269,11 @@ export class EnrolledSite {
     return this.core.state.phase === 'off' ? null : assuranceReviewMs;
   }
 
-  /** Requires every server to honour the lease, so that a failover missing from the rows reports itself. */
+  /**
+   * Gives the assurance if no role row shows a failover against the other site. The rows miss a failover that
+   * begins after they are read, so every server must run a release whose manual failovers call `revoke` (see
+   * `canAssure`). If one has done so since the read began, the assurance is not given.
+   */
   async #reviewAssurance(): Promise<void> {
     const { core } = this;
     const { canAssure, store, clock } = this.#ports;
@@ -329,12 +344,14 @@ export class EnrolledSite {
   async #enforce(): Promise<null> {
     const { core } = this;
     if (core.state.phase !== 'starting') return null;
-    // After an interrupted command the other site may never enrol, leaving this one only the observer.
+    // The enrolment is enforced only once the other site has granted a lease. If the enabling command was
+    // interrupted, that site may never enrol, and this site's lease would depend on the observer alone.
     const { peer } = this.#heard;
     if (peer instanceof ObError || peer?.outcome !== 'granted') return null;
     const { observeOnly, others } = core.state.enrolment;
     if (!observeOnly) await this.#ports.askServers(true);
-    // From here on, every seal asks for its own waiver.
+    // From here on, a switchover requests its own waiver when it seals a primary. Earlier switchovers have
+    // none in this enrolment, so the epochs that they ended are waived now.
     const waivers = others === 'promote' ? pastWaivers(await this.#ports.store.rows()) : [];
     while (waivers.length > 0) await this.waive(waivers.splice(0, waiversPerRenewalMax));
     await this.#reviewAssurance();
@@ -365,7 +382,10 @@ export class EnrolledSite {
     return null;
   }
 
-  /** The tenants that the other site promoted are fenced by the time this one has its lease again. */
+  /**
+   * Reinstatement waits until this site has its lease again. The other site grants it only after every tenant
+   * that it promoted is fenced here, so no tenant is missed.
+   */
   get #mayReinstate(): boolean {
     const { core } = this;
     return this.#owesReinstatement && !core.isRevoked && core.remainingMs(momentOf(this.#ports.clock)) > 0;
@@ -395,7 +415,10 @@ export class EnrolledSite {
     return { subject: first.tenant, problem: `it could not be ${done}${more}: ${first.detail}`, nextStep };
   }
 
-  /** The first lease of a leadership is no news. */
+  /**
+   * Records the loss and the return of the lease. A new root service starts without a lease, so the first one
+   * that it obtains is not an event.
+   */
   #noteLease(): void {
     const isHeld = this.core.remainingMs(momentOf(this.#ports.clock)) > 0;
     if (this.core.state.phase === 'off') return;

@@ -221,7 +221,8 @@ export class FailoverControl implements AutoFailoverOperations {
     await this.#withObserver(routes.observer, link => link.register(enrolment, controlCallMs));
     await peer.ask({ kind: 'enrol', enrolment, after: there.last, observer }, peerCommandMs);
     await this.#enrol(enrolment, last, routes);
-    // The tenants make their promises in the next moments.
+    // The primaries promise their standbys only after the enrolment has begun. The command waits, for a
+    // bounded time, until the report is as good as the preview, so that it shows no passing obstacles.
     const promised = (all: readonly Takeover[]): number =>
       all.reduce((sum, { synchronous, bounded }) => sum + synchronous + bounded, 0);
     let info = planned;
@@ -305,7 +306,10 @@ export class FailoverControl implements AutoFailoverOperations {
     await this.#withObserver(observer, link => link.probe(controlCallMs));
   }
 
-  /** Judges the tenants by their modes, as observe-only mode does. */
+  /**
+   * Predicts what this site could take over. No promises exist before the enrolment, so the tenants are
+   * judged by their protection modes, as in observe-only mode.
+   */
   async #preview(from: Site, others: Enrolment['others']): Promise<Takeover | null> {
     const terms = { enrolment: { id: '', others, observeOnly: true }, peer: from.id };
     const plan = planFailover(await this.#ports.store.rows(), terms, () => null);

@@ -1,7 +1,8 @@
 /**
  * The site's automatic failover state in the sys tenant. Only the root service's leader opens it.
  *
- * Must never let a change pass an earlier one, or give one up: the core has already acted on it in memory.
+ * Must never store changes out of order, or drop one that has failed: the core has already applied each of
+ * them in memory, so a failed write is retried until the store is closed.
  */
 import { isSurvivable } from '../../base/errors.ts';
 import { type Clock, sleep } from '../../platform/clock.ts';

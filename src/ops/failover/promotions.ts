@@ -43,19 +43,25 @@ function forEach(
   );
 }
 
-/** An interrupted attempt leaves an undecided order, which is later withdrawn. Neither counts here. */
+/**
+ * Whether the role row is unchanged since the tenant was found eligible. An interrupted attempt at a cold
+ * failover stores an undecided order in the row, which is later withdrawn. Neither write counts as a change.
+ */
 const isAsJudged = (row: RoleRow, judged: RoleRow): boolean =>
   row.revision === judged.revision ||
   isDeepStrictEqual({ ...row, revision: 0, order: null }, { ...judged, revision: 0, order: null });
 
-/** The authority of a revocation over a site's failover. Its guards are the lease and the promises. */
+/**
+ * Authorizes a site's failover by the revocation of the other site's lease. That lease and the primaries'
+ * promises make it safe, so it overrides the checks of the old primary and of the archive.
+ */
 class AutomaticFailover implements Authority {
   readonly parallel = promotionsParallel;
   /** The tenants whose failover has begun, and those for which one may start. */
   readonly due: ReadonlyMap<string, RoleRow>;
   readonly #ports: FailoverPorts;
   readonly #core: SiteCore;
-  /** That of the term in which this pass began. */
+  /** The cold role changes of the root service term in which this pass began. */
   readonly #cold: ColdRoles | null;
   readonly #members: ReadonlyMap<string | undefined, readonly RoleRow[]>;
   readonly #terms: Omit<AutomaticOrder, 'waiver'>;
@@ -94,9 +100,10 @@ class AutomaticFailover implements Authority {
   }
 
   /**
-   * Each tenant without a result is then woken, which takes minutes for a page and holds up the later pages.
-   * So those get a second attempt (Z17). If this server no longer leads `sys`, reading them again throws, and
-   * leaves them to the next root service.
+   * Fails over a page of cold standbys without waking them. The caller wakes each tenant that has no result,
+   * which takes minutes for a page and holds up the later pages, so such tenants get a second attempt first
+   * (Z17). If this server no longer leads `sys`, reading their rows again throws, which leaves them to the
+   * next root service.
    */
   async changePage({ standbys, isLast }: Page): Promise<ReadonlyMap<string, Result>> {
     const results = await this.#order(standbys, isLast);
@@ -116,7 +123,8 @@ class AutomaticFailover implements Authority {
 
   #changeMember(name: string, group: GroupChange): Promise<unknown> {
     const members = this.#members.get(group.name) ?? [];
-    // Members that have started would block the other site's lease, so they abort if the rest may not follow.
+    // A group fails over only as a whole, and a member with an unfinished failover keeps the other site from
+    // getting its lease back. So if some member may not be promoted, the group is rolled back.
     const mayFinish = members.every(
       row => holdsWrites(row) || (this.due.has(row.tenant) && row.operation?.kind !== 'undo-activate'),
     );
@@ -142,7 +150,8 @@ export async function promoteTenants(
   const failover = new AutomaticFailover(ports, core, await ports.store.rows());
   const cold = await failover.coldStandbys();
   const warmCount = failover.due.size - cold.length;
-  // Where most tenants are cold, the others are those in use, and a listing would only delay them.
+  // Warm tenants are ordered by their last write, which takes a listing of all tenants. If most tenants are
+  // cold, the warm ones are all in use, and the listing would only delay their promotion.
   const needsOrder = warmCount > promotionsParallel && warmCount >= cold.length;
   const listed = needsOrder ? await ports.operations.tenants() : [];
   const lastWrites = new Map(listed.map(({ name, log }) => [name, log.endScn]));

@@ -93,7 +93,10 @@ export class FleetService {
     });
   }
 
-  /** Serves until the result is called. Fleets are read on first use, so they never delay a leader. */
+  /**
+   * Serves the fleets on this server until the returned function is called. They are loaded on first use, so
+   * that loading them never delays the start of the root service.
+   */
   lead(session: SysSession): () => Promise<void> {
     const links = new ProxyLinks(this.#options.clock, this.#options.random);
     let term: Promise<FleetTerm> | undefined;
@@ -116,7 +119,11 @@ export class FleetService {
     };
   }
 
-  /** All proxies report to every server with their token. Only one made for a proxy is ever revoked. */
+  /**
+   * Remembers which API token a proxy uses, so that deleting the proxy can revoke it. Every proxy reports to
+   * every server, so the root service knows it too. Only a token that was generated for a proxy (named
+   * `proxy-` and eight hex digits) is remembered, so no other token is ever revoked.
+   */
   noteToken(proxy: string, tokenName: string): void {
     this.#reportedTokens.delete(proxy);
     if (/^proxy-[0-9a-f]{8}$/.test(tokenName)) this.#reportedTokens.set(proxy, tokenName);

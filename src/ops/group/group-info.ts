@@ -8,7 +8,10 @@ import { isLeftOut } from '../../role/group/left-member.ts';
 import { isMember, missingMembers } from '../../role/group/membership.ts';
 import { holdsWrites, isUnfinished, type RoleRow } from '../../role/row.ts';
 
-/** Null unless the last failover of some member was one of the group. */
+/**
+ * The loss certificate of the group's latest failover. Null unless some member's last failover was part of a
+ * failover of this group.
+ */
 export function certificateOf(rows: readonly RoleRow[]): GroupCertificate | null {
   const all = rows.flatMap(({ certificate, group }) =>
     certificate?.groupCut?.group === group?.name ? (certificate ?? []) : [],

@@ -32,7 +32,7 @@ const changeTimeOf = ({ changeScn, log }: TenantInfo): number => changeScn ?? lo
 const isBackedUp = (tenant: TenantInfo): boolean =>
   (tenant.archive?.lastBackupTime ?? 0) > changeTimeOf(tenant);
 
-/** The log of a lagging standby ends before the tenant's last entry. */
+/** A lagging standby may lack the tenant's latest changes, so its log cannot show that the tenant is idle. */
 const hasAllLog = ({ role, standby }: TenantInfo): boolean =>
   role === 'PRIMARY' || (isInSync(standby, 'flush') && standby?.lag.flush.bytes === 0);
 
@@ -53,7 +53,8 @@ export function reportAtRest(tenant: TenantInfo, assignment: Assignment): RunRep
   if (needless !== null) return skipped(needless);
   if (tenant.cold !== true) return null;
   const { isBuiltIn, attemptError, failures } = scheduled;
-  // The tenant has cooled since that attempt, and each retry would wake it again.
+  // The previous attempt failed at the archive, and the tenant has cooled since. Each retry would wake it
+  // again, so the run ends with that attempt's error.
   if (attemptError?.code.startsWith('OBS_ARCHIVE_') === true) return failed(attemptError);
   if (!isBuiltIn) return null;
   const obstacle = whyPutOff(tenant, kind, reuse.since);
@@ -61,7 +62,10 @@ export function reportAtRest(tenant: TenantInfo, assignment: Assignment): RunRep
   return obstacle === null && isRetried(failures.count) ? null : failed(failures.error);
 }
 
-/** The pauses between the runs that wake the tenant double, up to a limit. */
+/**
+ * Whether a built-in job that has failed this many times in a row wakes its cold tenant again. The pauses
+ * between such runs double, up to a limit. The runs in between only repeat the last error.
+ */
 const isRetried = (failures: number): boolean =>
   Number.isInteger(Math.log2(failures)) || failures % failedRunsPerWakeMax === 0;
 
@@ -75,7 +79,8 @@ function whyNeedless(tenant: TenantInfo, { kind, keepMs, reuse }: Assignment, jo
     cold === true
   )
     return 'the tenant has not changed since this job last found nothing to do';
-  // A cold tenant's only fault is that its archive is away, which changes nothing in it.
+  // A fault in a warm tenant's archive makes the run necessary. For a cold tenant, a fault only means that
+  // the archive is unreachable, which does not change what the archive holds.
   if (archive === null || (archive.fault !== undefined && cold !== true)) return null;
   if (kind === 'backup')
     return isBackedUp(tenant) ? 'the tenant has not changed since its last backup' : null;
@@ -109,7 +114,10 @@ function whyUnchecked(tenant: TenantInfo, kind: JobKind, job: JobRecord, now: nu
   return `${isFirst ? 'it is cold' : 'it has not changed since its last check'}, and its turn comes every ${weeks} weeks`;
 }
 
-/** A tenant that is woken while its archive or its other site is away must wake again when that returns. */
+/**
+ * The reason to postpone a job of a cold tenant, or null. If the job woke the tenant while its archive or its
+ * other site is unreachable, the tenant would have to wake a second time when that outage ends.
+ */
 function whyPutOff({ archive, followers, standby }: TenantInfo, kind: JobKind, now: number): string | null {
   // Retention needs no free space, and may end the fault.
   const makesRoom = kind === 'retention' && archive?.errorCode === 'OBS_ARCHIVE_FULL';

@@ -38,7 +38,8 @@ const jobs: Readonly<Record<JobKind, Job>> = {
   async backup(operations, { name, role, logMode, standby, archive }, { reuse }) {
     if (logMode !== 'ARCHIVELOG') return notArchiving;
     if (archive?.state === 'SUSPEND') return skipped('archiving is paused');
-    // A backup of old data would make the primary skip its own.
+    // A site skips its backup if another site has just taken one. A lagging or delayed standby would back up
+    // old data, and the primary would then skip its own, current backup.
     if (role !== 'PRIMARY' && (!isInSync(standby, 'apply') || /\bDELAY=/.test(standby?.source ?? '')))
       return skipped('this standby is not in sync with its primary');
     try {
@@ -157,7 +158,8 @@ const newerKinds: ReadonlySet<JobKind> = new Set([
 export async function executeJob(operations: JobOperations, assignment: Assignment): Promise<RunReport> {
   try {
     const seen = await operations.tenant(assignment.tenant);
-    // A cold tenant looks dormant while its server has no current copy of the cold records.
+    // A cold tenant looks dormant while its server has no current copy of the cold records. To avoid waking
+    // it for nothing, the first attempts of a scheduled run fail on a dormant tenant and are retried.
     const isPatient = assignment.scheduled !== undefined && assignment.attempt <= patientAttempts;
     const tenant = seen.dormant === undefined || isPatient ? seen : await awakeStatus(operations, seen.name);
     // Without a leader, the role and the archive in this report are placeholders.

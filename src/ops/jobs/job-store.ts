@@ -63,7 +63,10 @@ export class JobStore {
     if (Math.abs(now - this.#sweptAt) >= historySweepMs * 1_000) await this.#sweep(now);
   }
 
-  /** A small site would take years to reach `runsMax`, and its sys tenant would grow all that time. */
+  /**
+   * Deletes the old scheduled runs that did not fail. The limit `runsMax` alone is not enough: a small site
+   * would take years to reach it, and its sys tenant would grow all that time.
+   */
   async #sweep(now: number): Promise<void> {
     this.#sweptAt = now;
     const old = `FROM __obs_schedule_run

@@ -4,12 +4,13 @@
 export const offerAgainMs = 2_000;
 
 /**
- * No scheduled run starts for this long after the scheduler has, or after the clock has jumped by more than
- * this. Until the next heartbeats, cold tenants look dormant and paired sites silent.
+ * No scheduled run starts for this long after the scheduler has started, or after the clock has jumped by
+ * more than this. Until the next heartbeats, cold tenants look dormant and paired sites look unreachable, so
+ * a run would judge its tenant by a wrong status.
  */
 export const settleMs = 3_000;
 
-/** How long the list of archived tenants is reused, for each of them: 5 s with 20,000. */
+/** How long the scheduler reuses its list of archived tenants, per tenant in it: 5 s with 20,000. */
 export const archivedValidMsPerTenant = 0.25;
 
 /** How long the scheduler may block the event loop while it parses the stored schedules. */
@@ -64,16 +65,20 @@ export const redisLockMs = 10_000;
 export const idleTenantMs = 3_600_000;
 /**
  * The built-in checks of an unchanged tenant repeat after this many weeks, or after more if the site would
- * otherwise check more tenants a week than its budget. A turn lasts long enough for a second occurrence.
- * The archive may be the only source for a damaged replica, and a replica the only one for a damaged archive,
- * so this must stay near the interval of the cold scrub.
+ * otherwise check more tenants a week than its budget. A tenant's turn lasts long enough for its job to come
+ * due twice. A damaged replica may be repairable only from the archive, and a damaged archive only from a
+ * replica. Damage to either must be found before the other is damaged too, so this interval must stay near
+ * that at which servers read their cold replicas (`scrubRotationHours`).
  */
 export const checkRotationWeeksMin = 4;
 export const checkedTenantsPerWeek = 3_500;
 export const checkTurnWeeks = 2;
 /** A built-in job that keeps failing wakes a cold tenant for at least one in this many runs. */
 export const failedRunsPerWakeMax = 8;
-/** How long the backup and the retention of a cold primary wait for its standby site. */
+/**
+ * The backup and the retention of a cold primary are postponed while its standby site is unreachable. They
+ * run anyway once that site has acknowledged nothing for this long.
+ */
 export const putOffMsMax = 14 * 86_400_000;
 
 /**

@@ -124,7 +124,8 @@ export class Scheduler {
   history(filter: JobHistoryFilter): Promise<JobRun[]> {
     const { tenant, kind, before, limit } = filter;
     return this.#withCore(async core => {
-      // A client may be waiting for a run that the stored history omits.
+      // The stored history omits a built-in job's repeated skipped runs, but a client may be waiting for one
+      // of them to end. So each job's last run is added from memory.
       const id = this.#tenants.find(({ name }) => name === tenant)?.id;
       const last = id === undefined ? [] : jobKinds.flatMap(each => core.resultsOf(id, each).lastRun ?? []);
       const known = [...core.activeRuns, ...last].filter(
