@@ -10,7 +10,10 @@ import type { ColdReports } from '../replica/host.ts';
 import type { TenantRegistry } from '../replica/lifecycle/tenant-registry.ts';
 import { replicasBehind } from './caught-up.ts';
 
-/** Anyone may call a probe, so a survey of the cluster serves all callers until this long after its end. */
+/**
+ * `/caught-up` surveys the whole cluster, and needs no token. To limit the load that callers can cause, they
+ * all share one survey while it runs, and for this long after it has ended.
+ */
 const surveyKeepMs = 1_000;
 
 /** `primary`: accepts writes now. `replica`: serves reads only, as a follower or a standby. */
@@ -65,7 +68,7 @@ export function addProbes(app: FastifyInstance, backend: () => ProbeBackend, clo
 export function servingRole(registry: TenantRegistry, name: string, cold?: ColdReports): ServingRole | null {
   const id = registry.replica(name)?.id;
   const coldState = id === undefined ? undefined : cold?.state(id, true);
-  // A cold tenant serves its first client, so a probe need not wake it.
+  // A cold tenant wakes when its first client arrives, so the probe reports it as served without waking it.
   if (coldState?.kind === 'following') return 'replica';
   if (coldState !== undefined) {
     const { role, writesRefused, awaited } = coldState.report;
@@ -73,11 +76,13 @@ export function servingRole(registry: TenantRegistry, name: string, cold?: ColdR
       ? 'primary'
       : 'replica';
   }
-  // A load balancer sends no client until this passes. It may probe every tenant, so it ranks below clients.
+  // A load balancer sends no client until this probe passes, so the probe itself must ask a dormant replica
+  // to open. A load balancer may probe every tenant, so the request has a lower priority than a client's.
   registry.want(name, 'peer');
   const tenant = registry.find(name);
   if (tenant === undefined || !tenant.replica.hasEngine || tenant.replica.problem !== null) return null;
-  // A fenced site holds transactions that the primary does not have. Only its leader knows that it is fenced.
+  // A fenced old primary may hold transactions that the new primary lacks, so it must not get readers either.
+  // Only the tenant's leader knows that it is fenced.
   if ((tenant.leadership?.role.view().row.fenced ?? null) !== null) return null;
   // A leader that has lost its lease is not active.
   return tenant.leadership?.serves === true && tenant.log.state().isActive ? 'primary' : 'replica';

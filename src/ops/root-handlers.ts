@@ -51,7 +51,7 @@ export interface RootHandlersOptions {
   readonly collation?: string | undefined;
   readonly scheduler: () => Scheduler;
   readonly site: () => SiteControl;
-  /** Those of all the root's services. */
+  /** The findings of all the services that run on the root service's leader. */
   readonly findings: () => readonly SiteFinding[];
   readonly opening: () => SiteOpening;
   readonly autoFailover: () => AutoFailoverOperations;
@@ -91,7 +91,8 @@ export class RootHandlers
     // The previous leader completed this same call, but lost its leadership before it could respond.
     if (this.#root.rootState.named(name)?.incarnation === incarnation) return;
     const supersedes = await this.#claim(name, { accepts: () => ifNotExists });
-    // A failover may have brought the tenant meanwhile.
+    // `#claim` waits for a running failover or site restore, so the tenant may exist here by now. It returns
+    // null if a paired site serves a tenant of this name, which satisfies IF NOT EXISTS too.
     if (supersedes === null || (ifNotExists && this.#exists(name))) return;
     await this.#root.tenants.createTenant({
       supersedes,
@@ -128,12 +129,14 @@ export class RootHandlers
     const { names } = this.#options.site().catalogue;
     const accepts = ({ incarnation }: { incarnation: string }): boolean => hasOrigin(incarnation, origin);
     const known = rootState.named(name);
-    // The closed copy of an earlier tenant answers for nobody.
+    // This site may still hold a copy of a tenant that the catalogue records as dropped, erased or
+    // superseded. Such a copy must not be reported as the result of a repeated sign-up.
     if (known?.status === 'NORMAL' && !names.hasEnded(known.incarnation)) {
       if (accepts(known)) return;
       throw new ObError('OBS_SERVER_TENANT_EXISTS', { tenant: name });
     }
-    // Otherwise a caller that tries both sites could create a primary of this name at each.
+    // Only the site at which the template is primary accepts a sign-up. Otherwise a caller that tries both
+    // sites could create a primary of this name at each.
     const confirm = async (): Promise<void> => {
       if (rootState.tenant(template).status !== 'NORMAL')
         throw new ObError('OBS_SERVER_TENANT_BUSY', { tenant: template });
@@ -162,7 +165,8 @@ export class RootHandlers
         if (!isObError(error, 'OBS_SERVER_TENANT_EXISTS')) throw error;
         throw new ObError('OBS_SERVER_TENANT_BUSY', { tenant: name }, error);
       });
-    // The exchange also tells the paired sites, so that a failover there can name the new tenant.
+    // `catchUp` exchanges catalogue changes with the paired sites. They learn of the new tenant that way, so
+    // that a failover there can name it.
     await names.catchUp();
   }
 
@@ -277,7 +281,8 @@ export class RootHandlers
       });
       if (info.protection?.isAwaited === true)
         throw new ObError('OBS_PROTECTION_STANDBY_IN_USE', { tenant: name, what: 'be dropped' });
-      // A site that was paired a moment ago may not have been called yet.
+      // The check below recognises paired sites by their ids. This site may not yet have called one that was
+      // paired a moment ago, and so may not know its id.
       if (withStandbys) await this.#options.site().catalogue.sites.meet();
       const connected = info.followers.filter(
         each => each.connected && !(withStandbys && this.#options.site().catalogue.sites.isPaired(each.site)),
@@ -423,7 +428,10 @@ export class RootHandlers
   readonly disableAutoFailover: AutoFailoverOperations['disableAutoFailover'] = request =>
     this.#options.autoFailover().disableAutoFailover(request);
 
-  /** A name that is taken at this site is refused when it is reserved, so the catalogue is not asked. */
+  /**
+   * Asks the catalogue whether the name is free; see `Names.claim` for the result. If a tenant of this site
+   * has the name, the catalogue is not asked, because the creation fails anyway when it reserves the name.
+   */
   async #claim(name: string, claim?: Claim): Promise<string[] | null> {
     return this.#exists(name) ? [] : this.#options.site().catalogue.names.claim(name, claim);
   }

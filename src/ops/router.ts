@@ -104,7 +104,10 @@ const forwardedCall = z.object({
   parameters: z.array(z.unknown()),
 });
 
-/** A server of an earlier release forwards CREATE TENANT without the id. */
+/**
+ * CREATE TENANT may be repeated at the next leader only if it carries an id, by which that leader recognises
+ * a tenant that the first attempt created. A server of an earlier release forwards it without the id.
+ */
 const identifiedCreation = z.object({ creationId: z.string() });
 
 /** How a statement of the root service fails if it is running when the leadership or its lease ends. */
@@ -148,7 +151,9 @@ async function forward(
 /** Runs a call that another server, or this one, forwarded here. */
 async function serve(options: RouterOptions, sealed: string, progress: Progress): Promise<unknown> {
   const call = parseBody(forwardedCall, decryptJson(options.box, 'operation', sealed));
-  // A group's change goes on after its caller has left, and needs the outcome of each member's step.
+  // `unlessStalled` ends the caller's wait when a full disk holds up a role change. `memberCommand` is
+  // exempt: its caller is the role change of a tenant group, which goes on after the operator has stopped
+  // waiting, and needs the real outcome of each member's step.
   const isBounded =
     call.verb === 'changeRoles' || (roleChanges.has(call.verb) && call.verb !== 'memberCommand');
   const run = (report: Progress): Promise<unknown> => runHere(options, call, report);

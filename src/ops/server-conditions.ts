@@ -91,7 +91,11 @@ export class ServerConditions {
     calls.onRequest('node.accept-clock', async () => clock.steady?.confirm());
   }
 
-  /** From now on, a step that gives this server the time of the others is accepted at once. */
+  /**
+   * When the system clock jumps (a step), the server keeps its old time until the step is confirmed or has
+   * lasted long enough. This starts a periodic check that confirms a step if the other servers' clocks agree
+   * with the new time.
+   */
   start(): void {
     if (this.#options.clock.steady !== undefined) this.#comparison.start();
   }
@@ -202,7 +206,10 @@ const diskFinding = (subject: string, freeBytes: number): SiteFinding => ({
   nextStep: diskStep,
 });
 
-/** A write can fail in the database file or a temporary one, which the tenant's own status does not show. */
+/**
+ * A full disk can fail a write to a database file or a temporary file. The tenant's own status does not show
+ * such a failure, so the full disk is reported for the server.
+ */
 const fullDiskFinding = (name: string, freeBytes: number): SiteFinding => ({
   subject: `server${name}`,
   problem: `its disk is full, with ${bytesText(freeBytes)} free`,

@@ -84,7 +84,9 @@ export class SiteOpening implements OpenOperations {
     const { clock, tenants } = this.#options;
     const began = clock.now();
     const read = async (): Promise<TenantInfo[]> => selectTenants(await tenants(), request.pattern);
-    // A decision is stored even if every closed tenant has an objection, so that this outlasts a restart.
+    // A tenant has an objection if a witness has shown that it must not open. Its leader would forget that at
+    // a restart, whereas a decision records it in `withheld`. So these tenants count as closed, and a
+    // decision is stored even if it can open none of them.
     const closed = idsOf(
       (await read()).filter(info => mayNeedDecision(info) || info.objection !== undefined),
     );
@@ -151,7 +153,10 @@ export class SiteOpening implements OpenOperations {
     }
   }
 
-  /** A witness that no tenant has any more is not excused either: it may be set up again. */
+  /**
+   * Removes the witnesses that respond again from all decisions. It also removes a witness that no tenant
+   * uses any more, because an operator may set it up again, and the old decision must not cover it then.
+   */
   async #endForReturned(): Promise<void> {
     const { decisions, probes, logger } = this.#options;
     const excused = new Set(decisions.all.flatMap(namesOf));

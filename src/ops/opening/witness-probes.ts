@@ -16,7 +16,7 @@ export interface Witness {
   readonly kind: 'sites' | 'archives';
   /** A site's id, or a location without keys. */
   readonly name: string;
-  /** One of its tenants, which stands for all. */
+  /** One tenant that has this witness. The probe for this tenant counts for all the others. */
   readonly tenant: TenantId;
   readonly responds: () => Promise<boolean>;
 }
@@ -64,7 +64,10 @@ export class WitnessProbes {
     return [...sites, { kind: 'archives', name: publicLocation(location), tenant: id, responds }];
   }
 
-  /** A site that refuses the login, or whose tenant has no leader, is there and could be promoted. */
+  /**
+   * A site counts as responding even if it refuses the login, or its copy of the tenant has no leader. Such a
+   * site is running and could be promoted, so it must not be reported as away.
+   */
   async #siteResponds(
     { id, name, incarnation }: StoredTenant,
     { site, route }: KnownFollower,
@@ -82,7 +85,10 @@ export class WitnessProbes {
     }
   }
 
-  /** Reads what the restart check reads. One tenant's damaged manifest is no outage of the archive. */
+  /**
+   * Reads the head of one tenant's manifest chain, as the restart check does. If that manifest is damaged,
+   * the archive has still responded, and must not be excused for all the other tenants.
+   */
   async #archiveResponds({ name, incarnation }: StoredTenant, location: string): Promise<boolean> {
     const host = this.#host;
     const { siteId, clock, random } = host;

@@ -1,6 +1,7 @@
 /**
- * The root service's part in knowing archives (H9). It sets up the archive of a new site, and exchanges ids
- * with the paired sites, so that a site knows an archive before it first uses it.
+ * A server uses a location only while it holds the archive whose id the site has stored for it (H9). This is
+ * the root service's part: it sets up the archive of a new site, and exchanges ids with the paired sites, so
+ * that a site knows an archive's id before it first uses that archive.
  *
  * Must never let another site change the id of a location that a tenant of this site has as its destination.
  */
@@ -13,7 +14,10 @@ import type { SysStore } from '../../sys/sys-store.ts';
 import { archiveSetUpRetryMs } from './limits.ts';
 import type { Pairing, SiteStore } from './site-store.ts';
 
-/** `isFirm` is false while no tenant archives there: the sender may have lacked the mount. */
+/**
+ * The archive ids that a site reports to a paired site. `isFirm` is false while no tenant archives at that
+ * location: the sender may have looked at a mount point whose file system was not mounted.
+ */
 export const sharedArchiveIds = z
   .array(z.object({ place: z.string().max(4096), id: z.string().max(64), isFirm: z.boolean() }))
   .max(256);
@@ -30,7 +34,10 @@ export class ArchiveKeeper {
   readonly setUps: BackgroundWork;
   readonly #options: ArchiveKeeperOptions;
   readonly #setUp: Periodic;
-  /** By site. Only a change is applied, so that two sites which disagree do not cause endless writes. */
+  /**
+   * The last report that was applied, by paired site. A report is applied only if it has changed, so that two
+   * sites which disagree about an id do not cause endless writes.
+   */
   readonly #heard = new Map<string, string>();
 
   constructor(options: ArchiveKeeperOptions) {
@@ -67,7 +74,8 @@ export class ArchiveKeeper {
       if (known?.id !== id && (await sys.archiveUsers(place)).hasTenants) continue;
       await sys.offerArchiveId({ place, id, origin: isFirm ? 'learned' : 'found' });
     }
-    // The pairing may name the other site's only archive by another path, whose mount is missing now.
+    // The pairing may name the other site's archive by a path that differs from the reported one, and that
+    // path may not be mounted now. If the other site has just one archive, this site expects its id there.
     const [only, ...others] = reported;
     if (archive !== null && only?.isFirm === true && others.length === 0) {
       const place = placeOf(archive);
@@ -77,7 +85,10 @@ export class ArchiveKeeper {
     this.#heard.set(site, text);
   }
 
-  /** Only at a new site: elsewhere an empty location may be the mount point of an archive that is in use. */
+  /**
+   * Sets up the default archive, but only at a new site, which has no pairings and no user tenants. At any
+   * other site, an empty location may be the mount point of an archive that is in use but not mounted.
+   */
   async #setUpDefault(): Promise<void> {
     const { site, sys, setUp } = this.#options;
     const { defaultArchive, pairings } = site.state;

@@ -1,6 +1,7 @@
 /**
  * The archive's part in role changes of cold tenants. Its requests are for a whole location, never for one
- * tenant.
+ * tenant. A standby is *level* if the archive has no log that the standby lacks. After a failover, a level
+ * standby may stay cold until its first use.
  *
  * Must never call a standby level whose archive has more log (Z9), or whose old primary could not learn of
  * the failover there (Z10).
@@ -60,7 +61,8 @@ export class ColdArchives {
         found.push(alike);
         continue;
       }
-      // The same path may be another directory on this site's machines.
+      // The same path may be another directory on this site's machines. So a tenant counts only if this site
+      // finds the tenant's objects at the location.
       const keys = await this.#using(location, 'read', store => listAll(store, tenantsPrefix));
       if (keys instanceof ObError) continue;
       const incarnations = new Set(keys.map(key => keyPartText(key.split('/')[2] ?? '')));
@@ -71,7 +73,10 @@ export class ColdArchives {
     return found.flat();
   }
 
-  /** For a decided failover. Finds the tenants that are level with their archive, and announces them. */
+  /**
+   * For a decided failover. Finds the tenants that are level with their archive, and names them in a notice
+   * there, from which the old primary's site learns of the failover.
+   */
   async review(standbys: readonly ColdStandby[]): Promise<ArchiveReview> {
     const level: ColdStandby[][] = [];
     const unread: ColdStandby[][] = [];
@@ -97,8 +102,9 @@ export class ColdArchives {
   }
 
   /**
-   * Whether the marker belongs to this record's cold period. The primary has no further entry up to the SCN
-   * of its last beat (Z5), so a marker of a longer log would be later than that.
+   * Whether the archive's marker was written when the tenant cooled with the log that this standby has. The
+   * last beat (this site's poll of the paired site's cold records) showed that the primary has no further
+   * entry up to the beat's SCN (Z5). So the marker of a longer log would have a later SCN than the beat.
    */
   isLevel({ peer, end }: ColdRecord, marker: ColdMarker | undefined): boolean {
     const beat = this.#options.store.cold.site.contacts[peer ?? ''];
@@ -137,14 +143,20 @@ export class ColdArchives {
     const level = standbys.filter(
       ({ record, row }) => !claimed.has(record.number) && this.isLevel(record, markers.get(row.incarnation)),
     );
-    // The marker names the site at which the tenant cooled as a primary. That may be this one.
+    // The notice must go to the site that is primary now. The marker names the writer of the site at which
+    // the tenant cooled as a primary. If that was this site (`record.archive` is set), the tenant has been
+    // handed over since, so the other site's writer is derived from its id instead.
     return Map.groupBy(level, ({ record, row, request }) => {
       const marker = record.archive === null ? markers.get(row.incarnation) : undefined;
       return marker?.writer ?? coldWriterOf(request.from.site, key);
     });
   }
 
-  /** A promotion requires the tenant's destination and a promised archive, unless its order skips them. */
+  /**
+   * Returns the standbys that can be promoted although their archive cannot be read. A promotion needs the
+   * archive if the tenant has a destination here, or if this site has promised the other one to claim its
+   * failovers there, unless the order has the `archive` override.
+   */
   async #withoutRequiredArchive(standbys: readonly ColdStandby[]): Promise<ColdStandby[]> {
     const { store } = this.#options;
     const isFree = async ({ record, row }: ColdStandby): Promise<boolean> =>

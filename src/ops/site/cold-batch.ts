@@ -1,6 +1,7 @@
 /**
- * An operator's role change of a site, for its cold standbys. For a failover, one standby of each page is
- * woken and promoted with every guard. Its probes, and the lease that it revokes, stand for the others.
+ * An operator's role change of a site, for its cold standbys, which it handles in batches (pages). For a
+ * failover, one standby of each page is woken and promoted with every guard. The standbys of a page share a
+ * primary site, so that promotion's probes, and the lease that it revokes, count for the others too.
  */
 import type { SiteRoleChange } from '../../api/site/site-types.ts';
 import { failedResult } from '../../api/tenant-batch.ts';
@@ -36,7 +37,10 @@ const siteRefusals: ReadonlySet<string> = new Set([
   'OBS_FAILOVER_NO_LEASE',
 ]);
 
-/** So does a promised archive that cannot be used at all. A damaged chain concerns only its own tenant. */
+/**
+ * This site may have promised to claim its failovers in an archive. If that archive cannot be used at all,
+ * the refusal holds for every tenant, as `siteRefusals` do. A damaged chain concerns only its own tenant.
+ */
 const isPromisedArchiveAway = ({ details, kind, code }: ObError): boolean =>
   details['isPromised'] === true &&
   (kind === 'unavailable' || /^OBS_ARCHIVE_(DENIED|NO_DESTINATION|PREFLIGHT_FAILED|READ_ONLY)$/.test(code));
@@ -69,7 +73,8 @@ export class ColdBatch {
   async change(standbys: readonly ColdStandby[], turns: Turns): Promise<ReadonlyMap<string, Result>> {
     const { cold, order } = this.#options;
     if (order.kind === 'failover') return new Map(await this.#failOver(standbys, turns));
-    // A refused tenant gets its result here, because waking it would need room as well.
+    // A tenant without a result would be woken for a warm switchover, which needs disk space as well. So a
+    // tenant that is refused for lack of space gets its failure here, and stays cold.
     const refusals = await cold.withoutRoom(standbys);
     const fit = standbys.filter(({ row }) => !refusals.has(row.tenant));
     const results = new Map(fit.length === 0 ? [] : await this.#switchOver(fit));
@@ -98,9 +103,12 @@ export class ColdBatch {
 
   async #failOver(standbys: readonly ColdStandby[], turns: Turns): Promise<[string, Result][]> {
     const { cold, order } = this.#options;
-    // The first one is woken for the check, unless a client has asked for it by then.
+    // `#checkSite` wakes and promotes the first standby, so only the others get a stored order. If a client's
+    // request has already started the first one's promotion, the check uses a later one.
     const others = standbys.slice(1);
-    // Unlike `--force`, the overrides never beat a claim that another site makes later.
+    // A stored order may be carried out much later. A forced failover overrules any claim in the archive,
+    // even one that another site has made in the meantime. So the order stores `--force` as overrides, which
+    // do not.
     const overrides = order.force ? (['primary', 'archive', 'unapplied'] as const) : order.overrides;
     const terms = { time: order.decidedAt, overrides };
     const check = (): Promise<SiteVerdict> => this.#checkSite(standbys, turns);
@@ -124,11 +132,13 @@ export class ColdBatch {
   /** Promotes one of the standbys, and returns what that shows about its primary's site. */
   async #checkSite(standbys: readonly ColdStandby[], turns: Turns): Promise<SiteVerdict> {
     const { order, isSourceSilent, promote } = this.#options;
-    // The probes of a tenant that has started may have begun before the orders were stored (Z3).
+    // The orders may be decided only on a probe that began after they were stored (Z3). A tenant whose
+    // promotion has already started may have probed earlier, so the check takes one that has not started.
     const witness = standbys.find(({ row }) => !turns.hasStarted(row.tenant));
     if (witness === undefined) return false;
     const name = witness.row.tenant;
-    // A site that responds may have lost only this tenant.
+    // If the primary's site responds, it may have lost only this tenant, and this promotion shows nothing
+    // about the others. So the site must also be unreachable, unless the operator overrides that guard.
     const silence = skips(order, 'primary') ? Promise.resolve(true) : isSourceSilent(name);
     const promotion = silence.then(() => promote(name));
     turns.adopt(name, promotion);
@@ -142,13 +152,17 @@ export class ColdBatch {
     }
   }
 
-  /** The results of those decided orders that need not be carried out before the command ends (Z9). */
+  /**
+   * Returns results for the tenants whose promotion may be carried out after the command has ended (Z9). The
+   * other tenants get no result here, so the command wakes and promotes them.
+   */
   async #deferred(
     standbys: readonly ColdStandby[],
     decided: readonly RoleRow[],
   ): Promise<[string, Result][]> {
     const { level, unread } = await this.#options.cold.review(idsOf(standbys));
-    // The unread ones wake in the background. Waiting for them would cost a timeout each, and gain no log.
+    // The tenants whose archive could not be read wake in the background. The command does not wait for them:
+    // each would run into a timeout at the same archive, and gain no log from it.
     const remarks = new Map([
       ...level.map(({ row }) => [row.tenant, ''] as const),
       ...unread.map(({ row }) => [row.tenant, '; its archive was not read'] as const),

@@ -55,7 +55,11 @@ const wanted = z
   .object({ token, oldEpoch: epoch, epoch })
   .refine(each => each.epoch - each.oldEpoch <= handoverEpochsMax);
 
-/** Equal tokens imply equal logs, and a tenant that wakes loses its token. */
+/**
+ * Asks the primaries' site to give up these cold tenants. Each is named by the random token that a primary
+ * and its standby both store when they cool. A tenant that wakes loses its token, so if the receiver still
+ * has the token, the two logs are equal.
+ */
 export const handoverRequest = z.object({
   kind: z.literal('hand-over'),
   address: z
@@ -89,7 +93,10 @@ export interface ColdRolesOptions {
   readonly addressOf: (site: string) => string | null;
   /** Tells a primary's leader that another site has claimed a newer epoch. */
   readonly fence: (id: TenantId, claim: { epoch: RoleEpoch; site: string }) => Promise<unknown>;
-  /** Resolves when a beat that begins after this call has ended. */
+  /**
+   * A beat is this site's poll of a paired site's cold records (`ops/cold/beat.ts`). Resolves when a beat
+   * that begins after this call has ended.
+   */
   readonly nextBeat: (site: string) => Promise<void>;
   /** Resolves when the servers that respond report the new roles. */
   readonly publish: () => Promise<unknown>;
@@ -158,7 +165,10 @@ export class ColdRoles {
     return (await askSite(peer, { kind: 'cool-primary', name })) === true;
   }
 
-  /** A standby's record is pending, and cannot be handed over, until a beat has shown that of its primary. */
+  /**
+   * The cold record of a standby that has just cooled is pending until a beat has shown its primary's record.
+   * Such a tenant cannot be handed over yet, so this waits for the next beat.
+   */
   async confirmRecords(peer: string): Promise<void> {
     const { view, nextBeat } = this.#options;
     await view.refresh();
@@ -172,7 +182,10 @@ export class ColdRoles {
     return entry?.asks === 'decided' && entry.isLevel !== true;
   }
 
-  /** The cold standbys among the tenants with these names. One whose archive may lack log needs a leader. */
+  /**
+   * The cold standbys among the tenants with these names. It leaves out a tenant that cooled during an outage
+   * (`owes`): its archive may lack log, for example, and only a leader can settle that.
+   */
   async standbys(names: ReadonlySet<string>, among?: readonly TenantId[]): Promise<ColdStandby[]> {
     const { table, view, clock, random } = this.#options;
     if (names.size === 0) return [];
@@ -187,8 +200,9 @@ export class ColdRoles {
 
   /**
    * Stores an order for each standby, and decides them if `check` then finds their primaries lost. Returns
-   * the rows of the decided ones, as promoted. A tenant that wakes meanwhile is left out. Only the last call
-   * of a failover waits for the other servers, because a hung one would delay every call.
+   * the rows of the decided ones, as promoted. A tenant that wakes meanwhile is left out. A failover may make
+   * several calls. Only the last (`isLast`) waits until the other servers report the new roles, because a
+   * hung server would otherwise delay every call.
    */
   failOver(
     standbys: readonly ColdStandby[],
@@ -274,7 +288,10 @@ export class ColdRoles {
     return isHeeded;
   }
 
-  /** The refusals of a switchover, by tenant name. A handover writes too little to notice a full disk. */
+  /**
+   * Returns a refusal, by tenant name, for each standby whose servers lack disk space. A handover writes too
+   * little to fail on a full disk, so without this check it would create a primary that cannot write.
+   */
   async withoutRoom(standbys: readonly ColdStandby[]): Promise<Map<string, ObError>> {
     const { votersOf, lackOfRoom } = this.#options;
     const refusals = new Map<string, ObError>();
@@ -300,7 +317,8 @@ export class ColdRoles {
           row.revision === judged.revision ? { ...row, handover: row.handover ?? request } : null,
         );
         const take = () => this.#failures.attempt('take tenants over', this.#take(peer, idsOf(page)));
-        // Giving up wakes all the remaining tenants, so one late response or lost connection is tolerated.
+        // If this loop gives up, all the remaining tenants are woken for a warm switchover. That is costly,
+        // so the request is repeated once after a late response or a lost connection.
         const primaries = (await take()) ?? (await sleep(clock, handoverRetryMs).then(take));
         if (primaries === undefined) break;
         rows.push(...primaries);
@@ -310,8 +328,9 @@ export class ColdRoles {
   }
 
   /**
-   * Waits until the giver could take the tenants back automatically (X7). This site's next beat stores the
-   * promises of the new epoch, and the giver's beat after that copies them. False if that did not happen.
+   * After a handover of protected tenants, waits until the old primary's site (`peer`) could take them back
+   * by automatic failover (X7). This site's next beat stores the protection promises of the new epoch, and
+   * the other site's beat after that copies them. Returns false if that did not happen in time.
    */
   async rearm(peer: string): Promise<boolean> {
     const { nextBeat, clock } = this.#options;
@@ -340,7 +359,8 @@ export class ColdRoles {
     await view.refresh();
     const ids = [...view.entries.values()].flatMap(each => (asked.has(each.token) ? each.id : []));
     const tokens = new Set<string>();
-    // A new row counts only once it is stored: its tenant may wake first.
+    // A tenant may wake before its new row is stored, and then it stays primary. So its token is returned
+    // only if `rewrite` reports the row as stored.
     const offered = new Map<string, string>();
     const stored = await table.rewrite(ids, (row, record) => {
       const request = asked.get(record.token);
@@ -367,8 +387,9 @@ export class ColdRoles {
   }
 
   /**
-   * Ends what no command drives. An undecided order is withdrawn. A decided one is delivered as soon as the
-   * old site responds, and so is a request whose response was lost.
+   * Finishes the role changes that no running command is working on. An undecided failover order is
+   * withdrawn. A decided order is sent to the old primary's site as soon as that site responds, and so is a
+   * handover request whose response was lost.
    */
   async settle(): Promise<void> {
     const { table, view } = this.#options;

@@ -212,7 +212,11 @@ export class Invitations implements InvitationOperations {
     return { secret, archiveKey };
   }
 
-  /** A site that joined has no such setting, and follows what the first site stored in the archive. */
+  /**
+   * Whether manifests may be pruned in the archive that the invited site would read. A site that itself
+   * joined by invitation does not set `archive.pruneManifests`. It follows what the first site stored in the
+   * archive, so the archive is read too.
+   */
   async #mayPrune(): Promise<boolean> {
     const { ports, store, logger } = this.#options;
     if (ports.prunesManifests) return true;
@@ -228,7 +232,7 @@ export class Invitations implements InvitationOperations {
         }
       } catch (error) {
         if (!isSurvivable(error)) throw error;
-        // Earlier releases admit a site while the archive is away.
+        // Earlier releases admit a site while the archive is unreachable, so this is no reason to refuse it.
         logger.warn({ code: error.code }, 'cannot tell whether the invited site can read the archive');
       }
     }

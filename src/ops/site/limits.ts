@@ -69,7 +69,10 @@ export const promiseReviewMs = 10_000;
 
 /** How often a new site tries again to store the id of its default archive. */
 export const archiveSetUpRetryMs = 30_000;
-/** How often a site stamps the archive that it shares. A copy of this age lacks the latest stamp. */
+/**
+ * How often a site writes a new stamp, a growing number, to the archive that it shares with a paired site. A
+ * copy of the archive that is older than this lacks the latest stamp, and so differs from the original.
+ */
 export const stampMs = 60_000;
 /** A switchover stops asking idle primaries to cool after this many failures in a row. */
 export const failedCoolingsMax = 3;

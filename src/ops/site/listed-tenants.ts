@@ -15,8 +15,10 @@ export const listedObstacle = z
   .catch(undefined);
 
 /**
- * Ordered by name. A replica that has restarted does not know that its tenant's creation was interrupted. The
- * root service removes such a tenant, and a standby of it would block the name at the paired site.
+ * Ordered by name. `unfinished` has the ids of the tenants whose creation or removal has not ended. They are
+ * listed without a role, so that the paired site creates no standby of them. Their own status is not enough:
+ * a replica that has restarted does not know that its tenant's creation was interrupted. The root service
+ * removes such a tenant, and a standby of it would block the name at the paired site.
  */
 export const listed = (tenants: readonly TenantInfo[], unfinished: readonly number[]): RemoteTenant[] => {
   let problems = 0;

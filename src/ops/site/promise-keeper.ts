@@ -1,6 +1,7 @@
 /**
- * Drives `role/fencing/archive-promise.ts` on the root service's leader. The messages travel with the lists
- * of tenants. Those are signs of life, so they never wait for the archive or for the sys tenant.
+ * Drives `role/fencing/archive-promise.ts` on the root service's leader. The messages about promises travel
+ * with the lists of tenants that paired sites exchange. A site takes that exchange as a sign that the other
+ * is alive, so building or receiving a message never waits for the archive or for the sys tenant.
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { ArchivePromiseInfo } from '../../api/site/site-types.ts';
@@ -60,8 +61,9 @@ export class PromiseKeeper {
   }
 
   /**
-   * Looks once whether each archive still has this site's stamp, so that `status` can tell whether a cold
-   * tenant would open on its word. `locationFor` adds the keys.
+   * A restarted primary may rely on the paired site's promise only if the archive has this site's latest
+   * stamp. This checks each archive until it finds the stamp, so that `status` can tell whether a cold tenant
+   * would open on the archive's response alone. `locationFor` returns the location with its keys.
    */
   start(locationFor: (site: string) => string | null): void {
     const { clock, siteId, table, withStore, onFatal } = this.#options;
@@ -141,15 +143,20 @@ export class PromiseKeeper {
       );
   }
 
-  /** It runs only while the paired site responds, so no failover there can go unnoticed meanwhile. */
+  /**
+   * Writes a new stamp if one is due. A stamp makes this site trust the location to show the paired site's
+   * failovers. This runs only while that site responds, so no failover there can go unnoticed meanwhile.
+   */
   async #stamped(peer: string, location: string, archive: VerifiedArchive): Promise<VerifiedArchive> {
     const { clock, siteId, withStore } = this.#options;
     const isDue = clock.now() - (this.#stampedAt.get(peer) ?? Number.NEGATIVE_INFINITY) >= stampMs;
     if (!isDue && archive.stamp > 0) return archive;
     this.#stampedAt.set(peer, clock.now());
-    // The clock keeps stamps growing after the sys tenant has returned to an older state.
+    // If the sys tenant returns to an older state, the stamp stored there is too low. Using the time of day
+    // keeps the new stamp above those already in the archive.
     const stamp = Math.max(archive.stamp + 1, clock.wall());
-    // The stamp is its own test. Opening for `write` would add a probe of nine requests, every minute.
+    // Writing the stamp shows whether the location is writable. Opening it for `write` would test that as
+    // well, with nine more requests every minute.
     const written = withStore(location, 'existing', store =>
       writeStamp(store, { writer: siteId, peer }, stamp),
     );

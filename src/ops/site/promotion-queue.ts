@@ -30,7 +30,10 @@ export class PromotionQueue {
   readonly #polls: Periodic;
   /** A manual and an automatic failover may overlap. */
   readonly #failovers = new Set<RunningFailover>();
-  /** How many polls named each tenant. A waiting client is in all, and a proxy's routine probe in few. */
+  /**
+   * How many polls named each tenant; the highest counts are promoted first. A tenant with a waiting client
+   * is named in every poll, and one that a proxy merely probes in only a few.
+   */
   readonly #asks = new Map<string, number>();
   readonly #demanded = new Set<string>();
   /** Each server's last response, or null while it is being polled. */

@@ -59,7 +59,9 @@ export function policyTasks(
     });
     const rank = ({ standby, policy }: Required<Inheritance>): number =>
       2 * strengthOf(policy) + Number(standby.site === chosen?.site);
-    // A mode in force would make commits wait for the new standby at once.
+    // If the tenant already has a mode above maximum performance, a move to another standby takes effect at
+    // once, and commits would wait for it to catch up. So the new standby must be connected and lack little
+    // log.
     const canProtect = ({ standby }: Inheritance): boolean =>
       stored.mode === 'maximum-performance' ||
       standby.site === chosen?.site ||
@@ -99,7 +101,9 @@ export class PolicyKeeper {
   #outdated: readonly SiteFinding[] = [];
   readonly #options: PolicyKeeperOptions;
   readonly #coldChanges: BackgroundWork;
-  /** Each pass ends the one before, whose plan may be out of date. */
+  /**
+   * Numbers the calls of `apply`. An earlier pass skips its remaining changes, because its plan may be stale.
+   */
   #pass = 0;
   #running: Promise<unknown> = Promise.resolve();
 
@@ -182,7 +186,8 @@ export class PolicyKeeper {
         await this.#coldChanges.attempt(async () => {
           names = new Set(await cold?.inherit(new Map(tasks.map(task => [task.id, task]))));
         });
-        // A failure of the sys tenant is no reason to wake every tenant.
+        // Cold tenants are changed in the sys tenant alone. If that failed, the code below would wake each of
+        // them, so the pass ends here and the next one tries again.
         if (this.#coldChanges.failures.size > 0) return;
         const warm = tasks.filter(({ name }) => !names.has(name));
         const outcomes = await runBatch(warm, change, { parallel: policyParallel, now: () => clock.now() });

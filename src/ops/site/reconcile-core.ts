@@ -95,8 +95,10 @@ function pairingPlan(
   const shared = new Set(
     listed.flatMap(({ incarnation }) => (incarnations.has(incarnation) ? incarnation : [])),
   );
-  // The issuing site starts following once a role change makes the other site primary of a shared tenant.
-  // It continues after the roles have returned, because a customer may have just signed up there.
+  // Whether this site creates standbys of the other site's primaries. At first only the site that used the
+  // credential does. The site that issued it starts once a role change makes the other site primary of a
+  // shared tenant. It continues after the roles have returned, because a customer may have just signed up at
+  // the other site, and that tenant needs a standby too.
   const follows =
     pairing.isFollower ||
     handovers?.tenantsFrom.has(pairing.site) ||
@@ -140,7 +142,10 @@ function pairingPlan(
   return { tasks, findings };
 }
 
-/** The other primary may be the one that this site has replaced. An unknown epoch is 0. */
+/**
+ * Whether the local primary's epoch is below that of the other site's primary. Without this test, the other
+ * one could be the old primary that this site has replaced. An unknown epoch is 0, and gives false.
+ */
 const isOlder = ({ roleEpoch }: TenantInfo, epoch: number): boolean => roleEpoch > 0 && roleEpoch < epoch;
 
 /** By incarnation, whether the sites that responded still have the primaries of the standbys here. */
@@ -156,8 +161,9 @@ export function listedSources({ state, local, remote }: Observation): Map<string
 }
 
 /**
- * Whether this standby has no primary if its copy at the paired site is a standby too. That copy may follow a
- * third site, unless it pulls from here, or this one is cold: cascaded standbys stay warm.
+ * The caller has found that the paired site's copy is a standby too. Returns whether that proves that the
+ * tenant has no primary. That copy could be following a third site, unless it pulls from here, or the local
+ * standby is cold: a cascaded standby never cools.
  */
 const followsOnly = (
   { role, switchoverStatus, standby, cold, followers }: TenantInfo,
@@ -263,7 +269,8 @@ function tenantsToArchive(
   );
   if (pairing.from === null) return taken.length > 0 && !stillFollows ? matching : taken;
   if (!stillFollows && handovers?.archiveFrom.has(pairing.site)) return matching;
-  // A lost site lists nothing.
+  // A site that is lost lists no tenants, so `taken` is empty after a failover from it. A promoted tenant
+  // then counts as taken over if it reports an archive, or if no standby here still follows that site.
   return taken.length > 0 || promoted.some(({ archive }) => archive !== null || !stillFollows)
     ? matching
     : [];
@@ -321,7 +328,8 @@ export class ComparisonPace {
 
   compared({ local, remote }: Omit<Observation, 'state'>, changes: number, now: number): void {
     const { min, max } = reconcileMsPerTenant;
-    // The catalogue does not show a new standby, which a protection policy waits for.
+    // A protection policy is applied once a comparison sees the tenant's new standby. The catalogue does not
+    // record a new standby, so a change in the number of listed tenants also shortens the interval.
     const listed = [...remote.values()].map(all => all.filter(({ role }) => role !== null).length).join();
     const isSame = changes === this.#last.changes && listed === this.#last.listed;
     this.#msPerTenant = isSame ? Math.min(max, 2 * this.#msPerTenant) : min;

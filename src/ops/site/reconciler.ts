@@ -208,9 +208,11 @@ export class Reconciler {
       await this.#perform(task);
       logger[kind === 'archive' ? 'debug' : 'info']({ tenant, task: kind }, 'reconciled a tenant');
     } catch (error) {
-      // The end of the term closes the stores under a running task, and the next leader plans it again.
+      // When this server stops leading the root service, its stores close while a task may still run. That
+      // failure is not reported, because the next leader plans the task again.
       if (this.#isStopped) return;
-      // The queue's warning covers all tenants with this cause, and names none.
+      // The queue logs one warning for all tenants that fail for the same cause, and names none of them. This
+      // line records the tenant.
       if (isSurvivable(error))
         logger.info(
           { tenant, task: kind, code: error.code },

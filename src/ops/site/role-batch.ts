@@ -135,8 +135,10 @@ export class RoleBatch {
     const last = new Map((command.movesColdLast ? cold : []).map(each => [each.row.tenant, each]));
     const early = candidates.filter(({ name }) => !last.has(name));
     const first = await change.run(planSiteChange(early, cold, 'command'));
-    // Reading them again adds the standbys that have cooled meanwhile, and renews the others. One that has
-    // woken keeps its place. The handover skips it, and it switches over afterwards.
+    // The second plan has the tenants that are left: in a switchover, the cold standbys. Reading the cold
+    // records again adds the standbys that have cooled during the first plan, and updates the others. A
+    // standby that has woken meanwhile stays in `last`; the handover skips it, and it switches over warm
+    // afterwards.
     const isLeft = ({ name }: { name: string }): boolean => !first.has(name);
     for (const each of await command.cooledStandbys(tenants.filter(isLeft))) last.set(each.row.tenant, each);
     const outcomes = await change.run(
@@ -162,7 +164,10 @@ export class RoleBatch {
   }
 }
 
-/** A member of a partly selected group is asked alone, and refuses with the command for its group. */
+/**
+ * A tenant group changes its role as a whole. If the command selects only some members, each is treated as a
+ * single tenant, and then refuses the change with an error that names the command for its group.
+ */
 function candidatesOf(
   selected: readonly TenantInfo[],
   all: readonly TenantInfo[],
@@ -178,7 +183,10 @@ function candidatesOf(
   }));
 }
 
-/** A refusal is final, and the operator has seen it. */
+/**
+ * Whether the tenant stays in the journal for `resume`. A tenant whose change was refused does not: the
+ * refusal is final, and the operator has seen it in the command's output.
+ */
 const isInterrupted = ({ error }: RoleChangeOutcome): boolean =>
   error !== undefined &&
   (error.kind === 'unknown' || error.details['stoppedAt'] !== undefined || isRetried(error, 'resume'));

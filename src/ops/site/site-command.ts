@@ -1,5 +1,6 @@
 /**
- * The authority of one operator's command over a site's role change: what the command means for each tenant.
+ * Decides what one operator's command for a whole site means for each tenant. It is the `Authority` of
+ * `site-change.ts`, which decides when each tenant has its turn.
  *
  * Must never resume the command for a tenant whose epoch has changed since: that would be an unrequested role
  * change.
@@ -146,7 +147,9 @@ export class SiteCommand implements Authority {
     if (this.#failedCoolings >= failedCoolingsMax) return false;
     const hasCooled = await this.#failures.attempt('cool an idle tenant', cold.cool(peer, info));
     this.#failedCoolings = hasCooled === undefined ? this.#failedCoolings + 1 : 0;
-    // After a timeout it may still be cooling, so it too waits for the second plan, which looks again.
+    // If the request failed (undefined), for example by a timeout, the primary may still be cooling. The
+    // tenant is then left to the second plan, like one that has cooled, and that plan reads the cold records
+    // again.
     if (hasCooled !== false) this.#cooledAt.add(peer);
     return hasCooled !== false;
   }
@@ -198,7 +201,8 @@ export class SiteCommand implements Authority {
     const now = owed === null ? info : await awakeStatus(operations, info.name);
     if (owed !== null && entry?.epoch !== 0 && now.roleEpoch === entry?.epoch)
       return this.#promote(now, owed, roles);
-    // Without the epoch that the operator saw, it is unknown whether the command still applies.
+    // The tenant had no leader when the command began, so the journal may not have its true epoch. `resume`
+    // then cannot tell whether the roles have changed since, and leaves the decision to the operator.
     if (
       journal !== null &&
       (entry?.epoch === 0 || entry?.wasDormant === true) &&
@@ -223,7 +227,8 @@ export class SiteCommand implements Authority {
     if (why !== null) return skipped(why);
     const silent = await this.#silentSource(info);
     if (kind === 'switchover') {
-      // A slow link fails the probe although it carries the log.
+      // On a slow link the probe can fail although the standby still receives log. So a failed probe refuses
+      // the switchover only if the standby is not following its source either.
       const isFollowing = info.standby?.transport === 'network' && info.standby.syncStatus === 'NORMAL';
       if (silent !== null && !isFollowing && info.switchoverStatus === 'NORMAL')
         throw new ObError('OBS_SITE_SOURCE_SILENT', { address: silent.addresses });
@@ -252,7 +257,11 @@ export class SiteCommand implements Authority {
   }
 }
 
-/** An override reflects what the operator knew then. The primary may return, so it is always probed. */
+/**
+ * Returns the interrupted command as `resume` repeats it. Its overrides reflect what the operator knew at the
+ * time, so they expire after `overridesValidMs`. The `primary` override is never kept, because the primary
+ * may have returned since, and must be probed again.
+ */
 function resumed(journal: BatchJournal, now: WallMicros): Order {
   const request = { ...journal.request, decidedAt: journal.startTime };
   const ageMs = Math.abs(now - journal.startTime) / 1_000;
@@ -324,7 +333,10 @@ function resultOf(steps: readonly StepReport[], done: string): Result {
   return { state: 'incomplete', detail: `${done}; step ${last.step} failed: ${last.detail}` };
 }
 
-/** A standby that the interrupted switchover would have taken along at its end. */
+/**
+ * Whether the standby was created after the interrupted switchover began, and matches its pattern. The
+ * switchover would have included it at its end, but the journal does not list it.
+ */
 const isNewcomer = (info: TenantInfo, { request, startTime }: BatchJournal): boolean =>
   request.kind === 'switchover' &&
   info.createTime > startTime &&
