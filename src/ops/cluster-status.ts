@@ -125,7 +125,8 @@ export class ClusterStatus {
       const { tenantId, status } = entry;
       const report = best.get(tenantId);
       if (status !== 'NORMAL') {
-        // A replica does not know that its tenant is unfinished, and may yet be removed.
+        // Only the topology knows that a tenant is being created or dropped. Its replica may report NORMAL
+        // and still be removed, so the topology's status replaces the reported one.
         if (report?.info.status === 'NORMAL')
           best.set(tenantId, { ...report, info: { ...report.info, status } });
       } else if (tenantId !== sysTenant.id && report === undefined)
@@ -242,7 +243,8 @@ export class ClusterStatus {
         all.push(...infos);
         after = (isLast ? only?.at(-1) : infos.at(-1)?.tenantId) ?? end;
         if (after >= end) return all;
-        // This server answers itself without I/O, and must renew its leases between the pages.
+        // A request to this server itself involves no I/O, so the loop would never yield. It yields between
+        // pages, so that the server can renew its leases.
         if (node === self) await setImmediate();
       }
     };

@@ -33,7 +33,7 @@ export async function unlessStalled<Result>(
     const before = reports;
     const ended = await within(clock, stalledChangeMs, work);
     if (ended !== undefined) return ended.result;
-    // A disk that fails or hangs is reported by the logs that write to it.
+    // If the free space cannot be read, the wait continues. The logs report a disk that fails or hangs.
     const reading = freeBytes().catch(() => undefined);
     const free = await within(clock, freeSpaceWaitMs, reading);
     if (reports > before || free === undefined || free >= switchoverRoomBytes) continue;

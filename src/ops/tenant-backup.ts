@@ -30,7 +30,10 @@ interface ReadArchive extends InspectedArchive {
   readonly head: ChainHead | null;
 }
 
-/** A retry waits for the attempt that is still running, and then finds its backup. */
+/**
+ * A caller may retry while its first request is still running. Requests that allow reuse run one at a time
+ * for each tenant, so that the retry finds the first request's backup instead of taking another.
+ */
 const turns = new WeakMap<UserTenant, SerialQueue>();
 
 export function backUpTenant(
@@ -57,7 +60,9 @@ export async function backUpIfRecycled(
   if (beginLsn === 0 || userTenant.role.view().row.role !== 'PRIMARY') return;
   const reuse = { since: wallMicros(0), standbySince: null };
   try {
-    // Until the archive has recorded a gap, a backup from before the gap seems to be enough.
+    // Recycled log may have left a gap in the archive. Until the archiver has recorded that gap, a backup
+    // from before it looks restorable and would be reused. So the archiver must first pass the start of the
+    // log.
     await userTenant.archive.flushTo(lsn(beginLsn + 1), archiveSealMs);
     await backUpTenant(host, userTenant, { location, reuse, progress: () => {} });
   } catch (error) {
@@ -90,7 +95,8 @@ async function backUp(
   return withHostStore(host, { location, access, isOneOff: !isOwnDest }, async store => {
     const archive = { store, tenant: { name, incarnation, stream: userLogStream }, clock: host.clock };
     const wanted = reuse && (await widened(host, userTenant, reuse));
-    // The chain is read once, and after the backups, so that it has their log.
+    // List the backups before reading the manifest chain. A chain that was read first might lack the log of a
+    // backup that finished in between, and that backup would not look restorable.
     const recent = wanted
       ? await recentBackups(archive, Math.min(wanted.since, wanted.standbySince ?? Infinity))
       : [];
@@ -98,8 +104,8 @@ async function backUp(
     if (isShared && head === null)
       throw new ObError('OBS_ARCHIVE_NOT_RUNNING', { tenant: name, why: 'only the primary archives' });
     const found = wanted && (await reusable({ ...archive, head }, host.siteId, wanted, recent));
-    // A backup starts at the last checkpoint. A restore downloads all later log, and retention deletes only
-    // earlier log.
+    // A backup starts at the last checkpoint. A restore downloads all log after that point, and retention can
+    // delete only log before it. A new checkpoint therefore shortens restores and lets retention free more.
     if (found === undefined) await userTenant.engine.checkpoint();
     const record = found ?? (await write(host, userTenant, { ...archive, head }, progress));
     if (isOwnDest) userTenant.leadership?.archive.noteBackup(record.wall);
@@ -139,7 +145,11 @@ async function headOfOtherSite(
   }
 }
 
-/** The primary defers to any standby. Among standbys the lowest site id wins, to avoid mutual deferral. */
+/**
+ * Returns a restorable backup that makes a new one unnecessary: one taken after `since`, or a recent one of a
+ * preferred site. The primary prefers any standby's backup. A standby prefers only those of standbys with a
+ * lower site id, because two standbys could otherwise each rely on the other.
+ */
 async function reusable(
   archive: ReadArchive,
   siteId: string,

@@ -184,7 +184,8 @@ export class TenantHandlers implements LocalOperations {
     await mustKeepConfirming(this.#host, userTenant, stored);
     await userTenant.pull.setSource(stored);
     const { row } = userTenant.role.view();
-    // The role manager controls pulling in a role change: a failover sets a bound that its rollback removes.
+    // During a role change only the role manager may start the puller, because a failover sets a bound on the
+    // log, which its rollback removes.
     if (row.role === 'STANDBY' && !isUnfinished(row) && !isUncounted(row)) await userTenant.pull.start();
   }
 
@@ -243,7 +244,9 @@ export class TenantHandlers implements LocalOperations {
     if (row.switchoverStatus !== 'SWITCHING TO PRIMARY') refuseUnfinished(row);
     userTenant.role.openAnyway();
     await untilWritable(this.#host, userTenant);
-    // Do this even if the tenant was open: `standby forget` lets an older copy pass its restart check.
+    // `markOpened` appends an entry by which later restart checks tell this primary from an older copy. It is
+    // needed even if the tenant was already open, because an older copy can pass its restart check after
+    // `standby forget`.
     if (row.switchoverStatus === 'NORMAL') await userTenant.lead().markOpened();
   }
 
@@ -417,7 +420,7 @@ export class TenantHandlers implements LocalOperations {
     const result = await sharedProbe.during(silentSite, () =>
       role.command({ kind: 'activate', operationId, ...options }, progress),
     );
-    // The row may hold the certificate of an earlier failover.
+    // A run that only verifies creates no certificate. One in the row would belong to an earlier failover.
     if (options.verify) return { certificate: null, steps: steps(result) };
     const damage = tenant.replica.damageInfo;
     return {
@@ -428,7 +431,10 @@ export class TenantHandlers implements LocalOperations {
     };
   }
 
-  /** A standby that was promoted without the site's lease would acknowledge nothing. */
+  /**
+   * With automatic failover, a primary acknowledges commits only while its site holds the site lease. This
+   * refuses to promote a standby without that lease, because the new primary could acknowledge nothing.
+   */
   async #mustHaveLease(row: RoleRow): Promise<void> {
     if (row.role === 'STANDBY' && !isUnfinished(row) && !(await this.#host.siteLease.isHeldAfterRenewal()))
       throw new ObError('OBS_FAILOVER_NO_LEASE', { tenant: row.tenant });
@@ -471,7 +477,8 @@ export class TenantHandlers implements LocalOperations {
     for (const poll of protection.polls) {
       const { standby, request } = poll;
       if (request.hasGroups !== true) {
-        // The poll may be older than the last upgrade there.
+        // The standby's site may have been upgraded since it sent this poll. Answering the poll makes the
+        // standby send a new one, which the next check sees.
         poll.answer();
         return `${about(standby.site)} runs a release without groups`;
       }

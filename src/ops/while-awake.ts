@@ -62,7 +62,7 @@ async function reach(host: TenantHost, tenant: UserTenant, stage: WakeStage): Pr
   await waits.until(tenantOpenMs, () => leader.isClosed || replica.problem !== null || hasTakenRole(leader));
   if (stage === 'serving') return;
 
-  // The connections between sites report no changes to the replica.
+  // `waits` is not notified when a connection to another site changes, so the waits below poll.
   await waits.until(standbyReturnMs, () => leader.isClosed || !awaitsSource(leader), admitPollMs);
   if (stage === 'following' || !leader.serves) return;
 
@@ -72,7 +72,10 @@ async function reach(host: TenantHost, tenant: UserTenant, stage: WakeStage): Pr
   await waits.until(standbyReturnMs, () => leader.isClosed || standbys.every(isConnected), admitPollMs);
 }
 
-/** True also once it has a reason why it cannot, such as a restart check that gets no response. */
+/**
+ * Whether a woken leader has taken up its role as primary or standby. Also true once it is known that it
+ * cannot, for example because its restart check gets no response, so that the caller stops waiting.
+ */
 function hasTakenRole(leader: TenantLeader): boolean {
   if (leader.isTakingRole) return false;
   const { pull } = leader;
@@ -82,7 +85,10 @@ function hasTakenRole(leader: TenantLeader): boolean {
   return row.role === 'PRIMARY' ? !isSettling(leader) : row.role !== 'STANDBY' || pull.status() !== null;
 }
 
-/** A standby learns from its source's first report whether commits wait for it. */
+/**
+ * Whether a woken standby should still wait for its source's first report. That report tells the standby
+ * whether the primary's commits wait for it.
+ */
 function awaitsSource({ pull, standbyProtection, role }: TenantLeader): boolean {
   const { row } = role.view();
   const pulling = pull.status();
@@ -95,6 +101,7 @@ function awaitsSource({ pull, standbyProtection, role }: TenantLeader): boolean 
     pull.session.connection !== null ||
     status === 'NOT AVAILABLE' ||
     status === 'WAIT LOG STREAM CREATED';
-  // One failed login must not lift the guards of a standby that confirms commits.
+  // A standby whose stored mode makes commits wait for it is given the full wait, even after a failed login.
+  // Otherwise the operation would run without the report, and bypass the guards that depend on it.
   return isConnecting || protectionOf(row).mode !== 'maximum-performance';
 }

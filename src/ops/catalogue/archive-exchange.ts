@@ -27,7 +27,10 @@ export class ArchiveExchange {
   readonly reads: BackgroundWork;
   readonly #ports: CataloguePorts;
   readonly #windows: RetentionWindows;
-  /** The number up to which each location has this site's records. An unlisted one is read and compared. */
+  /**
+   * By location: the entry number up to which that archive has this site's records. If a location is not
+   * listed, the next write first reads its catalogue and compares the records.
+   */
   readonly #written = new Map<string, number>();
   readonly #read = new Map<string, { readonly keys: ReadonlySet<string>; readonly at: number }>();
   #owed = new Map<string, readonly StoredEntry[]>();
@@ -80,7 +83,10 @@ export class ArchiveExchange {
     return all.filter(location => location !== null);
   }
 
-  /** Adds the credentials that this site has for a location, which another site has named. */
+  /**
+   * Records name an archive without its credentials. Returns this site's own location for the same place,
+   * which includes them, or the name unchanged if this site has none.
+   */
   withKeys(name: string): string {
     return this.siteLocations.find(location => placeOf(location) === placeOf(name)) ?? name;
   }
@@ -146,10 +152,12 @@ export class ArchiveExchange {
     const relevant = new Catalogue(records).records.filter(record => {
       const copies = store.copiesOf(keyOf(record));
       const isKnown = copies.length > 0 || store.entry(keyOf(record)) !== undefined;
-      // The right to write an archive is not the right to delete a primary.
+      // Anyone who can write to the archive can put a drop or an erasure there. This site ignores such a
+      // record if it has the tenant's primary, even a fenced one.
       if (endedIn(record) !== null && copies.some(each => each.isPrimary || each.isFenced)) return false;
       if (record.kind === 'erased') return isKnown || from === null;
-      // Unrelated sites may share the location.
+      // Unrelated sites may share the location. For a pairing with a network address, this site therefore
+      // learns only the paired site's records, and those that it already has an entry or a copy for.
       return (
         isKnown ||
         (from === null ? record.site !== siteId : record.site === (id ?? store.links.get(site)?.id))
@@ -159,7 +167,11 @@ export class ArchiveExchange {
     this.#read.set(site, { keys, at: clock.now() });
   }
 
-  /** Like `read`, for a site that may be lost. An unresponsive archive delays only the first failovers. */
+  /**
+   * Reads the archive of a paired site that may be lost, and waits at most `refreshWaitMs` for it. After a
+   * read has failed, callers no longer wait unless `retry` is 'now', so that an unresponsive archive does not
+   * delay the failover of every tenant.
+   */
   async refresh(pairing: Pairing, retry: 'when-due' | 'now' = 'when-due'): Promise<void> {
     const { clock, onFatal } = this.#ports;
     const { site, archive, reportedArchive } = pairing;
@@ -176,7 +188,8 @@ export class ArchiveExchange {
 
   #plan(): void {
     const { store, clock } = this.#ports;
-    // A write in progress would mark its location as complete again.
+    // An archive that was replaced by an older copy may lack records, so all locations are compared again.
+    // This waits until no write is running, because a write marks its location as up to date when it ends.
     const isSuspect = store.wasArchivePutBack && this.writes.running.size === 0;
     if (isSuspect || clock.now() - this.#auditedAt >= auditMs) {
       store.wasArchivePutBack &&= !isSuspect;

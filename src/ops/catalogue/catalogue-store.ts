@@ -106,13 +106,15 @@ export class CatalogueStore {
   readonly #entries = new Map<string, StoredEntry>();
   readonly #copies = new Map<string, readonly Copy[]>();
   readonly #incarnations = new Map<number, string>();
-  /** The incarnations whose entries and marks have yet to follow a change. */
+  /**
+   * The incarnations that have changed, and whose entries and drop marks (see `mark`) are not updated yet.
+   */
   readonly #stale = new Set<string>();
-  /** The last change of the rows that was read. Null until everything has been. */
+  /** The number of the last row read from `__obs_catalogue_change`. If null, the next scan reads all rows. */
   #scanned: number | null = null;
   #rescanAt = Number.POSITIVE_INFINITY;
   #scannedConfig: SharedSettings | null = null;
-  /** The record of a site has changed, on which the windows of the primaries depend. */
+  /** A site's record has changed. Retention windows depend on it, so the next scan revisits every tenant. */
   #isSiteChanged = false;
 
   constructor(options: CatalogueStoreOptions) {
@@ -180,7 +182,11 @@ export class CatalogueStore {
     );
   }
 
-  /** While that site ran release 0.4.0, it stored this site's record without the configuration. */
+  /**
+   * A site on release 0.4.0 stores this site's record without its configuration. When the other site's record
+   * shows that it was upgraded, this site raises the version of its own record, so that the other receives
+   * and stores it again.
+   */
   #repeatedFor({ site, config }: SiteRecord): Entry[] {
     const [own, known] = [this.site(this.#options.siteId), this.site(site)];
     const isUpgraded = known !== undefined && known.config === undefined && config !== undefined;
@@ -201,12 +207,18 @@ export class CatalogueStore {
     this.links.set(pairing, link);
   }
 
-  /** The role manager opens a copy with this mark only by force, and then above the epoch that has ended. */
+  /**
+   * Records in a copy's role row the epoch in which its tenant was dropped or erased. Null clears the mark.
+   * The role manager opens a marked copy only by force, and then above that epoch.
+   */
   async mark(copy: Copy, droppedIn: number | null): Promise<void> {
     if (copy.droppedIn !== droppedIn) await this.#changeRow(copy, droppedIn, droppedIn ?? 0);
   }
 
-  /** Lets a copy be opened, above the epoch of its record, which its archive may not show. */
+  /**
+   * Clears a copy's drop mark, and makes the copy open above `epoch`. The caller takes that epoch from the
+   * tenant's record, because the archive may show only an earlier one.
+   */
   unmark(copy: Copy, epoch: number): Promise<void> {
     return this.#changeRow(copy, null, epoch);
   }
@@ -280,7 +292,11 @@ export class CatalogueStore {
     ]);
   }
 
-  /** Runs before the site's new record is stored, so that a crash cannot hide an edited window. */
+  /**
+   * Applies an edit of `jobs.retentionMs` to the windows of this site's tenants. The edit shows only as a
+   * difference between the site's stored record and its new one. This therefore runs before the new record is
+   * stored, or a crash in between would lose the edit.
+   */
   #applyEdit(own: SiteRecord): Promise<void> {
     return this.#save(
       this.entries.flatMap(entry => {
@@ -321,9 +337,11 @@ export class CatalogueStore {
       .filter(({ isPrimary }) => isPrimary)
       .sort((one, other) => other.epoch - one.epoch);
     if (primary !== undefined) {
-      // The rows of a recovered cluster may be from before the drop.
+      // After a recovery, the rows may still show a primary that the archive records as dropped or erased.
+      // The archived record stays, because a record derived from those rows would undo the drop.
       if (before && isUnconfirmed(before) && isEndedBy(before.record, primary)) return undefined;
-      // A tenant that has survived an interrupted drop takes writes again, so the terms no longer hold.
+      // If a drop was interrupted and the primary still exists, it accepts writes again. The stored terms of
+      // the drop, such as "all commits are archived", no longer hold. They stay only while a drop is running.
       const terms = before?.dropping && { dropping: this.drops.get(incarnation) };
       const next = { ...this.#primaryEntry(before, primary, sites), ...terms };
       // A stale primary leaves the newer record as it is.

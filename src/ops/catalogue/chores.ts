@@ -110,7 +110,7 @@ export class Chores {
     }
     if (isUnconfirmed(entry)) return null;
     if (entry.revokes !== undefined && entry.isHeld) return () => applyRevocations(this.#ports, key);
-    // A copy may have been in the making when its tenant was erased.
+    // A copy that was still being created when its tenant was erased can appear after the cleanup has ended.
     const isLeft = record.kind === 'erased' && store.copiesOf(key).some(({ epoch }) => epoch < record.epoch);
     if (entry.cleanup !== undefined || isLeft) return () => this.#clean(entry);
     if (record.kind !== 'tenant') return null;
@@ -119,7 +119,7 @@ export class Chores {
       const fate = fateOf(copy, record);
       if (fate === 'fence')
         return () => askLeader(copy, { kind: 'fence', epoch: record.epoch, site: record.site });
-      // A copy under another name is an operator's own.
+      // An operator has created any copy that has another name than its tenant, so this site leaves it alone.
       if (fate === 'keep' || copy.name !== record.name) continue;
       return async () => {
         await then(removeCopy(this.#ports, copy));
@@ -196,8 +196,10 @@ export class Chores {
   }
 
   /**
-   * With the last tenant of a wholly paired site comes the retention of its dropped tenants. If configured,
-   * so do that site's schedules and tokens, and every tenant brings its own schedules along.
+   * Takes over settings after tenants of a paired site have become primary here. With `role.inheritSettings`,
+   * each such tenant gets the schedules that it had there. If the pairing covers all tenants and none of them
+   * is still a standby here, this site also becomes responsible for the other site's dropped tenants and,
+   * with that setting, takes over its site-wide schedules and API tokens.
    */
   async #inherit(): Promise<void> {
     const { store, site, inheritsSettings, logger } = this.#ports;

@@ -96,7 +96,8 @@ function windowDifferences({ store }: SettingsFacts, own: SiteRecord): SiteFindi
   const records = store.entries
     .flatMap(entry => ownTenantOf(entry) ?? [])
     .filter(({ archives }) => archives.length > 0);
-  // The site's schedule applies to all of these, so the next step must shorten none of them.
+  // The advice suggests a site-wide schedule, which replaces the window of every tenant that has no schedule
+  // of its own. It must suggest the longest of those windows, or following it would shorten one.
   const longestMs = records
     .filter(({ jobs }) => !hasSchedule(jobs))
     .reduce<number | null>((ms, record) => keptMs(windowOf(record, store.site), ms), 0);

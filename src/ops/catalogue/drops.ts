@@ -41,7 +41,8 @@ export async function prepareDrop(
 ): Promise<Drop> {
   const { operations, askLeader, site, logger, failures } = ports;
   const { name: tenant, dest } = copy;
-  // The site may not have got round to the archive of a new tenant, or may be starting it right now.
+  // The reconciler sets up a new tenant's archive in the background, and may not have finished. A drop that
+  // also removes the standbys starts the archive itself, because an undrop restores from it.
   const isOwed = dest === null || (!dest.enabled && site().archiving.includes(copy.incarnation));
   const owed = isOwed && withStandbys ? (dest?.location ?? defaultArchiveOf(ports, tenant)) : null;
   let isArchived = false;
@@ -138,10 +139,12 @@ export async function undrop(
     await store.update();
     const copy = here();
     if (copy === undefined) throw new ObError('OBS_SERVER_NO_SUCH_TENANT', { tenant: name });
-    // A recovered cluster has fenced its outdated primary with the next epoch, which standbys may know.
+    // If a recovered cluster learnt of the drop from its archive, it fenced its outdated primary with the
+    // next epoch. Standbys may have seen that epoch, so the tenant must open above it.
     const wasFenced = record.drop !== null && isUnconfirmed(store.entry(incarnation));
     await store.unmark(copy, wasFenced ? epoch + 1 : epoch);
-    // The promotion replaces the record, so its retention window must be in place by then.
+    // After the promotion, the catalogue derives the tenant's record from its rows here. The old schedules
+    // must be in those rows by then, or the new record would lack the tenant's retention schedule.
     await applyJobs(ports, copy, record.jobs);
     if (copy.dest?.enabled !== true) {
       const lag = dest?.lagTargetMs ? ` LAG_TARGET=${dest.lagTargetMs}ms` : '';
@@ -173,7 +176,7 @@ export async function undrop(
   } finally {
     store.returning.delete(incarnation);
     await store.update();
-    // A standby that a failed attempt leaves behind is still a dropped history.
+    // A failed undrop can leave a standby behind. It is marked as dropped again, so that only force opens it.
     if (tenantOf(store.entry(incarnation))?.drop)
       for (const copy of store.copiesOf(incarnation)) await store.mark(copy, epoch);
   }

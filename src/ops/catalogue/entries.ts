@@ -55,14 +55,17 @@ export interface RemoteSettings {
   readonly archive?: { readonly location: string; readonly options: string } | undefined;
 }
 
-/** Only `record` leaves the site. */
+/** A record with this site's private notes on it. Only `record` is sent to other sites and to archives. */
 export interface Entry {
   readonly record: CatalogueRecord;
-  /** The pairing that it came from. Null if this site answers for it. */
+  /** The pairing that the record came from. Null if this site is responsible for it and publishes it. */
   readonly origin: string | null;
   /** The pairing in whose archive the record was read. */
   readonly readFor?: string | undefined;
-  /** The record of an erasure has no name. Until it is confirmed, this one finds the tenant's saved files. */
+  /**
+   * The tenant's name before a record from an archive replaced its record. An erasure's record has no name,
+   * and the cleanup needs one to find the tenant's saved files once the erasure is confirmed.
+   */
   readonly formerName?: string | undefined;
   /** The tenant was primary here, or the token was accepted here, when the rows were last read. */
   readonly isHeld?: boolean;
@@ -98,7 +101,7 @@ export const nameOf = (entry: Entry | undefined): string | undefined =>
 export const isUnconfirmed = (entry: Entry | undefined): boolean =>
   entry?.readFor !== undefined && entry.origin !== null;
 
-/** Only the entry of a primary gets a placement, and it keeps that. */
+/** An entry gets a placement when its tenant is primary here, and keeps it after a role change or a drop. */
 export const wasPrimaryHere = (entry: Entry | undefined): boolean => entry?.placement !== undefined;
 
 /** The entry for a record in the archive of the pairing `origin`. Undefined if it changes nothing. */
@@ -109,7 +112,7 @@ export function archivedEntry(
 ): Entry | undefined {
   if (!supersedes(record, before?.record)) return undefined;
   if (record.kind === 'token') return { ...before, record, origin };
-  // A deletion that was properly ordered continues.
+  // This site is already deleting the tenant's data. Storing the unconfirmed record would cancel that work.
   if (before?.cleanup !== undefined && isGone(record)) return undefined;
   return {
     ...before,
@@ -146,18 +149,23 @@ export function recoveredEntry(
     return before && endedIn(record) !== null ? archivedEntry(before, record, origin) : undefined;
   const known = tenantOf(before);
   const isHeld = record.kind === 'tenant' && before?.isHeld === true && known?.epoch === record.epoch;
-  // The rows here decide, so their record needs a version above the archived one.
+  // This site's rows are the authority for its own settings and its living primaries. The local record stays,
+  // and gets a version above the archived one, or readers would prefer the archived record.
   if (record.kind === 'site' || (isHeld && record.drop === null))
     return before && supersedes(record, before.record) && 'version' in before.record
       ? { ...before, record: { ...before.record, version: record.version + 1 } }
       : undefined;
-  // Within an epoch a drop is final, whichever versions the survivor has written since.
+  // The recovered cluster may have written later versions of the record without knowing of the drop. A drop
+  // is final within its epoch, so it gets a version above those.
   const version = isHeld ? Math.max(record.version, known.version + 1) : record.version;
   const entry = archivedEntry(before, { ...record, version }, origin);
   return entry && { placement: {}, locations: record.archives.includes(origin) ? [location] : [], ...entry };
 }
 
-/** The record of a living tenant of this site that only its lost servers knew. */
+/**
+ * Returns the record of a tenant that the archive lists as a living primary of this site, but whose rows this
+ * cluster has lost in a recovery. Otherwise undefined.
+ */
 export function lostRecord(entry: Entry | undefined, siteId: string): TenantRecord | undefined {
   const record = tenantOf(entry);
   return isUnconfirmed(entry) && record?.site === siteId && record.drop === null ? record : undefined;
@@ -183,13 +191,18 @@ export function receivedEntry(
     readFor: undefined,
     isHeld: false,
     formerName: undefined,
-    // The site that has brought the tenant back may have issued new tokens under those names.
+    // If the tenant lives again, the other site has undropped it and may have issued new tokens under the
+    // revoked names. This site forgets its pending revocations, which would otherwise revoke those tokens.
     revokes: endedIn(record) === null ? undefined : before?.revokes,
     cleanup: hasWork ? (before?.cleanup ?? { names, archives: [], awaitsSites: false }) : undefined,
   };
 }
 
-/** A higher epoch in an unconfirmed drop or erasure must not shield a copy from a real erasure. */
+/**
+ * Whether a paired site's record replaces one that was only read in an archive. It does if it is at least as
+ * new. An erasure also replaces an unconfirmed drop or erasure of a higher epoch, because a forged record in
+ * the archive could otherwise keep a copy from being erased.
+ */
 const confirms = (record: CatalogueRecord, before: Entry): boolean =>
   isUnconfirmed(before) &&
   (!supersedes(before.record, record) || (record.kind === 'erased' && endedIn(before.record) !== null));
@@ -206,7 +219,7 @@ export function ownTenantOf(entry: Entry): TenantRecord | undefined {
 export function withWindow(entry: Entry, next: RetentionWindow): Entry {
   const { record } = entry;
   if (record.kind !== 'tenant') return entry;
-  // The rows of a primary keep `siteKeepMs` current.
+  // For a primary, each scan derives `siteKeepMs` from the settings, so the recorded value is kept here.
   const window = entry.isHeld === true ? { ...next, siteKeepMs: record.window?.siteKeepMs ?? 0 } : next;
   if (isDeepStrictEqual(window, record.window)) return entry;
   return { ...entry, record: { ...record, window, version: record.version + 1 } };
@@ -353,7 +366,8 @@ export function missingAt(
   const theirs = entries.flatMap(entry => (entry.origin === site && tenantOf(entry)) || []);
   // A rebuilt site may be paired under the name of a lost one.
   const living = theirs.filter(each => each.drop === null && each.site === (id ?? each.site));
-  // The site that issued the credential follows once the other has taken one of its tenants over.
+  // The site that issued the pairing's credential keeps no standbys at first. It is expected to keep them
+  // once one of its tenants has moved to the other site, or it has taken one over from there.
   const follows =
     isFollower ||
     living.some(({ incarnation }) => isHere(incarnation)) ||

@@ -30,7 +30,10 @@ export async function removeCopy({ root }: CataloguePorts, { id }: Copy): Promis
 const refused = (tenant: string, why: string, next: string): ObError =>
   new ObError('OBS_SITE_REMOVAL_REFUSED', { what: 'erase', tenant, why, next });
 
-/** A late or repeated erase must not take a new customer who has been given the name. */
+/**
+ * A dropped tenant's name can be given to a new tenant. A late or repeated erase of the old one must not
+ * delete the new one, so this throws if the name selects several tenants and one of them is in use.
+ */
 function mustBeOneCustomer(name: string, tenants: readonly ErasedTenant[]): void {
   if (tenants.length < 2 || !tenants.some(({ isLiving }) => isLiving)) return;
   const all = tenants.map(
@@ -100,7 +103,10 @@ export class Erasure {
     }
   }
 
-  /** Visits every place once, and forgets the work if none is left. */
+  /**
+   * Tries once to delete the tenant's data on the servers, in the archives and at the paired sites, and
+   * returns the state of each place. Removes the entry's `cleanup` when no place is pending, or on `abandon`.
+   */
   async clean(entry: Entry, { planOnly = false, abandon = false, waitMs = 0 } = {}): Promise<ErasedPlace[]> {
     const { store } = this.#ports;
     const { record, cleanup, backups = [] } = entry;
@@ -108,7 +114,8 @@ export class Erasure {
     const incarnation = keyOf(record);
     const servers = record.kind === 'erased' ? await this.#cleanServers(entry, planOnly) : [];
     const cleaned = this.#cleaned.get(record) ?? new Map<string, ErasedPlace>();
-    // A server that is cut off may still be archiving.
+    // A server that still has a replica, or does not respond, may still write to an archive. Cleaned archives
+    // are therefore remembered only once all servers are done. Until then, each retry cleans them again.
     if (!planOnly && !servers.some(isPending)) this.#cleaned.set(record, cleaned);
     const cleanArchive = async (location: string): Promise<ErasedPlace> => {
       const place = cleaned.get(location) ?? (await this.#cleanArchive(entry, location, planOnly));
@@ -119,7 +126,8 @@ export class Erasure {
     const others = (cleanup?.archives ?? []).filter(name => !locations.map(placeOf).includes(placeOf(name)));
     const foreign = await Promise.all(others.map(name => cleanArchive(this.#archives.withKeys(name))));
     const sites = cleanup?.awaitsSites === true ? await this.#awaitSites(incarnation, planOnly, waitMs) : [];
-    // Each site cleans the archives that it has written, which may be directories of its own machines.
+    // An archive of another site may be a directory on that site's machines, which this site cannot reach.
+    // Each site cleans its own archives, so a failure here is ignored once no paired site is pending.
     const isDelegated = sites.length > 0 && !sites.some(isPending);
     const places = [
       ...servers,
@@ -132,7 +140,10 @@ export class Erasure {
     return places.map(place => (isPending(place) ? { ...place, state: 'manual' } : place));
   }
 
-  /** A name's incarnations. One that an earlier release dropped, or a recovery set aside, has no record. */
+  /**
+   * Finds the incarnations that have had this name. The catalogue has no record of one that an earlier
+   * release dropped or that a recovery set aside, so this also asks the servers and the default archive.
+   */
   async #find(name: string): Promise<Map<string, { epoch: number; archives: string[] }>> {
     const { store, withArchive, siteId, clock, root, askServer, failures } = this.#ports;
     const query = { incarnation: '', names: [name], spared: [], planOnly: true };
@@ -219,7 +230,10 @@ export class Erasure {
     };
   }
 
-  /** The standbys that no pairing has created do not get the catalogue. */
+  /**
+   * Lists the standbys at sites that are not paired. Those sites do not receive the catalogue and never learn
+   * of the erasure, so an operator must drop the standbys there.
+   */
   async #unpaired(primary: Copy | undefined): Promise<ErasedPlace[]> {
     const { followers } = this.#ports;
     return (primary === undefined ? [] : await followers(primary.id))
@@ -274,7 +288,8 @@ export class Erasure {
         const write = (): Promise<boolean> => writeRecords(archive, [record], () => random.uuid());
         const isFull = !planOnly && (await orFull(write())) === 'full';
         const detail = `${await eraseObjects(archive, { incarnation, names: cleanup?.names ?? [] }, { planOnly })} objects`;
-        // The deletion has made room. If it was too little, the place stays pending.
+        // The archive was too full for the record, so it is written now that the objects are deleted. If the
+        // write fails again, the place stays pending.
         if (isFull) await write();
         if (archive.traits?.keepsVersions !== true) return { state: planOnly ? 'planned' : 'done', detail };
         return {

@@ -10,7 +10,7 @@ import { type Entry, tenantOf, wasPrimaryHere } from './entries.ts';
 /** Returns the archive of a paired site if a tenant of this site has used it, and otherwise null. */
 export function continuedArchive(pairing: Pairing, entries: readonly Entry[]): string | null {
   const location = pairing.archive ?? pairing.reportedArchive;
-  // A site that follows only an archive may be a rehearsal.
+  // A pairing without a network address may be a rehearsal, so its archive never counts as taken over.
   if (location === null || pairing.from === null) return null;
   const own = new Set(entries.flatMap(entry => (entry.origin === null && tenantOf(entry)?.archives) || []));
   return [...own].map(placeOf).includes(placeOf(location)) ? location : null;

@@ -12,10 +12,13 @@ import type { Pairing } from '../site/site-store.ts';
 import { archiveSource } from './drops.ts';
 import { type Copy, dropTimeOf, type Entry, isUnconfirmed, lostRecord, tenantOf } from './entries.ts';
 
-/** A route of a dropped tenant outlives it only at a site that is down, so the latest few are enough. */
+/**
+ * The most dropped tenants of one name that a new tenant lists as superseded. A route to a dropped tenant
+ * remains only at a site that is down, so the latest few are enough.
+ */
 const droppedMax = 4;
 
-/** `lost`: it is silent, and a failover here has replaced it. */
+/** `silent`: the site does not respond. `lost`: it does not respond, and a failover here has replaced it. */
 type SiteState = 'responds' | 'silent' | 'lost';
 
 export interface PairedSite extends Pick<Pairing, 'site' | 'id' | 'pattern'> {
@@ -133,7 +136,9 @@ export function supersededFindings(
     const { message, hint } = new ObError('OBS_SITE_TENANT_SUPERSEDED', { tenant: name });
     return [{ subject: name, problem: message, nextStep: hint, nextStepCode: 'superseded' }];
   }
-  // A creation that knew of the tenant has found no backup. Any other could not read the archive.
+  // If the successor lists this tenant as superseded, its creation looked for a backup and found none, so
+  // there is nothing to restore. Otherwise the creation did not know of it, and the archive may hold its
+  // rows.
   const wasKnown = successionIds(successor.parameters[successionParameter]).includes(incarnation);
   const archive = archives.at(-1);
   if (wasKnown || archive === undefined || copies.length > 0) return [];

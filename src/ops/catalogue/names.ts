@@ -99,7 +99,7 @@ export class Names {
   async catchUp(waitMs: number = askWaitMs, expected: readonly string[] = []): Promise<PairedSite[]> {
     const { site, store, failures } = this.#ports;
     const { pairings } = site();
-    // A full disk stops the catalogue, and the creation reports that itself.
+    // The update fails on a full disk. That is only logged, because the creation reports a full disk itself.
     if (pairings.length > 0 || store.wasRecovered)
       await failures.attempt('update the catalogue', store.update());
     return Promise.all(
@@ -137,7 +137,11 @@ export class Names {
     return { siteId, sites, entries: store.entries, copiesOf: key => store.copiesOf(key) };
   }
 
-  /** A record names its archive before the first backup is there. Without one, nothing can be restored. */
+  /**
+   * Whether the owner of a name might be restored from its archive. A record names the archive before the
+   * first base backup exists, so this looks for a backup. If the archive cannot be read in time, the result
+   * is true, so that the name stays taken.
+   */
   async #mayBeArchived({ record: { archives, incarnation } }: Owner): Promise<boolean> {
     const { withArchive, failures, clock } = this.#ports;
     const location = archives.at(-1);

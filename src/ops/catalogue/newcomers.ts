@@ -81,7 +81,10 @@ const unknownNewcomers = (site: string): RoleChangeOutcome => ({
   ms: 0,
 });
 
-/** The reconciler of a large site may not look for many seconds. A copy that outlasts the wait continues. */
+/**
+ * Creates the missing standbys directly, because the reconciler of a large site may not notice new tenants
+ * for many seconds. Waits at most `newStandbyWaitMs`. A creation that takes longer continues afterwards.
+ */
 async function addStandbys(
   ports: CataloguePorts,
   absent: readonly Absent[],

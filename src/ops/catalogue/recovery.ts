@@ -51,7 +51,8 @@ export class Recovery {
 
   async run(): Promise<void> {
     if (this.#unread?.size !== 0) {
-      // An operator may have replaced an archive that is gone.
+      // An operator may have replaced an archive that is gone, so only the locations still in use are
+      // retried.
       const used = this.#locations();
       this.#unread = new Set([...used].filter(location => this.#unread?.has(location) ?? true));
       this.#reads.retain(location => used.has(location));
@@ -85,7 +86,10 @@ export class Recovery {
     return record && copy && { copy, epoch: endedIn(record) ?? 0 };
   }
 
-  /** The command has set such a primary aside, unless it could not read the archive. */
+  /**
+   * Fences a primary that the archive records as dropped or erased. `cluster recover` normally sets such a
+   * primary aside, but cannot if it fails to read the archive.
+   */
   async #fence(key: string): Promise<void> {
     const { askLeader, siteId } = this.#ports;
     const ended = this.#endedPrimary(key);

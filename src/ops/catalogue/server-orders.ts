@@ -42,7 +42,10 @@ export async function serveLeaderOrder(
   return true;
 }
 
-/** Writes resume if this fails, or if the root service is lost before it drops the tenant. */
+/**
+ * Stops the tenant's writes before a drop, and archives the rest of its log. Writes resume if this fails.
+ * They also resume after `dropHoldMs`, in case the root service is lost before it drops the tenant.
+ */
 async function archiveLastCommits(
   { clock }: TenantHost,
   failures: FailureLog,
@@ -57,14 +60,14 @@ async function archiveLastCommits(
     if (tenant.leadership === leader && engine.state().mode === 'leader' && local.writable)
       engine.resumeWrites();
   };
-  // An archive that is down must not cost the tenant its writes.
+  // Flush once before stopping writes. If the archive is down, the order fails here and writes continue.
   await archive.flushTo(log.state().end.lsn, dropFlushMs);
   try {
     const drained = engine.drainWrites('the tenant is being dropped', dropDrainMs).then(() => true);
     if (!(await within(clock, dropFlushMs, drained)))
       throw new ObError('OBS_SERVER_TENANT_BUSY', { tenant: tenant.record.name });
     await archive.flushTo(log.state().end.lsn, dropFlushMs);
-    // A tenant whose log is full can still be dropped.
+    // The last step appends to the log. Its failure is only logged, so that a full log cannot block a drop.
     if (local.writable)
       await failures.attempt('archive the moment before a drop', archivePresentTime(tenant));
   } catch (error) {
@@ -75,12 +78,19 @@ async function archiveLastCommits(
   return archive.fault === null;
 }
 
-/** Makes the times restorable that lie between an idle tenant's last watermark and now. */
+/**
+ * The archive of an idle tenant can be restored only up to its last watermark. This archives a keep-alive, so
+ * that a restore can also reach the times between that watermark and the drop.
+ */
 async function archivePresentTime({ archive, log }: UserTenant): Promise<void> {
   await archive.flushTo(log.append({ kind: 'keep-alive', body: [] }).endLsn, dropDrainMs);
 }
 
-/** Deletes what `cluster recover` and `reinstate` have saved. The SCN in a file's name is a time. */
+/**
+ * Deletes the files and replicas of an erased tenant that `cluster recover` and `reinstate` have saved. A
+ * file's name has only the tenant's name and an SCN. An SCN is a time, so it shows whether the file belongs
+ * to another tenant that had the name in one of the `spared` periods.
+ */
 export async function serveFilesOrder(
   { disk, dataDirectory }: TenantHost,
   registry: TenantRegistry,

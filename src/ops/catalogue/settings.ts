@@ -14,7 +14,7 @@ import { failureOf } from '../../base/errors.ts';
 import type { Copy, Settings } from './entries.ts';
 import type { CataloguePorts } from './ports.ts';
 
-/** Throws if a repeat may succeed. */
+/** Turns a failure to apply a setting into a note for the operator. Throws instead if a retry may succeed. */
 export async function noteOn(what: string, work: Promise<unknown>): Promise<string[]> {
   const error = await failureOf(work);
   if (error?.kind === 'unavailable' || error?.kind === 'unknown') throw error;

@@ -200,10 +200,11 @@ export class SiteCatalogue {
   async drop(tenant: StoredTenant, options: DropOptions): Promise<void> {
     const { store, root, failures } = this.#ports;
     const { id, incarnation } = tenant;
-    // A full disk stops the catalogue, and a drop is how an operator makes room.
+    // The update fails on a full disk. The drop continues anyway, because it is how an operator frees space.
     await this.#tryUpdate();
     const primary = store.copiesOf(incarnation).find(copy => copy.id === id && copy.isPrimary);
-    // The archive of a recovered cluster may already have the drop.
+    // A recovered cluster may have read this tenant's drop in its archive. The primary here is then outdated,
+    // and is removed like any other copy, without archiving its log or recording another drop.
     if (primary === undefined || isUnconfirmed(store.entry(incarnation)))
       return root().tenants.dropTenant(tenant);
     const drop = await prepareDrop(this.#ports, primary, options);
@@ -273,13 +274,16 @@ export class SiteCatalogue {
       );
   }
 
-  /** Takes in a comparison with the paired sites. */
+  /**
+   * Called after the reconciler has listed the paired sites' tenants. Notes the sites that did not respond,
+   * and marks the standbys whose primaries were dropped without a record.
+   */
   async observe(observation: Observation): Promise<void> {
     const { store, onFatal } = this.#ports;
     const silent = observation.state.pairings
       .map(({ site }) => site)
       .filter(site => !observation.remote.has(site));
-    // The archive of a site that has gone away may know more than the site has sent.
+    // A site that has just stopped responding may have archived records that it never sent here.
     if (silent.some(site => !this.#silent.has(site)))
       this.#ports.failures.attempt('refresh the catalogue', this.refresh()).catch(onFatal);
     this.#silent = new Set(silent);
@@ -301,7 +305,7 @@ export class SiteCatalogue {
    */
   withHistory(listed: readonly RemoteTenant[]): RemoteTenant[] {
     const { store } = this.#ports;
-    // A restore brings a tenant back with another incarnation, so the name decides.
+    // The tenants that were primary here are matched by name, because a restore can change the incarnation.
     const former = new Set(store.entries.filter(wasPrimaryHere).map(nameOf));
     const successors = new Set(
       store.copies.flatMap(copy => {
@@ -344,7 +348,8 @@ export class SiteCatalogue {
     const missing = (): Missing[] => this.#missing().filter(({ name }) => matchesGlob(pattern, name));
     const before = missing();
     const looksAgain = !planOnly && kind !== 'resume';
-    // A switchover comes back to the standbys that are being created.
+    // A standby that is still being created cannot switch over yet. The first round skips it, and
+    // `withNewcomers` picks it up in a later round.
     const later = new Set(
       before.flatMap(({ name }) =>
         looksAgain && kind === 'switchover' && root().rootState.named(name)?.status !== 'NORMAL' ? name : [],
@@ -362,7 +367,8 @@ export class SiteCatalogue {
     const left = [...absent.values()].filter(
       ({ record }) => !store.copiesOf(record.incarnation).some(({ isPrimary }) => isPrimary),
     );
-    // The standby of a dropped tenant may still have the name.
+    // A missing tenant's name may still be held here by the standby of a dropped tenant. The chores remove
+    // such standbys, so they run before the missing tenants are recovered.
     if (left.length > 0) await within(clock, refreshWaitMs, this.#chores.settle());
     const added = await runBatch(left, each => this.#recover(each, request), {
       parallel,
@@ -408,10 +414,11 @@ export class SiteCatalogue {
     for (const record of tenants) {
       const copy = copies.get(record.name);
       if (copy === undefined) continue;
-      // The first record of a name has its settings.
+      // Several records can have the same name. Only the first gives the restored primary its settings.
       copies.delete(record.name);
       restored.push(record);
-      // A repeated takeover must spare a new token that has one of those names.
+      // Only the first takeover applies the revocations of a dropped tenant. When the command is repeated, an
+      // operator may have issued a new token under one of those names, and that token must stay valid.
       const revokes = store.entry(record.incarnation) === undefined ? record.drop?.revokedTokens : undefined;
       if (revokes !== undefined) await store.amend(copy.incarnation, () => ({ revokes }));
       await applyRevocations(this.#ports, copy.incarnation);
@@ -423,7 +430,9 @@ export class SiteCatalogue {
       if (name !== null)
         notes.push(...(await noteOn(`group ${name}`, operations.createGroup({ name, members }))));
     }
-    // The location may be a copy of the one that the records name, and the original may still be in use.
+    // The restore may have read a copy of the archive that a record names, while the original is still in
+    // use. The record then names only the copy, so that an erase or an expiry here cannot delete from the
+    // original.
     const archivesOf = ({ incarnation, archives }: TenantRecord): string[] =>
       stored.has(incarnation) && !archives.map(placeOf).includes(placeOf(location))
         ? [publicLocation(location)]
@@ -478,7 +487,10 @@ export class SiteCatalogue {
       work.catch(onFatal);
   }
 
-  /** What does not arrive in time is sent again later. */
+  /**
+   * Sends this site's changes to the paired sites and to one archive, and waits at most `publishWaitMs`. The
+   * update loop sends again whatever has not arrived.
+   */
   async #publish(location: string | undefined): Promise<void> {
     const sent = Promise.all([this.sites.send('reachable'), location && this.archives.sendTo(location)]);
     await within(this.#ports.clock, publishWaitMs, sent);
@@ -520,7 +532,8 @@ export class SiteCatalogue {
     if (planOnly) return { state: 'planned', detail: `it has no standby here, and is taken from ${archive}` };
     const source = archiveSource(this.archives.withKeys(archive), record.incarnation);
     await operations.createStandbyTenant({ name, source, ifNotExists: true }, () => {});
-    // With the address of its primary, the failover probes that, and fences it when it returns.
+    // The source also gets the address of the old primary, so that the failover probes that primary first,
+    // and fences it when it returns.
     await operations.setLogRestoreSource(name, `${sourceOf({ ...pairing, archive: null }, name)} ${source}`);
     const { certificate, unfencedArchive } = await operations.activateStandby(name, {
       maxLagMs,

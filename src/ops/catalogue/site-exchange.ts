@@ -71,7 +71,7 @@ export class SiteExchange {
     );
   }
 
-  /** The reconciler reports the sites that are `unlisted`. */
+  /** Reports failing exchanges, except with the `unlisted` sites, which the reconciler already reports. */
   findings(unlisted: ReadonlySet<string>): SiteFinding[] {
     // A site before release 0.4.0 has no catalogue, and refuses every request about it.
     const isNews = (site: string, { code }: ObError): boolean =>
@@ -206,7 +206,8 @@ export class SiteExchange {
     for (const { record, number, readFor } of changed.sort((one, other) => one.number - other.number)) {
       if (bytes > pageBytesMax) break;
       bytes += JSON.stringify(record).length;
-      // Release 0.4.0 stored an erasure that it had only read in an archive as this site's own.
+      // Release 0.4.0 stored an erasure that it had only read in an archive as this site's own. Such a record
+      // is not sent, because the receiver would take it as confirmed and delete the tenant's data.
       if (record.kind !== 'erased' || readFor === undefined) records.push(record);
       upTo = number;
     }
@@ -241,7 +242,9 @@ export class SiteExchange {
     const known = store.links.get(site);
     const received = known?.id === id ? known.received : 0;
     await store.setLink(site, { id, received: after <= received ? upTo : received });
-    // A site that was put back to an older copy of its disk starts over, and so does a recovered one.
+    // The other site's count of what it has received is valid only if this site's numbering is unchanged.
+    // After a recovery, or a start from an older copy of the disk, this site reuses numbers. It then treats
+    // nothing as confirmed, and sends all its records again.
     const isRenumbered = store.wasRecovered && !this.#heard.has(site);
     const confirmed = !isRenumbered && link?.id === own && link.received <= store.number ? link.received : 0;
     this.#heard.set(site, { confirmed, end, erasing, canCall, at: clock.now() });

@@ -89,7 +89,8 @@ export interface Primary extends Pick<TenantRecord, 'site' | 'epoch' | 'jobs'> {
 /** The window to record for a tenant that is primary at `site`. */
 export function primaryWindow(primary: Primary, sites: SiteLookup): RetentionWindow {
   const ownMs = ownKeepMs(sites(primary.site), primary.jobs);
-  // A site that runs no retention must not turn an inherited window into an endless one for the next primary.
+  // A null `ownMs` means that this site deletes nothing. It is recorded as no minimum. If it were recorded as
+  // "for ever", the next primary would inherit that and never purge the archive.
   return { ...resolved(carriedWindow(primary, ownMs, sites), sites), siteKeepMs: ownMs ?? noMinimum };
 }
 
@@ -102,7 +103,8 @@ function carriedWindow(primary: Primary, ownMs: number | null, sites: SiteLookup
     return { ...(isBackUnannounced && { awaits: unknownSite }), ...windowOf(known, sites) };
   }
   if (known.window !== undefined) return known.window;
-  // Under release 0.4.0 the tenant may have come here without its window.
+  // Release 0.4.0 recorded no windows, so the tenant may have come from the paired site with a longer one.
+  // Unless a schedule sets the window here, it is unknown until that site's settings have been read.
   const isScheduled = [jobs, sites(site)?.jobs].some(hasSchedule);
   return epoch > 1 && !isScheduled && partner !== undefined ? unknownWindow(partner) : { keepMs: ownMs };
 }
@@ -122,6 +124,7 @@ export function editedWindow(
   const [from, to] = [configuredKeep(before), configuredKeep(after)];
   const isScheduled = [jobs, after.jobs].some(hasSchedule);
   if (from === 'unknown' || to === 'unknown' || from === to || isScheduled) return undefined;
-  // An operator who raises the value does not mean to lose what an even longer window has kept.
+  // The tenant may have inherited a window that is longer than even the new value. An operator who raises the
+  // value does not mean to delete more, so the longer of the two applies. A lowered value applies as it is.
   return { keepMs: longer(from, to) === to && window !== undefined ? extendedMs(window, to) : storedMs(to) };
 }

@@ -99,7 +99,8 @@ export class RetentionWindows {
           windowOf(record, id => catalogue.site(id)),
         );
       else if (awaitedBy(entry) === unknownSite && entry.dest?.location === location) {
-        // The catalogue may be damaged, or younger than the archive.
+        // The catalogue names no other primary, but it may be damaged, or may have been started after the
+        // archive. The site that took the oldest backup shows whether the tenant had an earlier primary.
         const first = (await firstBackupSite(archive, key)) ?? siteId;
         found.set(key, first === siteId ? 'own' : unknownWindow(first));
       }
@@ -120,7 +121,8 @@ export class RetentionWindows {
   #entryOf(tenant: string): Entry | undefined {
     const { store, root } = this.#ports;
     const { id, incarnation = '' } = root().rootState.named(tenant) ?? {};
-    // A standby beside its own primary has no say in the primary's record.
+    // A site can hold a primary and, under another name, a standby of it. They share an incarnation, and so
+    // an entry. The standby gets no entry here, so that its schedule cannot change the primary's window.
     const isTwin = store.copiesOf(incarnation).some(copy => copy.isPrimary && copy.id !== id);
     return isTwin ? undefined : store.entry(incarnation);
   }

@@ -506,7 +506,7 @@ export class SiteControl extends Invitations implements Omit<SiteOperations, 'si
         promise,
         revision,
       } = await this.#list({ ...pairing, ...place }, ports.advertise(), omitsTenants);
-      // Before the archive's name is stored, so that nothing uses it without its id.
+      // Store the archive's id before its location, so that nothing uses the location without the id.
       await this.#options.archives.learn(pairing, archiveIds);
       await this.#amend(pairing, { ...place, reportedArchive: archive, pin, ...(id !== '' && { id }) });
       await this.#policies.adopt(pairing.site, protection);
@@ -569,7 +569,7 @@ export class SiteControl extends Invitations implements Omit<SiteOperations, 'si
 const isNewAddress = ({ from, advertised }: Pairing, announced: string): boolean =>
   announced !== from && announced !== advertised;
 
-/** An invitation has the addresses of its day. A list that only adds to them can be stored untested. */
+/** An invitation lists the addresses at its time of issue. A list that only adds to them needs no test. */
 const hasGrown = ({ from, secret }: Pairing, announced: string): boolean =>
   isPinned(secret) &&
   from !== announced &&

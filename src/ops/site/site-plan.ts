@@ -78,7 +78,11 @@ function pagesBySource(standbys: readonly ColdStandby[]): Page[] {
   }));
 }
 
-/** A revocation is checked again for each transaction, and tenants that clients wait for go between those. */
+/**
+ * Splits the cold standbys of an automatic failover into short pages. The revocation of the other site's
+ * lease is checked again for each page's transaction, and tenants that clients are waiting for can be
+ * promoted between two pages.
+ */
 function shortPages(standbys: readonly ColdStandby[]): Page[] {
   return pagesOf(standbys).map((page, index, { length }) => ({
     kind: 'page',

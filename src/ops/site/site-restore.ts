@@ -109,7 +109,10 @@ export class SiteRestore {
     });
   }
 
-  /** A tenant that has left this archive gives no sign of life there, although it may have a primary. */
+  /**
+   * The takeover watches the archive for signs of a running primary. A tenant that has stopped archiving here
+   * shows none, although its primary may still run. This marks such a tenant as uncertain.
+   */
   #withDoubt(tenant: PlannedTenant): PlannedTenant {
     const head = this.#heads.get(tenant.incarnation);
     if (tenant.state !== 'living' || head === undefined || isObError(head)) return tenant;
@@ -127,7 +130,8 @@ export class SiteRestore {
       ({ name, status }) => name !== 'sys' && status === 'NORMAL',
     );
     this.#local = new Map(local.map(info => [info.name, info]));
-    // The standbys of one past state of a bucket cannot go back to another.
+    // `as_of` selects a past state of a bucket. Standbys that were restored from one state cannot continue
+    // from another, so the journal treats each state as a different archive.
     const [asOf] = /(?<=[?&])as_of=[^&]*/.exec(this.#location) ?? [];
     const place = `${archivePlace(this.#location)}${asOf === undefined ? '' : `?${asOf}`}`;
     const { restore } = store.state;
@@ -138,7 +142,11 @@ export class SiteRestore {
     throw refusal(`this site has tenants from a restore of ${restore.place} to ${point}`);
   }
 
-  /** A rehearsal may have restored a tenant that was erased since. Only an operator deletes that copy. */
+  /**
+   * A rehearsal is a run without a takeover. It may have restored a tenant that has been erased since. This
+   * closes such a standby, and leaves its deletion to an operator, because anyone who can write to the
+   * archive could have written the erasure's record.
+   */
   async #closeErased(inventory: Inventory, { untilScn, cuts }: RestoreJournal): Promise<TenantOutcome[]> {
     const { catalogue, store } = this.#options;
     const roles = await store.roles();
@@ -176,13 +184,16 @@ export class SiteRestore {
       const isRestored = isSame || hasOrigin(local?.incarnation ?? '', originOf(incarnation, before));
       const isSettled = journal.isTakenOver ? isRestored || before !== null : isRestored && isOpen(tenant);
       const reach = tenant.until ?? Number.POSITIVE_INFINITY;
-      // Missing objects may have arrived since a takeover left the copy closed.
+      // An earlier takeover may have left the copy closed because objects were missing from the archive. If
+      // they have arrived since, the copy is restored again to the later point, unless its group is already
+      // open.
       const canAdvance =
         isWanted(tenant) &&
         reach > (before ?? reach) &&
         !isOpen(tenant) &&
         !openGroups.has(tenant.record?.group ?? '');
-      // A rehearsal may have read log that the archive has lost since.
+      // An earlier run may have read log that the archive has lost since. That copy is kept, because a new
+      // restore would end earlier.
       const hasLostLog = tenant.isShortened === true && isRestored && (local?.log.endScn ?? 0) > reach;
       const isFinal = hasLostLog || (isSettled && !canAdvance);
       const until = isFinal ? before : tenant.until;
@@ -191,7 +202,8 @@ export class SiteRestore {
         this.#local.delete(name);
       }
       if (journal.untilScn === null && tenant.absence === null) cuts[incarnation] = until ?? undefined;
-      // After the takeover, a new tenant of this site is not a history to give up.
+      // After the takeover, this site archives its own new tenants to the same place. A repeated run leaves
+      // them out of the plan, or it would treat them as unwanted histories of the old site and fence them.
       if (!isSame || isWanted(tenant) || !isFinal)
         tenants.push({
           ...tenant,
@@ -217,7 +229,7 @@ export class SiteRestore {
         await operations.createStandbyTenant({ ...tenant, source, ifNotExists: false }, note);
       else await operations.restore({ ...tenant, from, untilScn: until, origin }, note);
     } else if (local.incarnation === incarnation) {
-      // A rehearsal may have had other credentials.
+      // An earlier run may have created the standby with other credentials, such as read-only ones.
       if ((await awakeStatus(operations, name)).role === 'STANDBY')
         await operations.setLogRestoreSource(name, source);
     } else if (!hasOrigin(local.incarnation, origin)) {
@@ -230,7 +242,11 @@ export class SiteRestore {
     return { state: isDoubted ? 'incomplete' : 'done', detail: notes.join('; ') };
   }
 
-  /** A standby exists even if it cannot read the log after its base backup. Returns how far it reaches. */
+  /**
+   * The creation of a standby succeeds even if the log after its base backup is unreadable. This waits until
+   * the standby has the log up to the archive's end, and returns a note with that time. Throws
+   * OBS_STANDBY_NOT_CAUGHT_UP if the log has a gap or does not match, or if the standby stalls.
+   */
   async #untilComplete(name: string, incarnation: string): Promise<string[]> {
     const { operations, clock } = this.#options;
     const head = this.#heads.get(incarnation);
@@ -309,7 +325,8 @@ export class SiteRestore {
       if (unread !== null && !includeUncertain)
         return result('incomplete', `not opened without --include-uncertain, because ${unread}`);
       if (!isOpen && record) await catalogue.openAbove(record);
-      // The guard of the whole archive has replaced the probe of each primary.
+      // The failover skips its check of the old primary. `run` has already checked that the whole archive is
+      // abandoned, unless the operator declared the old site down.
       const options = { maxLagMs: null, force: false, overrides: ['primary'], verify: false } as const;
       const { steps, damage } = isOpen
         ? { steps: [], damage: info.damage }

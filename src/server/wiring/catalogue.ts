@@ -48,7 +48,10 @@ const filesOrder = z.object({
 });
 const filesReport = z.object({ savedFiles: z.int(), hasReplica: z.boolean(), unlisted: z.array(z.string()) });
 
-/** None of these fails without the root service, which may also run a release without a catalogue. */
+/**
+ * The calls that a replica makes to the catalogue. The root service may be unavailable, or may run a release
+ * without a catalogue. The calls do not throw then, so that the caller continues without it.
+ */
 export function catalogueCalls(
   box: SecretBox,
   askRoot: (op: string, body: object, timeoutMs: number) => Promise<unknown>,
@@ -141,7 +144,8 @@ export function leadCatalogue(
     inheritsSettings: () => config.role.inheritSettings,
     sysEnd: () => engine.state().appliedLsn,
     askSite,
-    // The catalogue needs no conditional writes, so it does without the probes of an archiver.
+    // The catalogue also writes to this store. It opens it for 'read' because it needs no conditional writes,
+    // and so can skip the probes that an archiver runs.
     withArchive: async (location, use) => {
       const store = await openHostStore(host, location, 'read', timing);
       try {

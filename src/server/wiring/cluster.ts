@@ -93,11 +93,11 @@ export class ClusterComponents implements Service {
   readonly operations: Router;
   readonly jobs: JobService;
   readonly fleets: FleetService;
-  /** What this server has near a limit or an expiry. Set once its listeners run. */
+  /** Returns this server's warnings about limits and expiries that are near. Set once its listeners run. */
   limits: (() => readonly LimitWarning[]) | undefined;
   readonly #conditions: ServerConditions;
   readonly #options: ClusterComponentsOptions;
-  /** That of this server's latest leadership of the root service. */
+  /** The `SiteOpening` of this server's latest term as leader of the root service. Null before the first. */
   #opening: SiteOpening | null = null;
 
   constructor(options: ClusterComponentsOptions) {

@@ -162,7 +162,8 @@ export class ColdComponents implements Service {
     encrypted.serve(calls, 'cold.visits', async () => this.#sweep.visits());
     encrypted.serve(calls, 'cold.vouch', periods => this.#vouching.vouch(periods));
     encrypted.serve(calls, 'cold.fence', async ([id, claim]) => {
-      // The root service repeats this until the role row shows the fence.
+      // The tenant may still be waking and miss this call. The root service repeats it until the role row
+      // shows the fence.
       registry.want(id, 'owed');
       const sign = { ...claim, address: null, certainty: 'claimed', openings: [] } as const;
       registry.replica(id)?.userTenant?.role.epochSeen(sign);
@@ -188,8 +189,9 @@ export class ColdComponents implements Service {
   }
 
   /**
-   * Files are most often lost while a server is down, and `status` must show that. No client waits for this,
-   * and a wake or a role change makes its own check, so it yields to the recovery of the tenants in use.
+   * Checks the files of the cold replicas after a start, because files are most often lost while a server is
+   * down, and `status` must show that. No client waits for this check, since a wake or a role change makes
+   * its own. It therefore pauses while the server is busy recovering the tenants in use.
    */
   async #checkFiles(): Promise<void> {
     const { host, registry } = this.#options;

@@ -39,7 +39,7 @@ const encrypted = <Value>(context: string, shape: z.ZodType<Value>): Body<Value>
   read: (box, body) => parseBody(shape, decryptJson(box, context, parseBody(sealedBody, body).sealed)),
 });
 
-/** The value is a field of the encrypted object, so it may be undefined. */
+/** Encrypts `{ value }` instead of the value itself, so that an undefined value can be sent as JSON too. */
 function wrapped<Value>(context: string, shape: z.ZodType<Value>): Body<Value> {
   const envelope = encrypted(context, trusted<{ value: unknown }>());
   return {

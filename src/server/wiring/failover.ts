@@ -94,8 +94,9 @@ export class FailoverComponents implements Service {
           site().catalogue.names.holdDuring('failover', () => site().promotions.run(...batch)),
       },
       coldRoles: () => {
-        // This service leads before the others. A failover that it resumed before they do would find no cold
-        // tenant, and wake them all. So this throws until then, and the failover is tried again.
+        // In a new term, this service starts before the cold tenants' service. A failover that resumed in
+        // between would find no cold tenants, and so would wake them all. `node.root()` throws until the root
+        // service has started, and the failover is then tried again.
         node.root();
         return this.#options.coldRoles();
       },

@@ -74,7 +74,8 @@ export async function startMonitoring(options: MonitoringOptions): Promise<Monit
   });
   addCauseMetrics(metrics, {
     overview: () => monitor.overview(),
-    // Without a root service, no server can leave the report to another.
+    // Normally only the root service's leader reports these metrics. A server that cannot reach the root
+    // service does not know that another server reports them, so it reports them itself.
     isReporter: () => node.problem !== null || node.topology?.root === self,
     clock,
     logger,

@@ -227,7 +227,10 @@ export class SiteComponents implements Service {
     return this.control().findings;
   }
 
-  /** The term lasts until the sys replica closes. Until then, the reconciler would act on closing tenants. */
+  /**
+   * At a shutdown, the root service's term ends only when the sys replica closes. This stops the reconciler
+   * and the catalogue earlier, because they would otherwise act on tenants that are closing.
+   */
   stop(): void {
     this.#control?.stop();
     this.#control?.catalogue.stop();
@@ -256,7 +259,10 @@ export class SiteComponents implements Service {
     return isOpen ? this.keys.pin : undefined;
   }
 
-  /** The response has other sites' proxy keys, so a token alone must not open it. */
+  /**
+   * The response contains the proxy keys of other sites. It is encrypted with this site's proxy key, so that
+   * a caller who has only an API token cannot read it.
+   */
   async pairedSites(name: string, hash: string, known: readonly string[]): Promise<object> {
     const root = this.#toRoot(invitationCallMs);
     const sites = await this.#encrypted.ask(root, 'site.pairedSites', { name, hash, known });
@@ -353,7 +359,8 @@ export class SiteComponents implements Service {
     return (op, body) =>
       send(op, body).catch((error: unknown) => {
         if (!isSurvivable(error) || /^OBS_(PEER|FAILOVER)_/.test(error.code)) throw error;
-        // The other site must neither take this site for dead nor its credential for revoked.
+        // A paired site is waiting for this response. It gets OBS_PEER_NOT_READY, because the original error
+        // could make it conclude that this site is down or that its credential was revoked.
         const why = 'the root service is unavailable';
         throw new ObError('OBS_PEER_NOT_READY', { tenant: 'sys', why }, error);
       });
@@ -414,7 +421,8 @@ export class SiteComponents implements Service {
 
   #ports(client: PairedSiteClient): SitePorts {
     const { host, node, config, secretKey, clusterSecret, record } = this.#options;
-    // The leader announces what the sys tenant has, even if its own copy is behind.
+    // This server's copy of the TLS keys may be older than the keys in the sys tenant. The leader of the root
+    // service updates its copy first, so that it announces the current pin.
     const pin = (): string => {
       if (this.#control !== null) this.keys.use(this.#control.keyState);
       return this.keys.pin;
@@ -455,7 +463,8 @@ export class SiteComponents implements Service {
           throw refusedError(`server ${older.address} runs release ${older.version}`, 'upgrade it');
       },
       accept: async invitation => {
-        // Every server of this cluster computes the same claim, so the next leader can finish.
+        // The claim identifies this site to the inviter, which returns the same credential for a retry. It is
+        // derived from the cluster's key, so that a new leader can finish an interrupted pairing.
         const claim = createHmac('sha256', secretKey)
           .update(`obstandby claim ${invitation.id}`)
           .digest('hex');

@@ -208,13 +208,13 @@ export class TenantComponents {
     this.#rejoin = composeRejoin(this);
     this.#services = new Services([
       this.groups,
-      // The site waits until this server has opened its replicas. That can take minutes, in which the lease
-      // of automatic failover would lapse if its renewals had not begun.
+      // `failover` leads before `site`, which waits until this server has opened its replicas. That can take
+      // minutes, in which the site lease would expire if `failover` had not begun to renew it.
       this.failover,
       this.site,
-      // It uses the site's connections to the paired sites.
+      // `cold` leads after `site`, because it uses that service's connections to the paired sites.
       this.cold,
-      // Once this one leads, operations reach all of the above.
+      // `control` leads after the services above, because operations can reach them as soon as it does.
       this.control,
       this.#rejoin,
       replicaCalls,
