@@ -119,7 +119,7 @@ function* awaitAnswers(
       const archive = skipsArchive ? null : archived;
       if (archive === null && sites.length === 0) return yield* pass(context);
       const objection = guard.objection(isOlder, heard);
-      if (objection === undefined && areExcused(context.settings.excused, archive !== null, sites))
+      if (objection === undefined && areExcused(context.settings.excused, archive?.error ?? null, sites))
         return context.fencing() === null;
       areSitesMissing = sites.length > 0;
       const hasConfirmed = (site: string): boolean =>

@@ -1,14 +1,18 @@
 /** A site whose restart checks get no response makes one decision for all its tenants. */
 // @module-tag shard3
 import { cpSync, rmSync } from 'node:fs';
-import { describe, expect, test } from 'vitest';
+import { describe, expect, onTestFinished, test } from 'vitest';
 import type { SiteInfo } from '../../../src/api/site/site-types.ts';
 import type { TenantInfo } from '../../../src/api/tenant-types.ts';
 import { must } from '../../../src/base/assert.ts';
+import { ObError } from '../../../src/base/errors.ts';
+import { isLeaderless } from '../../../src/base/silence.ts';
+import { RolePeers } from '../../../src/replica/leader/role-peers.ts';
 import { eagerReplicasMax } from '../../../src/replica/limits.ts';
 import { type CommandResult, runCommand } from '../clusters/cli.ts';
 import type { Site } from '../clusters/server.ts';
 import { SiteRoles, type SiteRolesOptions } from '../clusters/site-roles.ts';
+import { applyPatches, wrap } from '../patch.ts';
 
 const run = (site: Site, command: string): Promise<CommandResult> =>
   runCommand(
@@ -169,6 +173,40 @@ test('a site whose witnesses respond stores no decision, wakes no tenant, and fo
     expect(await coldCount(world)).toBe(2);
     expect(await run(a, 'standby forget --all --site b')).toEqual(saying(3, /2 failed/));
   }));
+
+describe('a site that has been promoted since it was excused, and responds without a leader', () => {
+  const restartBesideIt = () =>
+    play({ tenants: 2, hasArchive: false, sizes: [1, 3] }, async world => {
+      const { a, b } = world;
+      world.kill(b);
+      await restart(world);
+      expect(await run(a, 'tenant open --all')).toEqual(saying(0, /without site b/));
+      world.kill(a);
+      await world.start(b);
+      await world.changeRoles(b, { kind: 'failover' });
+      await world.mustWrite(b, 't0');
+      for (const server of b.servers.slice(1)) server.kill();
+      await restart(world);
+      for (const name of world.names)
+        expect(await world.write(a, name), `W26: the old primary of ${name} accepts a write`).toBe(false);
+      expect(await decisionsOf(world)).toEqual([]);
+    });
+
+  test('keeps the old primaries closed', restartBesideIt);
+
+  test('catches the mutant that takes such a response for silence', async () => {
+    const mistake = wrap(
+      RolePeers.prototype,
+      it => it.control,
+      (real, address, request) =>
+        real(address, request).catch(error => {
+          throw isLeaderless(error) ? new ObError('OBS_PEER_UNREACHABLE', { address, why: '' }) : error;
+        }),
+    );
+    onTestFinished(applyPatches([mistake]));
+    await expect(restartBesideIt()).rejects.toThrow('W26');
+  });
+});
 
 test('a pattern opens only its tenants', () =>
   play({ tenants: 11, cools: true, isLone: true }, async world => {
