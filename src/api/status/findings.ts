@@ -18,6 +18,7 @@ import type { Health } from './overview-types.ts';
 import { type CauseCode, ofSubject, type Problem } from './problem.ts';
 import { seeTenant, type UnreadyTenant, unreadyAmong, withReadiness } from './readiness.ts';
 import type { SiteInfo } from '../site/site-types.ts';
+import { sourceSiteOf } from './source-site.ts';
 import { commandsIn, type StepCommand } from './step-commands.ts';
 import type { JobReport } from './survival.ts';
 import { attention } from './tenant-attention.ts';
@@ -155,7 +156,7 @@ function lostSources({ tenants, siteNames, site }: SiteFacts): [string, readonly
   const nameOf = (id: string | undefined = ''): string =>
     siteNames[id] ?? site?.pairings?.find(each => each.id === id)?.site ?? 'its source';
   const standbys = tenants.flatMap(({ standby }) => (standby?.source?.startsWith('SERVICE=') ? standby : []));
-  return [...Map.groupBy(standbys, ({ sourceSite }) => nameOf(sourceSite))].filter(
+  return [...Map.groupBy(standbys, standby => nameOf(sourceSiteOf(standby, site?.pairings)))].filter(
     ([, group]) => group.length > 1 && group.every(({ syncStatus }) => syncStatus === 'CHECK NETWORK'),
   );
 }

@@ -12,6 +12,7 @@ import { lagsOf } from './lags.ts';
 import type { ProxySummary } from './overview-types.ts';
 import type { CauseCode, Problem } from './problem.ts';
 import { seeTenant, type UnreadyTenant } from './readiness.ts';
+import { sourceAddresses, sourceSiteOf } from './source-site.ts';
 import { isLed, knowsRole } from './tenant-state.ts';
 import { unansweredProblem } from './witnesses.ts';
 
@@ -158,7 +159,7 @@ function sites(facts: OutageFacts): Outage[] {
   const ids = [
     ...unlisted.map(({ subject }) => idOf(subject)),
     ...tenants.flatMap(({ followers }) => followers.map(follower => follower.site)),
-    ...tenants.flatMap(info => sourceOf(info) ?? []),
+    ...tenants.flatMap(info => sourceOf(info, site) ?? []),
   ];
   return [...new Set(ids)].flatMap(id =>
     remoteSite(
@@ -170,10 +171,11 @@ function sites(facts: OutageFacts): Outage[] {
 }
 
 /** The id of a standby's source site, or its addresses if it was never reached. */
-const sourceOf = ({ standby }: TenantInfo): string | undefined => {
-  const addresses = /^SERVICE="?([^\s"]+)/.exec(standby?.source ?? '')?.[1];
-  return addresses && (standby?.sourceSite ?? addresses);
-};
+function sourceOf({ standby }: TenantInfo, site: OutageFacts['site']): string | undefined {
+  if (!standby) return undefined;
+  const addresses = sourceAddresses(standby);
+  return addresses && (sourceSiteOf(standby, site?.pairings) ?? addresses);
+}
 
 const latest = (times: readonly (number | null | undefined)[]): number | undefined =>
   times.reduce<number>((last, time) => Math.max(last, time ?? 0), 0) || undefined;
@@ -189,9 +191,9 @@ function remoteSite(
     follower.site === id && (unlisted !== undefined || !follower.connected);
   // A standby may remember its source as a follower from before a role change.
   const followed = tenants.filter(
-    info => info.waking !== true && sourceOf(info) !== id && info.followers.some(isAway),
+    info => info.waking !== true && sourceOf(info, site) !== id && info.followers.some(isAway),
   );
-  const following = tenants.filter(info => sourceOf(info) === id);
+  const following = tenants.filter(info => sourceOf(info, site) === id);
   // One standby says little about a paired site that still lists its tenants.
   const isSilent = following.length > (pairing === undefined ? 0 : 1) && following.every(isCutOff);
   const isLost = unlisted !== undefined || isSilent;

@@ -1,6 +1,7 @@
 /** Builds the dashboard's views of a site from the status of its tenants and its cluster. Pure. */
 import type { ClusterInfo, ReplicaInfo } from '../../api/cluster/cluster-types.ts';
 import { causeHarm, causeTitle } from '../../api/status/cause.ts';
+import { sourceAddresses } from '../../api/status/source-site.ts';
 import { diagnose } from '../../api/status/causes.ts';
 import { assessSite, type Finding, healthOf, replacedCopies } from '../../api/status/findings.ts';
 import { atRiskWarningSeconds, lagsOf } from '../../api/status/lags.ts';
@@ -243,7 +244,7 @@ function sourceLink(
   { source, sourceSite, syncStatus, transport }: NonNullable<TenantInfo['standby']>,
   siteNames: Overview['siteNames'],
 ): { role: 'primary'; name: string; address: string; connected: boolean } {
-  const address = /^SERVICE="?([^\s"]+)/.exec(source ?? '')?.[1] ?? '';
+  const address = sourceAddresses({ source }) ?? '';
   const name = siteNames[sourceSite ?? ''] ?? (address === '' ? 'archive' : 'source');
   // A standby that has fallen back on the archive stays NORMAL while its source site is down.
   const isDirect = address === '' || transport !== 'archive';

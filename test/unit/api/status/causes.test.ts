@@ -23,7 +23,8 @@ const many = (count, more = {}) =>
   );
 
 function linesOf(tenants, findings = [lost], proxies = [], unready = []) {
-  const site = { pairings: [{ site: 'oslo', id: 's2', pattern: '*' }], findings, interrupted: null, unready };
+  const pairings = [{ site: 'oslo', id: 's2', from: 'b1:2882;b2:2882', pattern: '*' }];
+  const site = { pairings, findings, interrupted: null, unready };
   const facts = { tenants, site, siteNames: {}, clusterProblems: [], jobs: null, twoPrimaries: [], time: 0 };
   const { causes } = diagnose({ ...facts, ...assessSite(facts), cluster: clusterInfo(1), proxies });
   return causes.map(cause => causeText(cause, 300e6));
@@ -43,6 +44,24 @@ test.each([
 ])('with background work that fails with %s, it gives %i lines', (errorCode, count) => {
   const stuck = { subject: 'catalogue', problem: 'it fails', nextStep: '', cause: 'background', errorCode };
   expect(linesOf(many(2), [lost, stuck])).toHaveLength(count);
+});
+
+test('a lost primary site is one cause, although standbys that have restarted know only its address', () => {
+  const following = (name, sourceSite) =>
+    tenantInfo({
+      name,
+      role: 'STANDBY',
+      standby: {
+        source: `SERVICE=b2:2882 USER=repl@${name}`,
+        sourceSite,
+        syncStatus: 'CHECK NETWORK',
+        lag: { datumTime: 60e6 },
+      },
+    });
+  const tenants = [following('cold', 's2'), following('one', undefined), following('two', undefined)];
+  expect(linesOf(tenants)).toEqual([
+    expect.stringMatching(/^CRITICAL: oslo has been unreachable .* no site takes writes for 3 tenants/),
+  ]);
 });
 
 test('it names the risk of primaries that have opened without it', () => {

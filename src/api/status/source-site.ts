@@ -1,0 +1,19 @@
+/** Finds the site that a standby follows over the network. Pure. */
+import type { SiteInfo } from '../site/site-types.ts';
+import type { TenantInfo } from '../tenant-types.ts';
+
+type Source = Pick<NonNullable<TenantInfo['standby']>, 'source' | 'sourceSite'>;
+
+/** The peer addresses of the source, separated by `;`. Undefined if the standby reads only an archive. */
+export const sourceAddresses = ({ source }: Source): string | undefined =>
+  /^SERVICE="?([^\s"]+)/.exec(source ?? '')?.[1];
+
+/**
+ * The id of the source's site. A server learns it at a login, so a warm standby lacks it if its server has
+ * restarted while that site was down. The pairing, which is stored, then identifies the site by an address.
+ */
+export function sourceSiteOf(standby: Source, pairings: SiteInfo['pairings'] = []): string | undefined {
+  if (standby.sourceSite !== undefined) return standby.sourceSite;
+  const addresses = sourceAddresses(standby)?.split(';') ?? [];
+  return pairings.find(({ from }) => from?.split(';').some(address => addresses.includes(address)))?.id;
+}
