@@ -1,5 +1,5 @@
 /** A CLI command: adds examples to the help, and runs a body with `--json`, error output and exit codes. */
-import { Command } from 'commander';
+import { Command, type HelpContext } from 'commander';
 import { exitCodeOf, exitCodes } from './exit-codes.ts';
 import { createOutput, type Output } from './output.ts';
 
@@ -9,6 +9,18 @@ export type Exit = Promise<number | void>;
 export class CliCommand extends Command {
   override createCommand(name?: string): CliCommand {
     return new CliCommand(name);
+  }
+
+  /** If help is asked for a mistyped command, Commander would print the parent's help and no suggestion. */
+  override outputHelp(context?: HelpContext | ((text: string) => string)): void {
+    const words = this.args[0] === 'help' ? this.args.slice(1) : this.args;
+    const [word = '-'] = words;
+    const takesOnlyCommands = this.commands.length > 0 && this.registeredArguments.length === 0;
+    if (takesOnlyCommands && !word.startsWith('-') && word !== 'help') {
+      this.args = words;
+      (this as unknown as { unknownCommand(): never }).unknownCommand();
+    }
+    super.outputHelp(context as HelpContext | undefined);
   }
 
   /** Each line is what follows `obstandby`. */

@@ -70,6 +70,9 @@ test('the help groups the commands by task, with the first steps first', async (
 test.each([
   { parameters: ['statsu'], typo: "command 'statsu'", meant: 'status', help: 'obstandby' },
   { parameters: ['token', 'lsit'], typo: "command 'lsit'", meant: 'list', help: 'obstandby token' },
+  { parameters: ['statsu', '--help'], typo: "command 'statsu'", meant: 'status', help: 'obstandby' },
+  { parameters: ['help', 'statsu'], typo: "command 'statsu'", meant: 'status', help: 'obstandby' },
+  { parameters: ['token', 'lsit', '-h'], typo: "command 'lsit'", meant: 'list', help: 'obstandby token' },
 ])(
   'a typo gets a suggestion, and not the whole help: $parameters',
   async ({ parameters, typo, meant, help }) => {
