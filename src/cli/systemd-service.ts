@@ -41,6 +41,11 @@ const quiet = { OBSTANDBY_LOG_LEVEL: 'warn', OBSTANDBY_OBSERVER_LOG_LEVEL: 'warn
 /** The unit's `ProtectHome`, `PrivateTmp` and `PrivateDevices` hide these, whatever `ReadWritePaths` says. */
 const hiddenPaths = /^\/(home|root|run\/user|tmp|var\/tmp|dev)(?=\/|$)/;
 
+function hidingSetting(hiddenPath: string): string {
+  if (hiddenPath === '/dev') return 'PrivateDevices';
+  return hiddenPath.endsWith('/tmp') ? 'PrivateTmp' : 'ProtectHome';
+}
+
 const thisMachine: Machine = {
   root: '/',
   // Where systemd looks for the programs of a unit.
@@ -196,8 +201,10 @@ class Service {
     const [hidden] = hiddenPaths.exec(store.directory) ?? [];
     if (hidden !== undefined)
       output.note(
-        `The unit hides ${hidden}, so the service cannot use the archive ${store.directory}. Use a directory elsewhere, ` +
-          `such as under /srv or /mnt, or allow this one with: systemctl edit ${this.unit}`,
+        `The unit hides ${hidden}, so the service cannot use the archive ${store.directory}. ` +
+          `Run systemctl edit ${this.unit}, and set ${hidingSetting(hidden)}=no under [Service]. ` +
+          `Or change archive.location in ${this.config} to a directory under /srv or /mnt. ` +
+          `Then run: systemctl restart ${this.unit}`,
       );
     // With the dash, the service also starts while the directory is missing.
     return [`ReadWritePaths=${quoted(`-${store.directory.replaceAll('%', '%%')}`)}`];

@@ -126,7 +126,9 @@ describe.runIf(isPresent('the systemd test', programs))('under systemd', () => {
     installService(output, { program: 'server', command: 'init', options }, machineWithStandIns());
     expect(output.note.mock.calls.flat()).toEqual([
       expect.stringContaining('AWS_SESSION_TOKEN'),
-      expect.stringContaining('The unit hides /tmp'),
+      expect.stringMatching(
+        /^The unit hides \/tmp.* PrivateTmp=no .* archive\.location in .*obstandby\.yaml/,
+      ),
     ]);
   });
 
