@@ -1,6 +1,7 @@
 /** A loss certificate as text, for the command line and the dashboard. */
 import type { GroupCertificate } from '../api/site/group-types.ts';
 import type { LossCertificate } from '../api/tenant-types.ts';
+import { countText } from '../base/quantities.ts';
 import { timeText } from './time-text.ts';
 
 const noFailover = 'No failover has been performed at this site';
@@ -47,7 +48,7 @@ function lostText(certificate: LossCertificate): string {
       ? `not counted yet; the count is added when the old primary returns (last known end: LSN ${certificate.knownEndLsn ?? '?'}, last contact ${timeText(certificate.lastContact ?? 0)})`
       : lostTransactions === 0
         ? 'nothing'
-        : `${lostTransactions} transactions: LSN ${cutLsn}…${lostLsnEnd}, SCN ${cutScn}…${lostScnEnd}`;
+        : `${countText(lostTransactions, 'transaction')}: LSN ${cutLsn}…${lostLsnEnd}, SCN ${cutScn}…${lostScnEnd}`;
 }
 
 function protectionLines({ protection, lostTransactions }: LossCertificate): string[] {

@@ -8,6 +8,7 @@
 import type { Advice, AdviceCode } from '../../api/status/advice.ts';
 import { catalogue, type ErrorCode } from '../../base/catalogue.ts';
 import { leaseWaitStep } from '../../base/catalogue/failover.ts';
+import { countText } from '../../base/quantities.ts';
 import { type Lsn, scnUnlimited } from '../../base/scalars.ts';
 import { shellWord } from '../../base/shell-word.ts';
 import type { RoleView } from '../../role/core.ts';
@@ -181,7 +182,7 @@ function fencedAdvice(
         'Follow that primary (--all does so for every tenant)',
     );
   return diverged(
-    `This log has ${suffix.transactions} transactions that the primary at ${from} does not have. ` +
+    `This log has ${countText(suffix.transactions, 'transaction')} that the primary at ${from} does not have. ` +
       'Save them and follow that primary (--all does so for every tenant)',
   );
 }

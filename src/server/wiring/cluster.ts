@@ -83,7 +83,6 @@ export interface ClusterComponentsOptions extends ClusterNodeOptions {
 }
 
 const ofTenant = z.object({ tenantId: tenantShape });
-/** Releases before 0.5.0 allow the call too little time to wait for standbys. */
 const wakeRequest = ofTenant.extend({ stage: z.enum(wakeStages) });
 const ofUpload = z.object({ id: z.string() });
 const password = z.object({ rootPassword: z.string() });
