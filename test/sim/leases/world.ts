@@ -3,9 +3,9 @@
  * the others have promised it. A process without a ceiling negotiates as release 0.3.0 does.
  *
  * - E2: no two replicas hold a lease at one instant, whatever the lengths and however servers restart.
- * - N9: a leader that is cut off is replaced within the guaranteed time, also under a stretched lease.
  * - N10: once the overload is over, leases and the silence after a restart have their ordinary length.
  * - N11: a stall of all disks costs no leader.
+ * - N12: a leader that is cut off is replaced within the guaranteed time, also under a stretched lease.
  */
 import { must } from '../../../src/base/assert.ts';
 import { logStreamId, type NodeId, nodeId, tenantId } from '../../../src/base/scalars.ts';
@@ -157,7 +157,7 @@ export class LeaseWorld {
     if (this.#leaders(index).includes(leader)) this.#counts.stretchedLeases += 1;
     this.#pass(takeoverMsMax - leaseMs);
     const isReplaced = this.#leaders(index).some(server => server !== leader);
-    hold('N9', isReplaced, () => `${leader.id} has no successor for stream ${index}; fault: ${fault}`);
+    hold('N12', isReplaced, () => `${leader.id} has no successor for stream ${index}; fault: ${fault}`);
     this.#net.heal();
   }
 
