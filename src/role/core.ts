@@ -561,9 +561,12 @@ export class RoleCore {
     for (const token of this.#active?.tokens ?? []) this.#outputs.push({ kind: 'progress', token, report });
   }
 
-  /** Leaves a trace of a failure that no caller receives. The end of the leader's term is no failure. */
+  /**
+   * Leaves a trace of a failure that no caller receives. It is no failure if the leader's term has ended, or
+   * if another procedure has changed the row first, as when a login and a fence notice report the same epoch.
+   */
   #report(error: ObError): void {
-    if (error.code === 'OBS_ROLE_STOPPED') return;
+    if (error.code === 'OBS_ROLE_STOPPED' || error.code === 'OBS_ROLE_ROW_CHANGED') return;
     this.#outputs.push({ kind: 'task-failed', task: must(this.#active, 'a procedure').name, error });
   }
 

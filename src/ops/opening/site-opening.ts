@@ -84,9 +84,9 @@ export class SiteOpening implements OpenOperations {
     const { clock, tenants } = this.#options;
     const began = clock.now();
     const read = async (): Promise<TenantInfo[]> => selectTenants(await tenants(), request.pattern);
-    // A tenant has an objection if a witness has shown that it must not open. Its leader would forget that at
-    // a restart, whereas a decision records it in `withheld`. So these tenants count as closed, and a
-    // decision is stored even if it can open none of them.
+    // A tenant has an objection if a witness has shown that it must not open. Its leader would forget a rival
+    // primary at a restart, whereas a decision records the tenant in `withheld`. So these tenants count as
+    // closed, and a decision is stored even if it can open none of them.
     const closed = idsOf(
       (await read()).filter(info => mayNeedDecision(info) || info.objection !== undefined),
     );

@@ -238,6 +238,18 @@ test('a fenced site reports each failed attempt to count its lost commits, from 
   await driver.close();
 });
 
+test.each(['OBS_ROLE_STOPPED', 'OBS_ROLE_ROW_CHANGED'])('%s is routine, and is not reported', async code => {
+  const site = new SlowSite();
+  const driver = await site.start();
+  const retries = Promise.withResolvers<void>();
+  site.ports.store.compareAndSet = () => Promise.reject(new ObError(code));
+  site.ports.timer.sleep = () => new Promise(() => retries.resolve());
+  driver.epochSeen(newer);
+  await retries.promise;
+  expect(site.failures).toEqual([]);
+  await driver.close();
+});
+
 test('a failure that a caller receives is not reported as well', async () => {
   const site = new SlowSite();
   const driver = await site.start();
