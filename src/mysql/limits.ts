@@ -4,9 +4,8 @@ export const loginBytesMax = 131_072;
 export const loginTimeoutMs = 10_000;
 /** A login whose tenant is still waking after this long is answered early, if its password can be checked. */
 export const earlyLoginMs = 1_000;
-/** A request waits at most this much longer for a tenant that is waking, and then this long for the rest. */
+/** A request waits at most this much longer for a tenant that is waking. */
 export const wakeWaitMsMax = 300_000;
-export const afterWakeMs = 5_000;
 export const preparedStatementsMax = 16_384;
 /** The total characters in the original and translated prepared texts. A single statement may exceed it. */
 export const preparedBytesMax = 67_108_864;

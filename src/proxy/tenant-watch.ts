@@ -28,7 +28,7 @@ import {
   routesOf,
   type Target,
 } from '../client/routing.ts';
-import { afterWakeMs, wakeWaitMsMax } from '../mysql/limits.ts';
+import { wakeWaitMsMax } from '../mysql/limits.ts';
 import { sleep, type Timer } from '../platform/clock.ts';
 import {
   lagAfterLookMs,
@@ -285,15 +285,14 @@ export class TenantWatch {
   }
 
   /**
-   * A tenant that waits its turn to wake has not lost its leader, so its requests wait beyond `holdMs`. An
-   * operator who has lowered `holdMs` wants a quick error, and keeps it.
+   * A tenant that waits its turn to wake has not lost its leader, so `holdMs` counts from the end of its
+   * wake. An operator who has lowered `holdMs` wants a quick error, and keeps it.
    */
   #extended(deadline: number): number {
     const { clock, settings } = this.#options;
     if (settings.holdMs < proxyParameterDefaults.holdMs) return deadline;
     const wakingAt = this.members.some(member => this.#isWaking(member)) ? clock.now() : this.#wakingAt;
-    const afterWake = wakingAt + afterWakeMs;
-    return Math.max(deadline, Math.min(afterWake, deadline + wakeWaitMsMax));
+    return Math.max(deadline, Math.min(wakingAt + settings.holdMs, deadline + wakeWaitMsMax));
   }
 
   /** The session has ended. What it was waiting with is never sent. */
@@ -371,11 +370,15 @@ export class TenantWatch {
   }
 
   #observed(member: Member, observation: Observation, why: string): void {
+    if (typeof observation === 'string') this.#lastFailure = `${member.address}: ${why}`;
+    // While any request waits, a dead server fails a probe every few milliseconds, for all its tenants.
+    if (observation === 'dead' && this.#observations.get(member.key) === 'dead') {
+      if (this.#waiters.size > 0 && !this.#isSpared(member)) this.#hurry([member]);
+      return;
+    }
     if (this.#isWaking(member)) this.#wakingAt = this.#options.clock.now();
-    if (typeof observation === 'string') {
-      this.#lastFailure = `${member.address}: ${why}`;
-      this.#observations.set(member.key, observation);
-    } else {
+    if (typeof observation === 'string') this.#observations.set(member.key, observation);
+    else {
       // The name may belong to another tenant by now.
       const identity = observation.identity === this.identity ? this.identity : null;
       this.#observations.set(member.key, { ...observation, identity });
@@ -462,7 +465,8 @@ export class TenantWatch {
     const { tenant, why } = hold;
     counters.holdTimeouts++;
     const failure = [...this.#observations.values()].some(each => typeof each === 'string');
-    const cause = why ?? (failure ? this.#lastFailure : undefined) ?? 'no server leads its primary';
+    const waking = this.waking(hold.target).length > 0 ? 'it is still waking' : undefined;
+    const cause = why ?? waking ?? (failure ? this.#lastFailure : undefined) ?? 'no server leads its primary';
     return (
       this.#standbyOnly(hold) ??
       new ObError('OBS_PROXY_NO_LEADER', { tenant, ms: settings.holdMs, why: cause })

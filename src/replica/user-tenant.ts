@@ -32,6 +32,8 @@ export class UserTenant {
   #wake: Wake | null = null;
   /** When a request last found it new or dormant. */
   #wokenAt = Number.NEGATIVE_INFINITY;
+  /** When it opened on demand or in its turn. A cold replica counts as dormant here. */
+  #dormantUntil = Number.NEGATIVE_INFINITY;
   #coldUntil = Number.NEGATIVE_INFINITY;
   #cooledAt = Number.NEGATIVE_INFINITY;
   #closed = false;
@@ -85,6 +87,7 @@ export class UserTenant {
     forkState.start();
     const userTenant = new UserTenant(host, record, replica, forkState);
     userTenant.#isNew = birth?.late !== undefined;
+    if (userTenant.#isNew) userTenant.#dormantUntil = host.clock.now();
     if (birth?.cold !== undefined) {
       userTenant.#coldUntil = host.clock.now();
       userTenant.#visitedAt = Number.NEGATIVE_INFINITY;
@@ -133,12 +136,16 @@ export class UserTenant {
     return this.#host.clock.now() - this.#coldUntil <= wakingMsMax && this.replica.problem === null;
   }
 
-  /** It was cold, and leads, but still takes its role or runs its restart check. Nothing has failed. */
+  /**
+   * It was cold or dormant, and leads, but still takes its role or runs its restart check. Nothing has
+   * failed. It has no wake of its own if another member's messages have opened it.
+   */
   get isOpeningAfterWake(): boolean {
     const { leadership } = this;
-    const isRecent = this.#host.clock.now() - this.#coldUntil <= wakeMsMax;
+    const isRecent = this.#host.clock.now() - this.#dormantUntil <= wakeMsMax;
     if (!isRecent || !this.replica.leads || this.replica.problem !== null) return false;
-    return leadership === null || (leadership.isOpening && !leadership.local.writable);
+    if (leadership === null) return true;
+    return (leadership.isTakingRole || leadership.isOpening) && !leadership.local.writable;
   }
 
   /** The latest wake, which may have ended. */

@@ -13,7 +13,6 @@ import { characterSetName } from '../mysql/character-sets.ts';
 import { decodeChangeUser } from '../mysql/handshake.ts';
 import { killQueryOf } from '../mysql/kill-command.ts';
 import {
-  afterWakeMs,
   earlyLoginMs,
   loginBytesMax,
   loginTimeoutMs,
@@ -192,7 +191,6 @@ export class Connection {
     const { clock, login, writer } = this.#host;
     const disconnect = (): void => this.#channel.destroy();
     let onTimeout = disconnect;
-    const deadline = clock.now() + loginTimeoutMs;
     let timer = clock.after(loginTimeoutMs, () => onTimeout());
     /** The status flags with which the login was answered early. */
     let answered: number | undefined;
@@ -219,7 +217,7 @@ export class Connection {
           await this.#sendOk(handshake.nextSequence, earlyStatus);
         }
         await within(clock, wakeWaitMsMax, ended);
-        timer = clock.after(Math.max(afterWakeMs, deadline - clock.now()), () => onTimeout());
+        timer = clock.after(loginTimeoutMs, () => onTimeout());
       }
       const loggedIn = await authenticated;
       onTimeout = disconnect;

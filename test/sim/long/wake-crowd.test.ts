@@ -3,6 +3,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
 import { forEach } from '../../../src/lab/bench/fleet-sites.ts';
 import { LoadShedder } from '../../../src/platform/load-shedder.ts';
+import { TenantLeader } from '../../../src/replica/leader/tenant-leader.ts';
 import { Wake } from '../../../src/replica/lifecycle/wake.ts';
 import { clientWakesMax } from '../../../src/replica/limits.ts';
 import { createTable } from '../clusters/clients.ts';
@@ -112,4 +113,50 @@ test('a proxy sees a tenant as waking until its restart check has ended', { tags
     expect(await scheduler.until(() => sql.waking('t0') === undefined, 10_000)).toBe(true);
     expect(sql.find('t0').writable()).toBe(true);
   }),
+);
+
+test(
+  'N9: a tenant is reported as waking until its deferred role changes have ended',
+  { tags: 'shard3' },
+  () =>
+    withSites(async sites => {
+      const { a, b, scheduler } = sites;
+      await sites.pair();
+      await sites.populate(4);
+      await sites.call(b, 'site-role-change', { kind: 'switchover' });
+      await sites.untilCold();
+      for (const server of b.servers) server.kill();
+      await sites.call(a, 'site-role-change', { kind: 'failover' });
+      const servers = servingAt(a);
+      const cold = sites.names.filter(name => servers[0].parts.registry.replica(name).kind === 'cold');
+
+      /** Whether there is a moment at which the tenant's leader neither accepts writes nor reports a wake. */
+      const hasGap = async (name: string): Promise<boolean> => {
+        // As when a follower has been asked, and its messages have opened the replica that wins the election.
+        for (const { parts } of servers) parts.registry.want(name, 'client');
+        for (const { parts } of servers) parts.registry.replica(name).wake.end('following');
+        let isSilent = false;
+        const isWritable = (): boolean => {
+          const leader = servers.find(({ parts }) => parts.registry.find(name)?.replica.leads);
+          if (leader === undefined) return false;
+          if (leader.sql.find(name).writable()) return true;
+          isSilent ||= leader.sql.waking(name) === undefined;
+          return false;
+        };
+        expect(await scheduler.until(isWritable, 30_000)).toBe(true);
+        return isSilent;
+      };
+      expect(await hasGap(cold[0])).toBe(false);
+
+      onTestFinished(
+        applyPatches([
+          misreport(
+            TenantLeader.prototype,
+            it => it.isTakingRole,
+            () => false,
+          ),
+        ]),
+      );
+      expect(await hasGap(cold[1])).toBe(true);
+    }),
 );

@@ -2,7 +2,6 @@
 import { type Connection, createConnection } from 'mysql2/promise';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { ObError } from '../../../src/base/errors.ts';
-import { afterWakeMs } from '../../../src/mysql/limits.ts';
 import { nodeClock, type Clock } from '../../../src/platform/clock.ts';
 import { nodeRandom } from '../../../src/platform/random.ts';
 import { coldLoginsOf } from '../../../src/sql/early-login.ts';
@@ -134,9 +133,7 @@ async function heldWrite(holdMs: number) {
     now: () => nodeClock.now() + now,
     // Only the timers of the hold are about this long.
     after: (ms, run) =>
-      [holdMs, afterWakeMs].some(each => Math.abs(ms - each) < 100)
-        ? (expiries.push(run), { cancel() {} })
-        : clock.after(ms, run),
+      Math.abs(ms - holdMs) < 100 ? (expiries.push(run), { cancel() {} }) : clock.after(ms, run),
   };
   const expire = (): void => {
     now += 2 * holdMs;
@@ -152,7 +149,7 @@ async function heldWrite(holdMs: number) {
 test('a lowered holdMs also ends the wait for a waking tenant', async () => {
   const { written, expire } = await heldWrite(4_321);
   expire();
-  expect(await written).toMatchObject({ errno: 4038 });
+  expect(await written).toMatchObject({ errno: 4038, message: expect.stringContaining('still waking') });
 });
 
 test('otherwise a proxy holds a request beyond holdMs, but only while its tenant is waking', async () => {
