@@ -44,7 +44,7 @@ import { LogServer } from '../standby/network/log-server.ts';
 import { SourceServers } from '../standby/network/source-servers.ts';
 import { WorkerPool } from '../tenant/main/worker-pool.ts';
 import { provePages } from '../tenant/pages/self-test.ts';
-import { effectiveConfig } from './config/level-settings.ts';
+import { effectiveConfig, warmMaxIgnored } from './config/level-settings.ts';
 import {
   frontEndLimitsOf,
   reloadableLimits,
@@ -195,8 +195,7 @@ async function start(
       { configured: config.defaults, inEffect: context.config.defaults },
       'an existing site keeps its level of defaults; see obstandby cluster raise-defaults --plan',
     );
-  if (config.written?.isWarmMaxIgnored === true)
-    logger.warn({}, 'tenant.warmMax has no effect while tenant.coolAfterMs is set; remove one of them');
+  if (config.written?.isWarmMaxIgnored === true) logger.warn({}, warmMaxIgnored);
   const tenants = createTenants(context, cluster);
   const { parts, configServer } = tenants;
   // This listener is bound first, because tenants send its address to the sites that they contact.

@@ -272,6 +272,11 @@ describe('commands with --json', () => {
   test('a configuration is checked, benches are listed', async () => {
     const { a } = sites;
     expect((await json(a, 'server', '--check')).body).toMatchObject({ ok: true });
+    const both = { OBSTANDBY_TENANT_WARM_MAX: '300', OBSTANDBY_TENANT_COOL_AFTER_MS: '300000' };
+    expect(await run(['server', '--check', '--config', a.configFile], both)).toMatchObject({
+      exitCode: 0,
+      errors: expect.stringContaining('tenant.warmMax has no effect'),
+    });
     const benches = await run(['bench', '--json']);
     expect((JSON.parse(benches.output) as unknown[]).length).toBeGreaterThan(0);
   });

@@ -22,6 +22,9 @@ type LevelSetting = {
 /** Each warm tenant makes a failover slower. `docs/operate/performance.md` has the measurement. */
 export const warmMaxOfInit = 200;
 
+export const warmMaxIgnored =
+  'tenant.warmMax has no effect while tenant.coolAfterMs is set; remove one of them';
+
 /** Oldest first, because a later level may give a key another value. */
 export const levelSettings: readonly LevelSetting[] = [
   { path: 'archive.standbyLagTargetMs', value: 60_000, since: '0.4' },
