@@ -270,10 +270,12 @@ export class TenantReplica {
     if (policy === null) throw this.#notLeader();
     this.#leaderPoll?.notePolicy(policy);
     const { isActive, end } = this.log.state();
+    // A primary that has yet to open may lack commits, and one that is taking its role is about to accept
+    // writes. Its followers must not answer as standbys.
+    const isUnsettled = this.leadership?.isUnopened === true || this.leadership?.isTakingRole === true;
     return {
       ...policy,
-      // A primary that has yet to open may lack commits, so its followers must not answer as standbys.
-      readIndex: isActive && this.leadership?.isUnopened !== true ? end.lsn : null,
+      readIndex: isActive && !isUnsettled ? end.lsn : null,
       closed: this.scns.end,
     };
   }

@@ -35,6 +35,7 @@ export class UserTenant {
   /** When it opened on demand or in its turn. A cold replica counts as dormant here. */
   #dormantUntil = Number.NEGATIVE_INFINITY;
   #coldUntil = Number.NEGATIVE_INFINITY;
+  #coldLogins: string | undefined;
   #cooledAt = Number.NEGATIVE_INFINITY;
   #closed = false;
   #usedAt: number;
@@ -90,6 +91,7 @@ export class UserTenant {
     if (userTenant.#isNew) userTenant.#dormantUntil = host.clock.now();
     if (birth?.cold !== undefined) {
       userTenant.#coldUntil = host.clock.now();
+      userTenant.#coldLogins = birth.cold.logins;
       userTenant.#visitedAt = Number.NEGATIVE_INFINITY;
     }
     return userTenant;
@@ -142,10 +144,18 @@ export class UserTenant {
    */
   get isOpeningAfterWake(): boolean {
     const { leadership } = this;
-    const isRecent = this.#host.clock.now() - this.#dormantUntil <= wakeMsMax;
-    if (!isRecent || !this.replica.leads || this.replica.problem !== null) return false;
+    if (!this.#mayBeWaking || !this.replica.leads || this.replica.problem !== null) return false;
     if (leadership === null) return true;
     return (leadership.isTakingRole || leadership.isOpening) && !leadership.local.writable;
+  }
+
+  get #mayBeWaking(): boolean {
+    return this.#host.clock.now() - this.#dormantUntil <= wakeMsMax;
+  }
+
+  /** `Dormancy.logins`, for as long as a wake may take. Its users may change once it serves. */
+  get coldLogins(): string | undefined {
+    return this.#mayBeWaking ? this.#coldLogins : undefined;
   }
 
   /** The latest wake, which may have ended. */

@@ -75,8 +75,8 @@ export function sqlDirectory(parts: Parts): TenantDirectory {
       const replica = registry.replica(name);
       // A wake ends before the restart check, and a leader that another member has woken has none.
       if (!replica?.wake && replica?.userTenant?.isOpeningAfterWake !== true) return undefined;
-      const { logins, ended = Promise.resolve('leading') } = replica.wake ?? replica.userTenant?.wake ?? {};
-      return { identity: replica.file.tenant.incarnation, logins, ended };
+      const logins = replica.dormant?.logins ?? replica.userTenant?.coldLogins;
+      return { identity: replica.file.tenant.incarnation, logins };
     },
     find(name, interest = 'use') {
       if (name === 'sys') {

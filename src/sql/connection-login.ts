@@ -17,7 +17,7 @@ import {
 } from '../mysql/server-handshake.ts';
 import type { Clock } from '../platform/clock.ts';
 import type { SocketEnds } from '../platform/socket-owner.ts';
-import type { TenantAccess, TenantDirectory, WakingTenant } from './directory.ts';
+import type { TenantAccess, TenantDirectory } from './directory.ts';
 import { earlyStatus } from './early-login.ts';
 import { loginAllowed, type LoginProof } from './login-core.ts';
 import { redeemOperatorLogin } from './operator-logins.ts';
@@ -123,12 +123,12 @@ export function wakingFor(
   options: LoginOptions,
   channel: PacketChannel,
   attempt: LoginAttempt,
-): (Pick<WakingTenant, 'ended'> & { readonly earlyStatus: number | undefined }) | undefined {
+): { readonly earlyStatus: number | undefined } | undefined {
   const name = parseLoginName(attempt.name);
   const waking = namesOtherCluster(options, name) ? undefined : options.directory.waking?.(name.tenant);
   if (waking === undefined) return undefined;
   const proof = { ...attempt, loopback: isLoopback(channel.remoteAddress) };
-  return { ended: waking.ended, earlyStatus: earlyStatus(waking.logins, name.user, proof) };
+  return { earlyStatus: earlyStatus(waking.logins, name.user, proof) };
 }
 
 /** Answers a claim with `isEarly`. Throws OBS_SERVER_TENANT_CLOSED if the login must wait for the tenant. */

@@ -203,21 +203,20 @@ export class Connection {
       const late = Promise.withResolvers<never>();
       onTimeout = () => late.reject(new ObError('OBS_SQL_LOGIN_TIMEOUT'));
       const authenticated = Promise.race([authenticate(login, this.#channel, attempt), late.promise]);
-      const waking = wakingFor(login, this.#channel, attempt);
-      if (waking !== undefined) {
-        // A failure is reported below, after the wake.
-        authenticated.catch(() => undefined);
+      const settled = Promise.allSettled([authenticated]);
+      const waitsUntil = clock.now() + wakeWaitMsMax;
+      while ((await within(clock, earlyLoginMs, settled)) === undefined) {
+        const waking = wakingFor(login, this.#channel, attempt);
+        if (waking === undefined || clock.now() > waitsUntil) continue;
+        // The time limit counts from the end of the wake.
         timer.cancel();
-        const { earlyStatus, ended } = waking;
-        if (earlyStatus !== undefined && (await within(clock, earlyLoginMs, ended)) === undefined) {
-          await handshake.confirm(attempt);
-          answered = earlyStatus;
-          this.#channel.payloadBytesMax = this.#host.limits.statementBytesMax;
-          this.#host.trust(this);
-          await this.#sendOk(handshake.nextSequence, earlyStatus);
-        }
-        await within(clock, wakeWaitMsMax, ended);
         timer = clock.after(loginTimeoutMs, () => onTimeout());
+        if (answered !== undefined || waking.earlyStatus === undefined) continue;
+        await handshake.confirm(attempt);
+        answered = waking.earlyStatus;
+        this.#channel.payloadBytesMax = this.#host.limits.statementBytesMax;
+        this.#host.trust(this);
+        await this.#sendOk(handshake.nextSequence, answered);
       }
       const loggedIn = await authenticated;
       onTimeout = disconnect;

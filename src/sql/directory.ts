@@ -52,7 +52,6 @@ export interface WakingTenant {
   readonly identity: string;
   /** For `early-login.ts`. */
   readonly logins: string | undefined;
-  readonly ended: Promise<string | ObError>;
 }
 
 export interface TenantDirectory {

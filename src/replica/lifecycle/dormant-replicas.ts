@@ -93,14 +93,11 @@ export class DormantReplicas {
   }
 
   /** Has a dormant replica opened and its leader elected. Resolves when it is no longer dormant. */
-  async want({ id, file, kind, cold, dormant }: HostedReplica, demand: Demand): Promise<void> {
+  async want(replica: HostedReplica, demand: Demand): Promise<void> {
+    const { id, file, kind, dormant } = replica;
     if (dormant === undefined) return;
-    if (dormant.wake === null) {
-      const { host } = this.#options;
-      // Without its record, the tenant may have woken elsewhere and changed its users.
-      const logins = cold !== undefined && host.cold().standing(id) !== null ? cold.logins : undefined;
-      dormant.wake = new Wake(host, file.tenant.name, demand, logins);
-    }
+    this.#noteLogins(replica);
+    dormant.wake ??= new Wake(this.#options.host, file.tenant.name, demand);
     dormant.wake.want(demand);
     if (kind === 'opening') dormant.wake.beginOpening();
     this.#queue.want(id, demand);
@@ -146,6 +143,12 @@ export class DormantReplicas {
     if (dormancy.wake !== null) this.#queue.want(id, dormancy.wake.demand);
   }
 
+  /** Without its record, the tenant may have woken elsewhere and changed its users. */
+  #noteLogins({ id, cold, dormant }: HostedReplica): void {
+    if (cold === undefined || dormant === undefined || dormant.logins !== undefined) return;
+    if (this.#options.host.cold().standing(id) !== null) dormant.logins = cold.logins;
+  }
+
   #dormancyOf(id: TenantId): Dormancy | undefined {
     return this.#options.replicas.get(id)?.dormant;
   }
@@ -177,8 +180,15 @@ export class DormantReplicas {
     const { dormant, file } = replica;
     const { messages, priority, closedSince, leaveNet } = dormant;
     dormant.wake?.beginOpening();
+    this.#noteLogins(replica);
+    const mark = file.cold && { cold: { ...file.cold, logins: dormant.logins } };
     try {
-      await this.#options.open({ ...file, priority, late: { closedSince, messages, onListening: leaveNet } });
+      await this.#options.open({
+        ...file,
+        ...mark,
+        priority,
+        late: { closedSince, messages, onListening: leaveNet },
+      });
       const { userTenant, failure } = replica;
       if (wasWarm) userTenant?.noteVisit();
       if (userTenant === undefined || this.#isClosed)

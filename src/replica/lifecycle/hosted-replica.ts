@@ -22,6 +22,8 @@ export interface Dormancy {
   databaseBytes?: number | undefined;
   /** Null until its leader is wanted. The background and other members' messages open it without a wake. */
   wake: Wake | null;
+  /** `ColdMark.logins`, once the replica has been wanted or opened while its cold record stood. */
+  logins?: string | undefined;
   /** It has granted no lease since this time (E4). */
   closedSince: MonoMs;
   /** The last pre-vote of each other member. */

@@ -36,8 +36,6 @@ type Outcome = 'leading' | 'following' | ObError;
 type WakeHost = Pick<ReplicaHost, 'clock' | 'cluster' | 'load' | 'logger' | 'onFatal'>;
 
 export class Wake {
-  /** `ColdMark.logins`, if the tenant's cold record stood when the wake began. */
-  readonly logins: string | undefined;
   readonly #host: WakeHost;
   readonly #tenant: string;
   readonly #ended = Promise.withResolvers<Outcome>();
@@ -53,8 +51,7 @@ export class Wake {
   /** As of the last check of the time. */
   #roleRevision: number | undefined;
 
-  constructor(host: WakeHost, tenant: string, demand: Demand, logins?: string) {
-    this.logins = logins;
+  constructor(host: WakeHost, tenant: string, demand: Demand) {
     this.#host = host;
     this.#tenant = tenant;
     this.#demand = demand;

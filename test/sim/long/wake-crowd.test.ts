@@ -6,7 +6,7 @@ import { LoadShedder } from '../../../src/platform/load-shedder.ts';
 import { TenantLeader } from '../../../src/replica/leader/tenant-leader.ts';
 import { Wake } from '../../../src/replica/lifecycle/wake.ts';
 import { clientWakesMax } from '../../../src/replica/limits.ts';
-import { createTable } from '../clusters/clients.ts';
+import { createTable, executeAt } from '../clusters/clients.ts';
 import { type ColdSites, servingAt } from '../clusters/cold-sites.ts';
 import { ProbingProxy } from '../clusters/probing-proxy.ts';
 import type { Serving } from '../clusters/server.ts';
@@ -115,20 +115,31 @@ test('a proxy sees a tenant as waking until its restart check has ended', { tags
   }),
 );
 
+/** Returns the tenants that have stayed cold through a switchover and a failover back. */
+async function failBack(sites: ColdSites): Promise<string[]> {
+  const { a, b } = sites;
+  await sites.pair();
+  await sites.populate(4);
+  await sites.call(b, 'site-role-change', { kind: 'switchover' });
+  await sites.untilCold();
+  for (const server of b.servers) server.kill();
+  await sites.call(a, 'site-role-change', { kind: 'failover' });
+  return sites.names.filter(name => servingAt(a)[0].parts.registry.replica(name).kind === 'cold');
+}
+
+const hidesRoleChange = misreport(
+  TenantLeader.prototype,
+  it => it.isTakingRole,
+  () => false,
+);
+
 test(
   'N9: a tenant is reported as waking until its deferred role changes have ended',
   { tags: 'shard3' },
   () =>
     withSites(async sites => {
-      const { a, b, scheduler } = sites;
-      await sites.pair();
-      await sites.populate(4);
-      await sites.call(b, 'site-role-change', { kind: 'switchover' });
-      await sites.untilCold();
-      for (const server of b.servers) server.kill();
-      await sites.call(a, 'site-role-change', { kind: 'failover' });
-      const servers = servingAt(a);
-      const cold = sites.names.filter(name => servers[0].parts.registry.replica(name).kind === 'cold');
+      const cold = await failBack(sites);
+      const servers = servingAt(sites.a);
 
       /** Whether there is a moment at which the tenant's leader neither accepts writes nor reports a wake. */
       const hasGap = async (name: string): Promise<boolean> => {
@@ -143,20 +154,56 @@ test(
           isSilent ||= leader.sql.waking(name) === undefined;
           return false;
         };
-        expect(await scheduler.until(isWritable, 30_000)).toBe(true);
+        expect(await sites.scheduler.until(isWritable, 30_000)).toBe(true);
         return isSilent;
       };
       expect(await hasGap(cold[0])).toBe(false);
 
-      onTestFinished(
-        applyPatches([
-          misreport(
-            TenantLeader.prototype,
-            it => it.isTakingRole,
-            () => false,
-          ),
-        ]),
-      );
+      onTestFinished(applyPatches([hidesRoleChange]));
       expect(await hasGap(cold[1])).toBe(true);
     }),
+);
+
+test('a follower does not call a tenant a standby during its deferred promotion', { tags: 'shard3' }, () =>
+  withSites(async sites => {
+    const cold = await failBack(sites);
+    const servers = servingAt(sites.a);
+    const refusals = async (name: string): Promise<Set<string>> => {
+      const codes = new Set<string>();
+      const writes: Promise<unknown>[] = [];
+      void servers[0].sql.wake(name);
+      const follows = ({ parts }: Serving): boolean => {
+        const replica = parts.registry.find(name)?.replica;
+        return replica?.hasEngine === true && !replica.leads && replica.log.state().leader !== null;
+      };
+      const serves = (): boolean =>
+        servers.some(({ parts }) => parts.registry.find(name)?.leadership?.serves);
+      for (let round = 0; !serves(); round++) {
+        expect(round).toBeLessThan(1_000);
+        for (const serving of servers.filter(follows))
+          writes.push(executeAt(serving, name, 'DELETE FROM list').catch(error => codes.add(error.code)));
+        await sites.scheduler.sleep(2);
+      }
+      await Promise.all(writes);
+      return codes;
+    };
+    expect([...(await refusals(cold[0]))]).toEqual(['OBS_TENANT_NOT_LEADER']);
+
+    onTestFinished(applyPatches([hidesRoleChange]));
+    expect(await refusals(cold[1])).toContain('OBS_TENANT_READ_ONLY');
+  }),
+);
+
+test('a replica that another member has opened answers logins early', { tags: 'shard3' }, () =>
+  withSites(async sites => {
+    const [name] = await failBack(sites);
+    const [first, second] = servingAt(sites.a);
+    void first.sql.wake(name);
+    expect(await sites.scheduler.until(() => second.parts.registry.find(name) !== undefined, 10_000)).toBe(
+      true,
+    );
+    await sites.scheduler.sleep(0);
+    void second.parts.registry.find(name).whenAwake();
+    expect(answersEarly(second, name)).toBe(true);
+  }),
 );

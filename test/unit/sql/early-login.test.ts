@@ -19,7 +19,7 @@ const clock: Clock = { ...nodeClock, after: (ms, run) => nodeClock.after(ms === 
 /** A server whose tenant `acme` is cold, and stays in the queue of wakes until `wake` is called. */
 async function queued(place: 'server' | 'proxy', dialect: 'mysql' | 'sqlite' = 'mysql') {
   const ended = Promise.withResolvers<string>();
-  let waking: { identity: string; logins: string | undefined; ended: Promise<string> } | undefined;
+  let waking: { identity: string; logins: string | undefined } | undefined;
   const directory = {
     wake: async () => void (await ended.promise),
     waking: () => waking,
@@ -35,7 +35,7 @@ async function queued(place: 'server' | 'proxy', dialect: 'mysql' | 'sqlite' = '
   await storeTenantDialect(engine, dialect);
   await rememberUsers(engine);
   const closed = vi.spyOn(engine, 'state').mockReturnValue({ ...engine.state(), isSuspended: true });
-  waking = { identity: 'acme', logins: coldLoginsOf(engine), ended: ended.promise };
+  waking = { identity: 'acme', logins: coldLoginsOf(engine) };
   closed.mockRestore();
 
   const table = tableOf({
@@ -67,7 +67,7 @@ async function queued(place: 'server' | 'proxy', dialect: 'mysql' | 'sqlite' = '
     onTestFinished(() => connection.destroy());
     return connection;
   };
-  return { server, engine, table, connect, wake };
+  return { server, directory, engine, table, connect, wake };
 }
 
 const insert = "INSERT INTO log VALUES ('first')";
@@ -121,6 +121,15 @@ describe.each(['server', 'proxy'] as const)('at a %s', place => {
     await expect(written).rejects.toThrow('dialect changed');
     expect(await runOn(server, 'SELECT * FROM log')).toEqual([]);
   });
+});
+
+test('a server also answers a login early if the wake begins only after it has arrived', async () => {
+  const { directory, connect, wake } = await queued('server');
+  const waking = vi.spyOn(directory, 'waking').mockReturnValueOnce(undefined).mockReturnValueOnce(undefined);
+  const client = await connect();
+  expect(waking.mock.calls.length).toBeGreaterThan(2);
+  wake();
+  await client.query(insert);
 });
 
 /** Sends a write for a queued tenant through a proxy, whose holds end only when the test calls `expire`. */
