@@ -4,8 +4,13 @@ export const loginBytesMax = 131_072;
 export const loginTimeoutMs = 10_000;
 /** A login whose tenant is still waking after this long is answered early, if its password can be checked. */
 export const earlyLoginMs = 1_000;
-/** A request waits at most this much longer for a tenant that is waking. */
-export const wakeWaitMsMax = 300_000;
+/**
+ * A request waits at most this much longer for a tenant that is waking. Wakes go in order and have their own
+ * time limits, so this one should outlast the queue of a whole site: requests that it ends together return
+ * together, and overload the servers. Below defaults 0.6, the earlier limit applies.
+ */
+export const wakeWaitMsMax = 3_600_000;
+export const earlierWakeWaitMsMax = 300_000;
 export const preparedStatementsMax = 16_384;
 /** The total characters in the original and translated prepared texts. A single statement may exceed it. */
 export const preparedBytesMax = 67_108_864;

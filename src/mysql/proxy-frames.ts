@@ -189,6 +189,8 @@ export const replicaReportSchema = z.object({
   leader: refusalSchema.shape.leader,
   /** The replica's wake is queued or running. Releases before 0.5.0 do not report it. */
   isWaking: z.boolean().optional(),
+  /** How much longer a request may wait for that wake. Releases before 0.6.0 do not report it. */
+  wakeWaitMsMax: z.number().optional(),
 });
 export type ReplicaReport = z.infer<typeof replicaReportSchema>;
 

@@ -28,7 +28,7 @@ import {
   routesOf,
   type Target,
 } from '../client/routing.ts';
-import { wakeWaitMsMax } from '../mysql/limits.ts';
+import { earlierWakeWaitMsMax, wakeWaitMsMax } from '../mysql/limits.ts';
 import { sleep, type Timer } from '../platform/clock.ts';
 import {
   lagAfterLookMs,
@@ -117,6 +117,8 @@ export class TenantWatch {
   #lastFailure: string | undefined;
   /** When a replica was last known to be waking. */
   #wakingAt = Number.NEGATIVE_INFINITY;
+  /** The limit that a waking replica has last reported. */
+  #wakeWaitMsMax = earlierWakeWaitMsMax;
   /** Until then, every probe asks for the SCNs. */
   #measuresUntil: number;
   #measuring: Promise<void> | undefined;
@@ -292,7 +294,7 @@ export class TenantWatch {
     const { clock, settings } = this.#options;
     if (settings.holdMs < proxyParameterDefaults.holdMs) return deadline;
     const wakingAt = this.members.some(member => this.#isWaking(member)) ? clock.now() : this.#wakingAt;
-    return Math.max(deadline, Math.min(wakingAt + settings.holdMs, deadline + wakeWaitMsMax));
+    return Math.max(deadline, Math.min(wakingAt + settings.holdMs, deadline + this.#wakeWaitMsMax));
   }
 
   /** The session has ended. What it was waiting with is never sent. */
@@ -383,6 +385,7 @@ export class TenantWatch {
       const identity = observation.identity === this.identity ? this.identity : null;
       this.#observations.set(member.key, { ...observation, identity });
       this.#reports.set(member.key, observation);
+      this.#wakeWaitMsMax = Math.min(observation.wakeWaitMsMax ?? this.#wakeWaitMsMax, wakeWaitMsMax);
       if (observation.leader !== null) this.#hint(member, observation.leader);
     }
     const before = this.#leaderKeys();

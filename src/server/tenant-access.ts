@@ -5,8 +5,10 @@
  */
 import type { LeaderReport } from '../api/status/tenant-state.ts';
 import type { TenantInfo } from '../api/tenant-types.ts';
+import { hasDefaults } from '../base/defaults-level.ts';
 import { ObError } from '../base/errors.ts';
 import { type NodeId, roleEpoch, sysTenantId, type TenantId, tenantId, wallMicros } from '../base/scalars.ts';
+import { earlierWakeWaitMsMax, wakeWaitMsMax } from '../mysql/limits.ts';
 import { noReplica } from '../mysql/proxy-frames.ts';
 import type { NodeEndpoints, TenantHost } from '../replica/host.ts';
 import { tenantJson, withoutReplica } from '../replica/status/tenant-json.ts';
@@ -76,7 +78,8 @@ export function sqlDirectory(parts: Parts): TenantDirectory {
       // A wake ends before the restart check, and a leader that another member has woken has none.
       if (!replica?.wake && replica?.userTenant?.isOpeningAfterWake !== true) return undefined;
       const logins = replica.dormant?.logins ?? replica.userTenant?.coldLogins;
-      return { identity: replica.file.tenant.incarnation, logins };
+      const waitMsMax = hasDefaults(host.settings.defaults, '0.6') ? wakeWaitMsMax : earlierWakeWaitMsMax;
+      return { identity: replica.file.tenant.incarnation, logins, waitMsMax };
     },
     find(name, interest = 'use') {
       if (name === 'sys') {

@@ -123,12 +123,12 @@ export function wakingFor(
   options: LoginOptions,
   channel: PacketChannel,
   attempt: LoginAttempt,
-): { readonly earlyStatus: number | undefined } | undefined {
+): { readonly earlyStatus: number | undefined; readonly waitMsMax: number } | undefined {
   const name = parseLoginName(attempt.name);
   const waking = namesOtherCluster(options, name) ? undefined : options.directory.waking?.(name.tenant);
   if (waking === undefined) return undefined;
   const proof = { ...attempt, loopback: isLoopback(channel.remoteAddress) };
-  return { earlyStatus: earlyStatus(waking.logins, name.user, proof) };
+  return { earlyStatus: earlyStatus(waking.logins, name.user, proof), waitMsMax: waking.waitMsMax };
 }
 
 /** Answers a claim with `isEarly`. Throws OBS_SERVER_TENANT_CLOSED if the login must wait for the tenant. */

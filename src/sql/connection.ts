@@ -12,13 +12,7 @@ import { encodeEarlyError, encodeError, encodeOk } from '../mysql/answers.ts';
 import { characterSetName } from '../mysql/character-sets.ts';
 import { decodeChangeUser } from '../mysql/handshake.ts';
 import { killQueryOf } from '../mysql/kill-command.ts';
-import {
-  earlyLoginMs,
-  loginBytesMax,
-  loginTimeoutMs,
-  sessionStateBytesMax,
-  wakeWaitMsMax,
-} from '../mysql/limits.ts';
+import { earlyLoginMs, loginBytesMax, loginTimeoutMs, sessionStateBytesMax } from '../mysql/limits.ts';
 import { PacketChannel } from '../mysql/packet-channel.ts';
 import type { Packet } from '../mysql/packet-reader.ts';
 import type { PacketWriter } from '../mysql/packet-writer.ts';
@@ -204,10 +198,10 @@ export class Connection {
       onTimeout = () => late.reject(new ObError('OBS_SQL_LOGIN_TIMEOUT'));
       const authenticated = Promise.race([authenticate(login, this.#channel, attempt), late.promise]);
       const settled = Promise.allSettled([authenticated]);
-      const waitsUntil = clock.now() + wakeWaitMsMax;
+      const began = clock.now();
       while ((await within(clock, earlyLoginMs, settled)) === undefined) {
         const waking = wakingFor(login, this.#channel, attempt);
-        if (waking === undefined || clock.now() > waitsUntil) continue;
+        if (waking === undefined || clock.now() - began > waking.waitMsMax) continue;
         // The time limit counts from the end of the wake.
         timer.cancel();
         timer = clock.after(loginTimeoutMs, () => onTimeout());

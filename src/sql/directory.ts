@@ -52,6 +52,8 @@ export interface WakingTenant {
   readonly identity: string;
   /** For `early-login.ts`. */
   readonly logins: string | undefined;
+  /** How much longer than usual a request may wait for it. */
+  readonly waitMsMax: number;
 }
 
 export interface TenantDirectory {

@@ -46,7 +46,7 @@ export async function serveProbes(
     const waking = directory.waking?.(name);
     const isShown =
       waking !== undefined && (claim.signedWith === 'site-key' || waking.identity === claim.identity);
-    return isShown ? { ...report, isWaking: true } : report;
+    return isShown ? { ...report, isWaking: true, wakeWaitMsMax: waking.waitMsMax } : report;
   };
   const watched = new WatchedTenants(reportOf);
   const responseTo = (payload: Buffer): unknown => {

@@ -153,9 +153,11 @@ export class FleetEvents {
     }
     const crowd = visitors.byRest.slice(0, crowdMax);
     this.#record('crowdTenants', crowd.length);
+    const { retries } = this.#fleet;
     await this.#event('crowdPauseSeconds', () =>
       this.#timed('crowdSeconds', () => this.#finish(visitors.visitTogether(crowd))),
     );
+    this.#record('crowdErrors', this.#fleet.retries - retries);
     const checked = visitors.written;
     this.#record('checkedTenants', checked.length);
     await this.#timed('writtenSeconds', () => this.#finish(forEach(checked, parallelWrites, visit)));

@@ -300,10 +300,11 @@ export class Fleet {
       try {
         return await work(attempt);
       } catch (error) {
-        if (this.#isEnded || performance.now() > deadline) throw error;
+        // The last failure counts too, because a caller may try again.
         countByMessage(this.retryCauses, error as Error);
+        this.#retries += 1;
+        if (this.#isEnded || performance.now() > deadline) throw error;
       }
-      this.#retries += 1;
       await sleep(retryMs);
     }
   }

@@ -150,7 +150,12 @@ async function measureColdQueries(fleet: Fleet): Promise<Record<string, number>>
   };
 }
 
-const gates = { lostCommits: mustBeZero, lostBeforeSwitchover: mustBeZero, switchoverErrors: mustBeZero };
+const gates = {
+  lostCommits: mustBeZero,
+  lostBeforeSwitchover: mustBeZero,
+  switchoverErrors: mustBeZero,
+  crowdErrors: mustBeZero,
+};
 
 export const fleetBench: Bench = {
   name: 'fleet',

@@ -194,16 +194,25 @@ test('a follower does not call a tenant a standby during its deferred promotion'
   }),
 );
 
-test('a replica that another member has opened answers logins early', { tags: 'shard3' }, () =>
-  withSites(async sites => {
-    const [name] = await failBack(sites);
-    const [first, second] = servingAt(sites.a);
-    void first.sql.wake(name);
-    expect(await sites.scheduler.until(() => second.parts.registry.find(name) !== undefined, 10_000)).toBe(
-      true,
-    );
-    await sites.scheduler.sleep(0);
-    void second.parts.registry.find(name).whenAwake();
-    expect(answersEarly(second, name)).toBe(true);
-  }),
+test(
+  'a replica that another member has opened answers logins early, and names their limit',
+  { tags: 'shard3' },
+  () =>
+    withSites(async sites => {
+      const [name] = await failBack(sites);
+      const [first, second] = servingAt(sites.a);
+      void first.sql.wake(name);
+      expect(await sites.scheduler.until(() => second.parts.registry.find(name) !== undefined, 10_000)).toBe(
+        true,
+      );
+      await sites.scheduler.sleep(0);
+      void second.parts.registry.find(name).whenAwake();
+      expect(answersEarly(second, name)).toBe(true);
+
+      const limitAt = (defaults: string): number => {
+        Object.assign(second.parts.host.settings, { defaults });
+        return second.sql.waking(name).waitMsMax;
+      };
+      expect(['0.5', '0.6'].map(limitAt)).toEqual([300_000, 3_600_000]);
+    }),
 );

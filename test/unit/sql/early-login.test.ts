@@ -1,4 +1,5 @@
 /** Logins whose tenant waits to wake: at a server, and through a proxy. */
+import { setImmediate } from 'node:timers/promises';
 import { type Connection, createConnection } from 'mysql2/promise';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { ObError } from '../../../src/base/errors.ts';
@@ -7,8 +8,9 @@ import { nodeRandom } from '../../../src/platform/random.ts';
 import { coldLoginsOf } from '../../../src/sql/early-login.ts';
 import { storeTenantDialect } from '../../../src/sql/native/tenant-dialect.ts';
 import { credentialsOf, readUser, rememberUsers, storeUser } from '../../../src/sql/users.ts';
-import { rootPassword } from '../../support/front-end.ts';
+import { rootPassword, startTestFrontEnd } from '../../support/front-end.ts';
 import { runOn } from '../../support/leader-and-replica.ts';
+import { ManualClock } from '../../support/manual-clock.ts';
 import { rowOf, startTestProxy, tableOf } from '../../support/test-proxy.ts';
 import { until } from '../../support/wait.ts';
 import { startWholeFrontEnd } from '../../support/whole-front-end.ts';
@@ -17,9 +19,9 @@ import { startWholeFrontEnd } from '../../support/whole-front-end.ts';
 const clock: Clock = { ...nodeClock, after: (ms, run) => nodeClock.after(ms === 1_000 ? 100 : ms, run) };
 
 /** A server whose tenant `acme` is cold, and stays in the queue of wakes until `wake` is called. */
-async function queued(place: 'server' | 'proxy', dialect: 'mysql' | 'sqlite' = 'mysql') {
+async function queued(place: 'server' | 'proxy', dialect: 'mysql' | 'sqlite' = 'mysql', waitMsMax?: number) {
   const ended = Promise.withResolvers<string>();
-  let waking: { identity: string; logins: string | undefined } | undefined;
+  let waking: { identity: string; logins: string | undefined; waitMsMax?: number } | undefined;
   const directory = {
     wake: async () => void (await ended.promise),
     waking: () => waking,
@@ -35,7 +37,7 @@ async function queued(place: 'server' | 'proxy', dialect: 'mysql' | 'sqlite' = '
   await storeTenantDialect(engine, dialect);
   await rememberUsers(engine);
   const closed = vi.spyOn(engine, 'state').mockReturnValue({ ...engine.state(), isSuspended: true });
-  waking = { identity: 'acme', logins: coldLoginsOf(engine) };
+  waking = { identity: 'acme', logins: coldLoginsOf(engine), waitMsMax };
   closed.mockRestore();
 
   const table = tableOf({
@@ -133,8 +135,8 @@ test('a server also answers a login early if the wake begins only after it has a
 });
 
 /** Sends a write for a queued tenant through a proxy, whose holds end only when the test calls `expire`. */
-async function heldWrite(holdMs: number) {
-  const { server, table, wake } = await queued('server');
+async function heldWrite(holdMs: number, waitMsMax?: number) {
+  const { server, table, wake } = await queued('server', 'mysql', waitMsMax);
   let now = 0;
   const expiries: (() => void)[] = [];
   const stopped: Clock = {
@@ -144,8 +146,8 @@ async function heldWrite(holdMs: number) {
     after: (ms, run) =>
       Math.abs(ms - holdMs) < 100 ? (expiries.push(run), { cancel() {} }) : clock.after(ms, run),
   };
-  const expire = (): void => {
-    now += 2 * holdMs;
+  const expire = (ms = 2 * holdMs): void => {
+    now += ms;
     for (const run of expiries.splice(0)) run();
   };
   const proxy = await startTestProxy(table, { rome: 'the key' }, { holdMs }, { clock: stopped });
@@ -173,4 +175,40 @@ test('otherwise a proxy holds a request beyond holdMs, but only while its tenant
   await until(() => expect(reports.mock.calls.length).toBeGreaterThan(1));
   expire();
   expect(await written).toMatchObject({ message: expect.stringContaining('no server leads') });
+});
+
+test('a proxy holds a request for five more minutes if the server names no limit', async () => {
+  const { written, expire, expiries } = await heldWrite(12_345);
+  expire(280_000);
+  expect(expiries).toHaveLength(1);
+  expire(40_000);
+  expect(await written).toMatchObject({ message: expect.stringContaining('still waking') });
+});
+
+test('a proxy holds a request for as long as the server allows', async () => {
+  const { written, expire, expiries } = await heldWrite(12_345, 900_000);
+  expire(880_000);
+  expect(expiries).toHaveLength(1);
+  expire(40_000);
+  expect(await written).toMatchObject({ message: expect.stringContaining('still waking') });
+});
+
+test('a direct login waits for as long as the server allows', async () => {
+  const manual = new ManualClock();
+  const asked = Promise.withResolvers<void>();
+  const waking = vi.fn(() => ({ identity: 'acme', logins: undefined, waitMsMax: 30_000 }));
+  const directory = { wake: () => new Promise(() => asked.resolve()), waking };
+  const server = await startTestFrontEnd({ clock: manual, directory });
+  onTestFinished(() => server.stop());
+  const login = createConnection({ host: '127.0.0.1', port: server.port, user: 'root@acme' }).catch(
+    error => error,
+  );
+  await asked.promise;
+  for (let second = 0; second < 60; second++) {
+    manual.advance(1_000);
+    await setImmediate();
+  }
+  expect(await login).toMatchObject({ errno: 1040 });
+  // It looks once a second: for 30 s, and then for the 10 s of any login.
+  expect(waking).toHaveBeenCalledTimes(40);
 });
