@@ -11,6 +11,8 @@ export const earlyLoginMs = 1_000;
  */
 export const wakeWaitMsMax = 3_600_000;
 export const earlierWakeWaitMsMax = 300_000;
+/** The early logins in one probe. */
+export const probedLoginsMax = 512;
 export const preparedStatementsMax = 16_384;
 /** The total characters in the original and translated prepared texts. A single statement may exceed it. */
 export const preparedBytesMax = 67_108_864;

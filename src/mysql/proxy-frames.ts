@@ -11,7 +11,8 @@
  */
 import { z } from 'zod';
 import { ObError } from '../base/errors.ts';
-import { sessionStateBytesMax } from './limits.ts';
+import { probedLoginsMax, sessionStateBytesMax } from './limits.ts';
+import { earlyCheckSchema } from './proxy-login.ts';
 
 export const proxyCommand = {
   /** Carries the f64 SCN that the next command must see, counters, and any missing state. No response. */
@@ -211,8 +212,18 @@ export const watchProbeSchema = z.object({
   wantsChanges: z.boolean(),
   /** A change of `stalledMs` counts when it crosses this value. */
   stalledMsMax: z.number(),
+  /** Passwords to check early. Releases before 0.6.0 ignore them. */
+  logins: z.array(earlyCheckSchema).max(probedLoginsMax).optional(),
 });
 export type WatchProbe = z.infer<typeof watchProbeSchema>;
+
+const namedReports = z.array(z.tuple([z.string(), replicaReportSchema]));
+
+/** A probe with `logins` also gets the status flags of each, or null where the login must wait. */
+export const watchResponseSchema = z.union([
+  namedReports.transform(reports => ({ reports, statuses: [] })),
+  z.object({ reports: namedReports, statuses: z.array(z.uint32().nullable()) }),
+]);
 
 export const noReplica = (leader: string | null): ReplicaReport => ({
   identity: null,

@@ -46,7 +46,7 @@ const sessionClaim = anyClaim.extend({
   isOpen: z.boolean().optional(),
   /**
    * Asks only for the early check of the password (`sql/early-login.ts`), and opens no session. It is sent
-   * only to a server that has reported `isWaking`.
+   * only to a server that has reported `isWaking`, and has not answered that check in a probe.
    */
   isEarly: z.boolean().optional(),
   /** Whether each response should carry the SCN that the server has reached. */
@@ -54,6 +54,12 @@ const sessionClaim = anyClaim.extend({
 });
 const proxyClaim = z.union([sessionClaim, anyClaim.extend({ purpose: z.literal('probe') })]);
 
+/** The early check of a password, as a probe carries it. `name` is `user@tenant`. */
+export const earlyCheckSchema = sessionClaim
+  .pick({ identity: true, address: true, encrypted: true, plugin: true, challenge: true, scramble: true })
+  .extend({ name: z.string() });
+
+export type EarlyCheck = z.infer<typeof earlyCheckSchema>;
 export type SessionClaim = z.infer<typeof sessionClaim>;
 export type ProxyClaim = z.infer<typeof proxyClaim>;
 export type ClientClaim = Omit<SessionClaim, keyof z.infer<typeof anyClaim>>;

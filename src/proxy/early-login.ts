@@ -3,6 +3,7 @@
  * gets its response before its login times out. The session's own login at the leader goes on meanwhile.
  */
 import type { Member } from '../client/routing.ts';
+import { encodeOk } from '../mysql/answers.ts';
 import { earlyLoginMs, loginTimeoutMs } from '../mysql/limits.ts';
 import { within } from '../platform/clock.ts';
 import type { RoutedSession } from './routed-session.ts';
@@ -34,6 +35,25 @@ export async function earlyLogin(
 }
 
 async function ask(
+  options: WatchOptions,
+  session: RoutedSession,
+  member: Member,
+): Promise<EarlyLogin | undefined> {
+  const { user, client } = session.login;
+  const { address, encrypted, plugin, challenge, scramble } = client;
+  const [name, { identity }] = [`${user}@${member.tenant}`, member];
+  const checked = await session.watch
+    .probeOf(member)
+    ?.checkLogin({ name, identity, address, encrypted, plugin, challenge, scramble });
+  if (checked === undefined) return askOnOwnLink(options, session, member);
+  const { status, statementBytesMax } = checked;
+  if (status === null) return undefined;
+  encodeOk(options.writer.start(0), { changes: 0, lastInsertId: 0, info: '', status, warnings: 0 });
+  return { packet: Buffer.from(options.writer.take()), statementBytesMax };
+}
+
+/** For a server of release 0.5.0, or one whose probe has failed. */
+async function askOnOwnLink(
   options: WatchOptions,
   { login: { user, capabilities, collation, client } }: RoutedSession,
   member: Member,

@@ -9,8 +9,15 @@
 import { z } from 'zod';
 import { isObError } from '../base/errors.ts';
 import type { Member, Observation } from '../client/routing.ts';
-import { proxyCommand, replicaReportSchema, type WatchProbe, watchOffer } from '../mysql/proxy-frames.ts';
-import { decodeJson } from '../mysql/proxy-login.ts';
+import { probedLoginsMax } from '../mysql/limits.ts';
+import {
+  proxyCommand,
+  replicaReportSchema,
+  type WatchProbe,
+  watchOffer,
+  watchResponseSchema,
+} from '../mysql/proxy-frames.ts';
+import { decodeJson, type EarlyCheck } from '../mysql/proxy-login.ts';
 import { type Clock, sleep } from '../platform/clock.ts';
 import type { Logger } from '../platform/logger.ts';
 import { hungReconnectTimeouts, probedUnopenedMax, probeGapMs, probeGapMsPerTenant } from './limits.ts';
@@ -34,8 +41,23 @@ export interface ProbeListener {
 
 type Due = Pick<WatchProbe, 'ask' | 'spare'>;
 
+/** A server's response to an early check. `status` is null if the login must wait. */
+interface CheckedLogin {
+  readonly status: number | null;
+  readonly statementBytesMax: number;
+}
+
+interface WaitingLogin {
+  readonly check: EarlyCheck;
+  readonly settle: (result: CheckedLogin | undefined) => void;
+}
+
+interface Response {
+  readonly reports: ReadonlyMap<string, Observation>;
+  readonly statuses: readonly (number | null)[];
+}
+
 const reportsSchema = z.array(replicaReportSchema);
-const changesSchema = z.array(z.tuple([z.string(), replicaReportSchema]));
 const probeLogin = { name: '', schema: null, capabilities: 0 };
 
 export class ServerProbe implements LinkOwner {
@@ -51,6 +73,8 @@ export class ServerProbe implements LinkOwner {
   readonly #informed = new Set<ProbeListener>();
   /** The tenants that have lost a listener since the last probe. */
   readonly #left = new Set<string>();
+  /** At most one for each client connection. */
+  readonly #logins: WaitingLogin[] = [];
   #reportsChanges = false;
   #allDueAt = 0;
   #link: ServerLink | undefined;
@@ -97,6 +121,17 @@ export class ServerProbe implements LinkOwner {
     this.#wake.resolve();
   }
 
+  /**
+   * Has a password checked in the next probe. A busy server accepts only one connection in each turn of its
+   * event loop, so a connection for each check would make a crowd time out. Resolves with undefined if the
+   * probe fails, or the server's release lacks this.
+   */
+  checkLogin(check: EarlyCheck): Promise<CheckedLogin | undefined> {
+    if (this.#isStopped) return Promise.resolve(undefined);
+    this.#wake.resolve();
+    return new Promise(settle => this.#logins.push({ check, settle }));
+  }
+
   frame(_link: ServerLink, _frame: unknown, body: Buffer): void {
     this.#response = [body];
   }
@@ -122,7 +157,10 @@ export class ServerProbe implements LinkOwner {
       ];
       let why = await this.#connect();
       const due = this.#takeDue(isForAll);
-      why ??= await this.#probe(due, isForAll);
+      const logins = this.#logins.splice(0, probedLoginsMax);
+      if (this.#logins.length > 0) this.#wake.resolve();
+      why ??= await this.#probe(due, isForAll, logins);
+      for (const { settle } of logins) settle(undefined);
       for (const timer of timers) timer.cancel();
       if (why !== null) {
         this.#link?.close(why);
@@ -135,6 +173,7 @@ export class ServerProbe implements LinkOwner {
       await Promise.all([sleep(clock, Math.min(gapMs, settings.probeIntervalMs)), this.#wake.promise]);
       interval.cancel();
     }
+    for (const { settle } of this.#logins.splice(0)) settle(undefined);
   }
 
   /** Returns why it failed, or null. */
@@ -166,17 +205,20 @@ export class ServerProbe implements LinkOwner {
   }
 
   /** Returns why it failed, or null. */
-  async #probe(due: Due, isForAll: boolean): Promise<string | null> {
+  async #probe(due: Due, isForAll: boolean, logins: readonly WaitingLogin[]): Promise<string | null> {
     if (this.#link?.isClosed !== false) return 'the server closed the connection';
-    const outcome = await this.#link.exchange(this.#request(due, isForAll));
+    const { statementBytesMax } = this.#link;
+    const outcome = await this.#link.exchange(this.#request(due, isForAll, logins));
     if (outcome.kind !== 'answered') return outcome.why;
-    let reports: ReadonlyMap<string, Observation>;
+    let response: Response;
     try {
-      reports = this.#reports(due.ask);
+      response = this.#decode(due.ask);
     } catch (error) {
       if (!isObError(error)) throw error;
       return error.message;
     }
+    const { reports, statuses } = response;
+    for (const [index, status] of statuses.entries()) logins[index]?.settle({ status, statementBytesMax });
     if (this.#failure !== null)
       this.#options.logger.info({ server: this.#member.address }, 'server re-admitted');
     if (this.#failure !== null && due.ask.length < this.#listeners.size) this.hurry();
@@ -192,7 +234,7 @@ export class ServerProbe implements LinkOwner {
     return null;
   }
 
-  #request(due: Due, wantsChanges: boolean): Buffer {
+  #request(due: Due, wantsChanges: boolean, logins: readonly WaitingLogin[]): Buffer {
     const { settings, writer } = this.#options;
     const encoded = (command: number, body: string[] | WatchProbe): Buffer =>
       writer.start(0).begin().u8(command).text(JSON.stringify(body)).end().take();
@@ -206,15 +248,22 @@ export class ServerProbe implements LinkOwner {
       forget,
       wantsChanges,
       stalledMsMax: settings.probeTimeoutMs,
+      ...(logins.length > 0 && { logins: logins.map(({ check }) => check) }),
     });
   }
 
-  /** Decodes the response, by tenant name. Throws OBS_SQL_MALFORMED_PACKET. */
-  #reports(asked: readonly string[]): ReadonlyMap<string, Observation> {
+  /** The reports are by tenant name. Throws OBS_SQL_MALFORMED_PACKET. */
+  #decode(asked: readonly string[]): Response {
     const body = Buffer.concat(this.#response);
-    if (this.#reportsChanges) return new Map(decodeJson(changesSchema, body, 'probe response'));
+    if (this.#reportsChanges) {
+      const { reports, statuses } = decodeJson(watchResponseSchema, body, 'probe response');
+      return { reports: new Map(reports), statuses };
+    }
     const reports = decodeJson(reportsSchema, body, 'probe response');
-    return new Map(asked.map((tenant, index) => [tenant, reports[index] ?? 'dead']));
+    return {
+      reports: new Map(asked.map((tenant, index) => [tenant, reports[index] ?? 'dead'])),
+      statuses: [],
+    };
   }
 
   #failed(failure: 'dead' | 'hung', why: string): void {

@@ -281,6 +281,10 @@ export class TenantWatch {
     return this.members.filter(member => (copy ?? member.copy) === member.copy && this.#isWaking(member));
   }
 
+  probeOf(member: Member): ServerProbe | undefined {
+    return this.#options.probes.get(this.#serverOf(member));
+  }
+
   #isWaking({ key }: Member): boolean {
     const observation = this.#observations.get(key);
     return typeof observation === 'object' && observation.isWaking === true;
@@ -423,8 +427,7 @@ export class TenantWatch {
   }
 
   #hurry(members = this.members): void {
-    for (const member of members)
-      this.#options.probes.get(this.#serverOf(member))?.hurry(this.#listeners.get(member.key)?.listener);
+    for (const member of members) this.probeOf(member)?.hurry(this.#listeners.get(member.key)?.listener);
   }
 
   #decide(): void {

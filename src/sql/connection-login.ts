@@ -7,7 +7,7 @@ import { isLoopback } from '../base/address.ts';
 import { ObError } from '../base/errors.ts';
 import { parseLoginName } from '../mysql/handshake.ts';
 import type { PacketChannel } from '../mysql/packet-channel.ts';
-import type { SessionClaim } from '../mysql/proxy-login.ts';
+import type { EarlyCheck, SessionClaim } from '../mysql/proxy-login.ts';
 import { doubleHash, scrambleProves } from '../mysql/scrambles.ts';
 import {
   accessDenied,
@@ -110,7 +110,7 @@ function proxiedAttempt(
   { tlsRequired }: LoginOptions,
   channel: PacketChannel,
   proxy: LoginAttempt,
-  claim: SessionClaim,
+  claim: Omit<EarlyCheck, 'name'>,
 ): LoginAttempt & LoginProof {
   if (tlsRequired && !claim.encrypted) throw new ObError('OBS_SQL_TLS_REQUIRED');
   const challenge = { plugin: claim.plugin, bytes: Buffer.from(claim.challenge, 'base64') };
@@ -131,12 +131,12 @@ export function wakingFor(
   return { earlyStatus: earlyStatus(waking.logins, name.user, proof), waitMsMax: waking.waitMsMax };
 }
 
-/** Answers a claim with `isEarly`. Throws OBS_SERVER_TENANT_CLOSED if the login must wait for the tenant. */
+/** A proxy's early check. Throws OBS_SERVER_TENANT_CLOSED if the login must wait for the tenant. */
 export function proxiedEarlyStatus(
   options: LoginOptions,
   channel: PacketChannel,
   proxy: LoginAttempt,
-  claim: SessionClaim,
+  claim: Omit<EarlyCheck, 'name'>,
 ): number {
   const attempt = proxiedAttempt(options, channel, proxy, claim);
   const { tenant, user } = parseLoginName(attempt.name);

@@ -250,7 +250,9 @@ export class Connection {
     if (claim.purpose === 'probe') {
       timer.cancel();
       this.#host.trust(this);
-      await serveProbes(this.#channel, this.#proxy, claim, login.directory);
+      await serveProbes(this.#channel, this.#proxy, claim, login.directory, check =>
+        proxiedEarlyStatus(login, this.#channel, { ...attempt, name: check.name }, check),
+      );
       return false;
     }
     if (claim.isEarly === true) {

@@ -3,7 +3,7 @@
  * that is merely watched is not touched, so its database can close.
  */
 import { z } from 'zod';
-import { isSurvivable, ObError } from '../base/errors.ts';
+import { isObError, isSurvivable, ObError } from '../base/errors.ts';
 import { watchedTenantsMax } from '../mysql/limits.ts';
 import type { PacketChannel } from '../mysql/packet-channel.ts';
 import {
@@ -15,7 +15,7 @@ import {
   watchOffer,
   watchProbeSchema,
 } from '../mysql/proxy-frames.ts';
-import { decodeJson, type ProxyClaim } from '../mysql/proxy-login.ts';
+import { decodeJson, type EarlyCheck, type ProxyClaim } from '../mysql/proxy-login.ts';
 import type { TenantDirectory, TenantInterest } from './directory.ts';
 import { leaderOf, type ProxyConnection } from './proxy-connection.ts';
 
@@ -23,17 +23,21 @@ const namesSchema = z.array(z.string());
 
 type Reporter = (name: string, interest: TenantInterest) => ReplicaReport;
 
+/** `earlyStatus` throws if the login must wait. */
 export async function serveProbes(
   channel: Pick<PacketChannel, 'next'>,
   proxy: Pick<ProxyConnection, 'send'>,
   claim: ProxyClaim,
   directory: TenantDirectory,
+  earlyStatus: (check: EarlyCheck) => number,
 ): Promise<void> {
+  const isKeyFor = (identity: string | null): boolean =>
+    claim.signedWith === 'site-key' || identity === claim.identity;
   const stateOf: Reporter = (name, interest) => {
     try {
       const tenant = directory.find(name, interest);
       const status = tenant?.status(interest) ?? noReplica(null);
-      if (claim.signedWith === 'tenant-key' && status.identity !== claim.identity) return noReplica(null);
+      if (!isKeyFor(status.identity)) return noReplica(null);
       if (tenant === undefined || status.identity === null) return noReplica(status.leader);
       return { ...status, stalledMs: tenant.engine.stalledMs ?? 0 };
     } catch (error) {
@@ -44,14 +48,26 @@ export async function serveProbes(
   const reportOf: Reporter = (name, interest) => {
     const report = stateOf(name, interest);
     const waking = directory.waking?.(name);
-    const isShown =
-      waking !== undefined && (claim.signedWith === 'site-key' || waking.identity === claim.identity);
+    const isShown = waking !== undefined && isKeyFor(waking.identity);
     return isShown ? { ...report, isWaking: true, wakeWaitMsMax: waking.waitMsMax } : report;
+  };
+  const statusOf = (check: EarlyCheck): number | null => {
+    try {
+      return isKeyFor(check.identity) ? earlyStatus(check) : null;
+    } catch (error) {
+      // The ordinary login reports the cause.
+      if (!isObError(error)) throw error;
+      return null;
+    }
   };
   const watched = new WatchedTenants(reportOf);
   const responseTo = (payload: Buffer): unknown => {
     const json = payload.subarray(1);
-    if (payload[0] === proxyCommand.watch) return watched.serve(decodeJson(watchProbeSchema, json, 'probe'));
+    if (payload[0] === proxyCommand.watch) {
+      const probe = decodeJson(watchProbeSchema, json, 'probe');
+      const reports = watched.serve(probe);
+      return probe.logins === undefined ? reports : { reports, statuses: probe.logins.map(statusOf) };
+    }
     if (payload[0] === proxyCommand.probe)
       return decodeJson(namesSchema, json, 'probe').map(name => reportOf(name, 'use'));
     throw new ObError('OBS_SQL_UNKNOWN_COMMAND', { command: payload[0] ?? 'none' });

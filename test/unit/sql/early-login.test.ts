@@ -3,11 +3,14 @@ import { setImmediate } from 'node:timers/promises';
 import { type Connection, createConnection } from 'mysql2/promise';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { ObError } from '../../../src/base/errors.ts';
+import { proxyCommand } from '../../../src/mysql/proxy-frames.ts';
 import { nodeClock, type Clock } from '../../../src/platform/clock.ts';
 import { nodeRandom } from '../../../src/platform/random.ts';
 import { coldLoginsOf } from '../../../src/sql/early-login.ts';
 import { storeTenantDialect } from '../../../src/sql/native/tenant-dialect.ts';
+import { serveProbes } from '../../../src/sql/proxy-probes.ts';
 import { credentialsOf, readUser, rememberUsers, storeUser } from '../../../src/sql/users.ts';
+import { relayTo } from '../../support/client-rig.ts';
 import { rootPassword, startTestFrontEnd } from '../../support/front-end.ts';
 import { runOn } from '../../support/leader-and-replica.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
@@ -132,6 +135,49 @@ test('a server also answers a login early if the wake begins only after it has a
   expect(waking.mock.calls.length).toBeGreaterThan(2);
   wake();
   await client.query(insert);
+});
+
+test.for([
+  ['needs no connection to its server', 'logins', 1],
+  ['uses one if the server ignores it in a probe', 'future', 4],
+] as const)('an early login through a proxy %s', async ([, field, connections]) => {
+  const { server, table, wake } = await queued('server');
+  const relay = await relayTo(server.port);
+  relay.alter = bytes =>
+    Buffer.from(Buffer.from(bytes).toString('latin1').replace('"logins"', `"${field}"`), 'latin1');
+  table.sites[0].servers[0].sqlAddress = `127.0.0.1:${relay.address.port}`;
+  const proxy = await startTestProxy(table, { rome: 'the key' }, {}, { clock });
+  onTestFinished(() => proxy.stop());
+  const accept = vi.spyOn(server.frontEnd, 'accept');
+  const clients = await Promise.all([1, 2, 3].map(() => proxy.connect('root@acme', rootPassword)));
+  expect(accept).toHaveBeenCalledTimes(connections);
+  wake();
+  for (const client of clients) await client.query(insert);
+});
+
+test.for([
+  ['acme', 2],
+  ['other', null],
+])('a probe with the key of %s gets %s for a login of acme', async ([identity, status]) => {
+  const client = {
+    address: '',
+    encrypted: false,
+    plugin: 'mysql_native_password',
+    challenge: '',
+    scramble: '',
+  };
+  const logins = [{ name: 'root@acme', identity: 'acme', ...client }];
+  const probe = JSON.stringify({ ask: [], forget: [], wantsChanges: false, stalledMsMax: 1, logins });
+  const packets = [{ payload: Buffer.concat([Buffer.of(proxyCommand.watch), Buffer.from(probe)]) }];
+  const send = vi.fn();
+  await serveProbes(
+    { next: async () => packets.pop() },
+    { send },
+    { signedWith: 'tenant-key', identity },
+    {},
+    () => 2,
+  );
+  expect(JSON.parse(send.mock.lastCall[0])).toEqual({ reports: [], statuses: [status] });
 });
 
 /** Sends a write for a queued tenant through a proxy, whose holds end only when the test calls `expire`. */
