@@ -6,6 +6,7 @@ import type { Member } from '../client/routing.ts';
 import { encodeOk } from '../mysql/answers.ts';
 import { earlyLoginMs, loginTimeoutMs } from '../mysql/limits.ts';
 import { within } from '../platform/clock.ts';
+import { probedUserLengthMax } from './limits.ts';
 import type { RoutedSession } from './routed-session.ts';
 import { isSuccess, ServerLink } from './server-link.ts';
 import type { WatchOptions } from './tenant-watch.ts';
@@ -40,6 +41,7 @@ async function ask(
   member: Member,
 ): Promise<EarlyLogin | undefined> {
   const { user, client } = session.login;
+  if (user.length > probedUserLengthMax) return undefined;
   const { address, encrypted, plugin, challenge, scramble } = client;
   const [name, { identity }] = [`${user}@${member.tenant}`, member];
   const checked = await session.watch

@@ -6,6 +6,8 @@ export const probeGapMs = 20;
 export const probeGapMsPerTenant = 4;
 /** The tenants in one probe whose replicas were not open. More would slow the server that is opening them. */
 export const probedUnopenedMax = 64;
+/** No user has a longer name. Such a login gets no early check, so that it cannot bloat a probe. */
+export const probedUserLengthMax = 256;
 /**
  * Probe timeouts after which the connection to a hung server is replaced: the network may have dropped it.
  */

@@ -117,7 +117,7 @@ export class TenantWatch {
   #lastFailure: string | undefined;
   /** When a replica was last known to be waking. */
   #wakingAt = Number.NEGATIVE_INFINITY;
-  /** The limit that a waking replica has last reported. */
+  /** The longest limit that a waking replica has reported. Sites may differ in their defaults. */
   #wakeWaitMsMax = earlierWakeWaitMsMax;
   /** Until then, every probe asks for the SCNs. */
   #measuresUntil: number;
@@ -298,7 +298,8 @@ export class TenantWatch {
     const { clock, settings } = this.#options;
     if (settings.holdMs < proxyParameterDefaults.holdMs) return deadline;
     const wakingAt = this.members.some(member => this.#isWaking(member)) ? clock.now() : this.#wakingAt;
-    return Math.max(deadline, Math.min(wakingAt + settings.holdMs, deadline + this.#wakeWaitMsMax));
+    const latest = deadline + Math.min(this.#wakeWaitMsMax, wakeWaitMsMax);
+    return Math.max(deadline, Math.min(wakingAt + settings.holdMs, latest));
   }
 
   /** The session has ended. What it was waiting with is never sent. */
@@ -389,7 +390,7 @@ export class TenantWatch {
       const identity = observation.identity === this.identity ? this.identity : null;
       this.#observations.set(member.key, { ...observation, identity });
       this.#reports.set(member.key, observation);
-      this.#wakeWaitMsMax = Math.min(observation.wakeWaitMsMax ?? this.#wakeWaitMsMax, wakeWaitMsMax);
+      this.#wakeWaitMsMax = Math.max(this.#wakeWaitMsMax, observation.wakeWaitMsMax ?? 0);
       if (observation.leader !== null) this.#hint(member, observation.leader);
     }
     const before = this.#leaderKeys();

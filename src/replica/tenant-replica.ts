@@ -270,8 +270,8 @@ export class TenantReplica {
     if (policy === null) throw this.#notLeader();
     this.#leaderPoll?.notePolicy(policy);
     const { isActive, end } = this.log.state();
-    // A primary that has yet to open may lack commits, and one that is taking its role is about to accept
-    // writes. Its followers must not answer as standbys.
+    // A primary that has yet to open may lack commits, and a leader that is taking its role may end up
+    // as the primary. Its followers must not answer as standbys.
     const isUnsettled = this.leadership?.isUnopened === true || this.leadership?.isTakingRole === true;
     return {
       ...policy,

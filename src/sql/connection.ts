@@ -241,7 +241,10 @@ export class Connection {
       attempt.challenge.bytes,
       attempt.scramble,
     );
-    if (login.proxyTokens !== undefined) verifyToken(claim, attempt.challenge.bytes, login.proxyTokens);
+    const requireToken = (): void => {
+      if (login.proxyTokens !== undefined) verifyToken(claim, attempt.challenge.bytes, login.proxyTokens);
+    };
+    requireToken();
     encodeProxyAccepted(writer.start(sequence), limits.statementBytesMax);
     await this.#channel.send(writer.take());
     // The proxy limits its client's statements. The state that it restores may be larger.
@@ -250,9 +253,11 @@ export class Connection {
     if (claim.purpose === 'probe') {
       timer.cancel();
       this.#host.trust(this);
-      await serveProbes(this.#channel, this.#proxy, claim, login.directory, check =>
-        proxiedEarlyStatus(login, this.#channel, { ...attempt, name: check.name }, check),
-      );
+      await serveProbes(this.#channel, this.#proxy, claim, login.directory, check => {
+        // It may have been revoked since the probe connected.
+        requireToken();
+        return proxiedEarlyStatus(login, this.#channel, { ...attempt, name: check.name }, check);
+      });
       return false;
     }
     if (claim.isEarly === true) {

@@ -59,12 +59,12 @@ async function queued(place: 'server' | 'proxy', dialect: 'mysql' | 'sqlite' = '
     await proxy?.stop();
     expect(server.fatal).toEqual([]);
   });
-  const connect = async (password = rootPassword): Promise<Connection> => {
+  const connect = async (password = rootPassword, user = 'root'): Promise<Connection> => {
     const { port } = proxy ?? server;
     const connection = await createConnection({
       host: '127.0.0.1',
       port,
-      user: 'root@acme',
+      user: `${user}@acme`,
       password,
       connectTimeout: 120_000,
     });
@@ -100,6 +100,14 @@ describe.each(['server', 'proxy'] as const)('at a %s', place => {
     await connect();
     wake();
     expect(await wrong).toMatchObject({ errno: 1045 });
+  });
+
+  test('a very long user name is denied, and delays no other login', async () => {
+    const { connect, wake } = await queued(place);
+    const long = connect(rootPassword, 'x'.repeat(100_000)).catch((error: unknown) => error);
+    await connect();
+    wake();
+    expect(await long).toMatchObject({ errno: 1045 });
   });
 
   test('a password that has changed meanwhile runs no statement', async () => {
