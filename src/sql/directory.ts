@@ -5,7 +5,6 @@
  */
 import type { TenantInfo } from '../api/tenant-types.ts';
 import type { Cell } from '../base/cell.ts';
-import type { ObError } from '../base/errors.ts';
 import type { TenantId } from '../base/scalars.ts';
 import type { ReplicaReport } from '../mysql/proxy-frames.ts';
 import type { TenantEngine } from '../tenant/engine.ts';
