@@ -46,7 +46,7 @@ export interface TenantAccess {
 /** The SCN for read-your-writes. Unlike a closed SCN, it is met at once by any replica that has the entry. */
 export const entryScnOf = (tenant: TenantAccess): number => tenant.entryScn?.() ?? tenant.status().scn;
 
-export interface WakingTenant {
+interface WakingTenant {
   /** The tenant's incarnation. */
   readonly identity: string;
   /** For `early-login.ts`. */
