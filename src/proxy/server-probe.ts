@@ -73,7 +73,7 @@ export class ServerProbe implements LinkOwner {
   readonly #informed = new Set<ProbeListener>();
   /** The tenants that have lost a listener since the last probe. */
   readonly #left = new Set<string>();
-  /** At most one for each client connection. */
+  /** One for each login that waits for the next probe, even if its client has left meanwhile. */
   readonly #logins: WaitingLogin[] = [];
   #reportsChanges = false;
   #allDueAt = 0;

@@ -199,7 +199,8 @@ export class Connection {
       const authenticated = Promise.race([authenticate(login, this.#channel, attempt), late.promise]);
       const settled = Promise.allSettled([authenticated]);
       const began = clock.now();
-      while ((await within(clock, earlyLoginMs, settled)) === undefined) {
+      // A login whose client has left gets no more time.
+      while ((await within(clock, earlyLoginMs, settled)) === undefined && !this.#channel.closed) {
         const waking = wakingFor(login, this.#channel, attempt);
         if (waking === undefined || clock.now() - began > waking.waitMsMax) continue;
         // The time limit counts from the end of the wake.

@@ -1,4 +1,5 @@
 /** Logins whose tenant waits to wake: at a server, and through a proxy. */
+import { connect as connectTo } from 'node:net';
 import { setImmediate } from 'node:timers/promises';
 import { type Connection, createConnection } from 'mysql2/promise';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
@@ -247,22 +248,43 @@ test('a proxy holds a request for as long as the server allows', async () => {
   expect(await written).toMatchObject({ message: expect.stringContaining('still waking') });
 });
 
-test('a direct login waits for as long as the server allows', async () => {
+/** Logs in directly to a tenant that never wakes, at a server that allows a wait of 30 s. */
+async function waitingLogin() {
   const manual = new ManualClock();
   const asked = Promise.withResolvers<void>();
   const waking = vi.fn(() => ({ identity: 'acme', logins: undefined, waitMsMax: 30_000 }));
   const directory = { wake: () => new Promise(() => asked.resolve()), waking };
   const server = await startTestFrontEnd({ clock: manual, directory });
   onTestFinished(() => server.stop());
-  const login = createConnection({ host: '127.0.0.1', port: server.port, user: 'root@acme' }).catch(
-    error => error,
-  );
+  const stream = connectTo(server.port, '127.0.0.1');
+  const login = createConnection({ stream, user: 'root@acme' }).catch(error => error);
   await asked.promise;
-  for (let second = 0; second < 60; second++) {
-    manual.advance(1_000);
-    await setImmediate();
-  }
+  const pass = async (seconds: number): Promise<void> => {
+    for (let second = 0; second < seconds; second++) {
+      manual.advance(1_000);
+      await setImmediate();
+    }
+  };
+  return { server, stream, login, waking, pass };
+}
+
+test('a direct login waits for as long as the server allows', async () => {
+  const { login, waking, pass } = await waitingLogin();
+  await pass(60);
   expect(await login).toMatchObject({ errno: 1040 });
   // It looks once a second: for 30 s, and then for the 10 s of any login.
   expect(waking).toHaveBeenCalledTimes(40);
+});
+
+test('a direct login stops waiting when its client leaves', async () => {
+  const { server, stream, waking, pass } = await waitingLogin();
+  await pass(3);
+  const closed = vi.spyOn(server.frontEnd, 'closed');
+  stream.destroy();
+  await until(() => expect(closed).toHaveBeenCalled());
+  const finished = vi.fn();
+  void closed.mock.lastCall[0].finished.then(finished);
+  await pass(10);
+  expect(waking).toHaveBeenCalledTimes(3);
+  expect(finished).toHaveBeenCalled();
 });
