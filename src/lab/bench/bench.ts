@@ -3,7 +3,7 @@
  * measured in the same run on the same machine. A goal is either a correctness gate, which must hold on any
  * machine, or a speed target, which depends on the hardware. The report judges the two kinds separately.
  */
-import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { existsSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { ChildProcesses, interruptible, removeDirectory } from '../interruption.ts';
 import { type Machine, measureMachine } from './machine.ts';
@@ -94,6 +94,8 @@ export async function runBench(bench: Bench, context: BenchContext): Promise<Ben
 
 /** Deletes the data, which can take gigabytes. Returns whether any log remains. */
 export function keepOnlyLogs(directory: string): boolean {
+  // The clean-up after a signal may have come first.
+  if (!existsSync(directory)) return false;
   let hasLog = false;
   for (const entry of readdirSync(directory, { withFileTypes: true })) {
     const path = join(directory, entry.name);

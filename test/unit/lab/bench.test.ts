@@ -2,7 +2,7 @@ import { globSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } 
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { mustBeZero, runBench } from '../../../src/lab/bench/bench.ts';
+import { keepOnlyLogs, mustBeZero, runBench } from '../../../src/lab/bench/bench.ts';
 
 /** Runs a benchmark that writes these files and then measures, against a target and a gate. */
 async function run(files: string[], measure: () => number, { lost = 0, correctnessOnly = false } = {}) {
@@ -51,6 +51,12 @@ test('nothing stays after a success, or after a failure without logs', async () 
     left: [],
   });
   expect(await run(['site.yaml'], fail)).toMatchObject({ notes: [], left: [] });
+});
+
+test('a directory that an interruption has removed has no logs', () => {
+  const directory = mkdtempSync(join(tmpdir(), 'obstandby-test-'));
+  rmSync(directory, { recursive: true });
+  expect(keepOnlyLogs(directory)).toBe(false);
 });
 
 test('a missed speed target is reported apart, and fails the run unless only correctness is judged', async () => {
