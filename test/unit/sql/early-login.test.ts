@@ -34,7 +34,8 @@ async function queued(place: 'server' | 'proxy', dialect: 'mysql' | 'sqlite' = '
       return server.tenant;
     },
   };
-  const server = await startWholeFrontEnd({ proxyKey: 'the key', directory, clock });
+  const proxyTokens = { hashes: () => ['valid'], isRequired: false };
+  const server = await startWholeFrontEnd({ proxyKey: 'the key', proxyTokens, directory, clock });
   onTestFinished(() => server.stop());
   const { engine } = server.site;
   await runOn(server, 'CREATE TABLE log (entry TEXT)');
@@ -73,7 +74,7 @@ async function queued(place: 'server' | 'proxy', dialect: 'mysql' | 'sqlite' = '
     onTestFinished(() => connection.destroy());
     return connection;
   };
-  return { server, directory, engine, table, connect, wake };
+  return { server, directory, proxyTokens, engine, table, connect, wake };
 }
 
 const insert = "INSERT INTO log VALUES ('first')";
@@ -162,6 +163,25 @@ test.for([
   expect(accept).toHaveBeenCalledTimes(connections);
   wake();
   for (const client of clients) await client.query(insert);
+});
+
+test('a proxy whose token was revoked after its probe connected gets no early response', async () => {
+  const { proxyTokens, table, wake } = await queued('server');
+  const tokenHashes = new Map([['rome', 'valid']]);
+  const proxy = await startTestProxy(table, { rome: 'the key' }, {}, { clock, tokenHashes });
+  onTestFinished(() => proxy.stop());
+  await proxy.connect('root@acme', rootPassword);
+
+  const hashes = vi.spyOn(proxyTokens, 'hashes').mockReturnValue([]);
+  const answered = vi.fn();
+  const login = proxy.connect('root@acme', rootPassword).then(answered);
+  await until(() => expect(hashes).toHaveBeenCalled());
+  // A later login with a valid token overtakes it.
+  hashes.mockRestore();
+  await proxy.connect('root@acme', rootPassword);
+  expect(answered).not.toHaveBeenCalled();
+  wake();
+  await login;
 });
 
 test.for([
