@@ -66,6 +66,7 @@ import type { EventLog } from './events/event-log.ts';
 import { LargeResults, resultOf } from './large-results.ts';
 import { roleChanges } from './role-retry.ts';
 import type { ServerConditions } from './server-conditions.ts';
+import { acrossRootChanges } from './site/continued-change.ts';
 import { planSignUp } from './sign-up.ts';
 import { type StalledChangeOptions, unlessStalled } from './stalled-change.ts';
 
@@ -183,7 +184,9 @@ async function runHere(
       if (mayRepeat && runsAt === 'root' && interruptions.has(error.code))
         throw new ObError('OBS_CLUSTER_NOT_LEADER', { what: 'the root service', self, node: null }, error);
       // The call may have taken partial effect, so the caller must not retry it at the next leader.
-      if (!isLedElsewhere(error) || mayRepeat) throw error;
+      const hasLostLead =
+        isLedElsewhere(error) || (method === 'changeRoles' && interruptions.has(error.code));
+      if (!hasLostLead || mayRepeat) throw error;
       throw new ObError('OBS_CLUSTER_OUTCOME_UNKNOWN', { node: self, what: method }, error);
     }
   };
@@ -346,6 +349,14 @@ export class Router extends Forwarder implements ServerOperations {
         if (!isObError(again, 'OBS_CLUSTER_NO_SUCH_SERVER')) throw again;
       });
     }
+  };
+
+  override readonly changeRoles: RootOperations['changeRoles'] = (request, progress) => {
+    const { node, random } = this.#options;
+    const send: RootOperations['changeRoles'] = (...all) =>
+      forward(this.#options, 'changeRoles', all) as ReturnType<typeof send>;
+    if ((node.topology?.servers.length ?? 1) === 1) return send(request, progress);
+    return acrossRootChanges({ ...request, commandId: random.uuid() }, progress, send);
   };
 
   /** `status` asks this, and must answer at once during an outage. */

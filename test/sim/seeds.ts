@@ -28,6 +28,7 @@ export const seedCounts = {
   cold: { quick: 0, long: 2 },
   survivor: { quick: 0, long: 4 },
   'site-roles': { quick: 0, long: 26 },
+  'moved-root': { quick: 0, long: 6 },
   'warm-set': { quick: 0, long: 8 },
   planned: { quick: 0, long: 3 },
 } as const;

@@ -90,6 +90,8 @@ export const simulators = {
     (await import('./half-failures/swarm.ts')).runHalfFailures(seed, trace),
   'site-roles': async (seed, { trace } = {}) =>
     (await import('./clusters/site-role-runs.ts')).runSiteRoles(seed, trace),
+  'moved-root': async (seed, { trace } = {}) =>
+    (await import('./clusters/moved-root-runs.ts')).runMovedRoot(seed, trace),
   'warm-set': async (seed, { trace } = {}) =>
     (await import('./clusters/warm-set-runs.ts')).runWarmSet(seed, trace),
 } satisfies Record<string, Simulator>;

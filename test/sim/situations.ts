@@ -184,6 +184,7 @@ const situations: Record<SwarmName, Counts> = {
     'interrupted orders without an archive',
     'returns during an interrupted order',
   ),
+  'moved-root': once('continued failovers', 'continued switchovers', 'cancelled commands'),
   'warm-set': once(
     'clusters',
     'visits of guests',

@@ -63,7 +63,12 @@ export interface AcceptedArchive {
   readonly formerId: string | null;
 }
 
-export type SiteRoleChange = z.output<typeof siteInputs.roleChange>;
+export type SiteRoleChange = z.output<typeof siteInputs.roleChange> & {
+  /** The same in each attempt of a command. The server that takes it adds this and the next field. */
+  readonly commandId?: string;
+  /** An earlier attempt has reported a tenant's outcome. */
+  readonly hasBegun?: boolean;
+};
 export type FollowRequest = z.output<typeof siteInputs.follow>;
 export type PolicyRequest = z.output<typeof siteInputs.policy>;
 

@@ -76,3 +76,6 @@ export const archiveSetUpRetryMs = 30_000;
 export const stampMs = 60_000;
 /** A switchover stops asking idle primaries to cool after this many failures in a row. */
 export const failedCoolingsMax = 3;
+/** How long a command that has moved to the next root service waits for a change that it started earlier. */
+export const runningChangeWaitMs = 60_000;
+export const runningChangePollMs = 500;

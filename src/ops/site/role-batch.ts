@@ -1,7 +1,8 @@
 /**
  * An operator's role changes of many tenants, one command at a time. Each tenant's own journal makes its
  * change resumable; the site's journal adds the tenants that had not started, so that `resume` can finish the
- * whole command.
+ * whole command. If the root service moves, the former one starts no more tenants, and the next one resumes
+ * the command when its caller sends it again (`continued-change.ts`).
  */
 import {
   reportingTo,
@@ -14,17 +15,24 @@ import { selectTenants } from '../../api/tenant-batch.ts';
 import type { Progress, TenantInfo } from '../../api/tenant-types.ts';
 import { must } from '../../base/assert.ts';
 import { isRetried, ObError } from '../../base/errors.ts';
-import type { WallMicros } from '../../base/scalars.ts';
+import type { NodeId, WallMicros } from '../../base/scalars.ts';
 import type { ChangeGroup } from '../group/group-change.ts';
 import type { Order } from './cold-batch.ts';
 import { withLease } from './lapsed-lease.ts';
 import type { PromotionQueue } from './promotion-queue.ts';
 import { SiteChange } from './site-change.ts';
-import { type JournalEntry, SiteCommand, type SiteCommandOptions, whyNotPromoted } from './site-command.ts';
+import {
+  continues,
+  type JournalEntry,
+  SiteCommand,
+  type SiteCommandOptions,
+  whyNotPromoted,
+} from './site-command.ts';
 import { type Candidate, planSiteChange } from './site-plan.ts';
 import type { BatchJournal, SiteStore } from './site-store.ts';
 
 export interface RoleBatchOptions extends SiteCommandOptions {
+  readonly self: NodeId;
   readonly store: SiteStore;
   readonly changeGroup: ChangeGroup;
   readonly promotions: Pick<PromotionQueue, 'run'>;
@@ -35,9 +43,25 @@ type StoredRoles = Awaited<ReturnType<SiteStore['roles']>>;
 export class RoleBatch {
   readonly #options: RoleBatchOptions;
   #running: SiteRoleChange['kind'] | null = null;
+  #isStopped = false;
 
   constructor(options: RoleBatchOptions) {
     this.#options = options;
+  }
+
+  /** A running command ends after the tenants that it has started, and leaves its journal as it is. */
+  stop(): void {
+    this.#isStopped = true;
+  }
+
+  /**
+   * Throws OBS_SITE_NO_MATCH for a switchover or failover that has begun, and has left the journal since. An
+   * operator may have cancelled it, so it must not start again.
+   */
+  mustNotHaveEnded(command: SiteRoleChange): void {
+    const { hasBegun, pattern } = command;
+    if (hasBegun === true && isJournaled(command) && !continues(command, this.#options.store.state.journal))
+      throw new ObError('OBS_SITE_NO_MATCH', { pattern });
   }
 
   /** What is left of an interrupted command. A tenant's switchover may have ended by itself since. */
@@ -78,20 +102,21 @@ export class RoleBatch {
   }
 
   async #run(
-    request: Order,
+    command: Order,
     progress: Progress,
     selects: (name: string) => boolean,
   ): Promise<RoleChangeOutcome[]> {
     const { store, operations, clock } = this.#options;
-    const { kind, pattern, planOnly } = request;
+    const { pattern, planOnly } = command;
+    const begun = begunBy(command, store.state.journal, selects);
+    const request: Order = begun === null ? command : { ...command, kind: 'resume' };
+    // A standby that the journal lacks is left to the command's last look for new tenants.
+    const isCovered = ({ name, role }: TenantInfo): boolean =>
+      selects(name) && (begun === null || begun.has(name) || role === 'PRIMARY');
     const all = await operations.tenants();
-    const tenants = selectTenants(
-      all.filter(({ name }) => selects(name)),
-      pattern,
-    );
+    const tenants = selectTenants(all.filter(isCovered), pattern);
     const stored = await withLease(clock, () => store.roles());
-    if (!planOnly && (kind === 'switchover' || kind === 'failover'))
-      await this.#begin(request, tenants, stored);
+    if (isJournaled(request)) await this.#begin(request, tenants, stored);
     const { journal } = store.state;
     const outcomes = await this.#change(request, tenants, candidatesOf(tenants, all, stored), progress);
     if (!planOnly && journal !== null) await this.#finish(request, journal, outcomes);
@@ -122,7 +147,7 @@ export class RoleBatch {
     const { store, promotions } = this.#options;
     const { journal } = store.state;
     const kind = request.kind === 'resume' ? journal?.request.kind : request.kind;
-    const command = new SiteCommand(this.#options, request, journal, tenants);
+    const command = new SiteCommand(this.#options, request, journal, tenants, () => this.#isStopped);
     const change = new SiteChange(
       {
         ...this.#options,
@@ -135,6 +160,7 @@ export class RoleBatch {
     const last = new Map((command.movesColdLast ? cold : []).map(each => [each.row.tenant, each]));
     const early = candidates.filter(({ name }) => !last.has(name));
     const first = await change.run(planSiteChange(early, cold, 'command'));
+    this.#mustNotBeStopped();
     // The second plan has the tenants that are left: in a switchover, the cold standbys. Reading the cold
     // records again adds the standbys that have cooled during the first plan, and updates the others. A
     // standby that has woken meanwhile stays in `last`; the handover skips it, and it switches over warm
@@ -144,7 +170,14 @@ export class RoleBatch {
     const outcomes = await change.run(
       planSiteChange(candidates.filter(isLeft), [...last.values()], 'command'),
     );
+    this.#mustNotBeStopped();
     return tenants.map(({ name }) => must(outcomes.get(name), "a tenant's outcome"));
+  }
+
+  #mustNotBeStopped(): void {
+    const { self } = this.#options;
+    if (this.#isStopped)
+      throw new ObError('OBS_CLUSTER_NOT_LEADER', { what: 'the root service', self, node: null });
   }
 
   /** Keeps only the interrupted tenants in the journal. */
@@ -162,6 +195,23 @@ export class RoleBatch {
     const rest = left.length === 0 ? null : { ...journal, tenants: left };
     await withLease(clock, () => store.update(() => ({ journal: rest })));
   }
+}
+
+const isJournaled = ({ kind, planOnly }: SiteRoleChange): boolean =>
+  !planOnly && (kind === 'switchover' || kind === 'failover');
+
+/**
+ * The tenants that an earlier attempt of the command has put into the journal. Null if there was none, and in
+ * the command's later rounds, which select only new tenants.
+ */
+function begunBy(
+  command: SiteRoleChange,
+  journal: BatchJournal | null,
+  selects: (name: string) => boolean,
+): ReadonlySet<string> | null {
+  if (journal === null || !continues(command, journal)) return null;
+  const names = journal.tenants.map(({ name }) => name);
+  return names.some(name => selects(name)) ? new Set(names) : null;
 }
 
 /**

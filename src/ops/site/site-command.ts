@@ -6,21 +6,27 @@
  * change.
  */
 import type { ServerOperations } from '../../api/operations.ts';
+import type { SiteRoleChange } from '../../api/site/site-types.ts';
 import { awakeStatus } from '../../api/status/awake-status.ts';
 import { knowsRole } from '../../api/status/tenant-state.ts';
 import { matchesGlob, whyNotFollowing } from '../../api/tenant-batch.ts';
 import type { SilentSite, StepReport, TenantInfo } from '../../api/tenant-types.ts';
 import { must } from '../../base/assert.ts';
 import { isObError, ObError } from '../../base/errors.ts';
-import type { WallMicros } from '../../base/scalars.ts';
-import type { Clock } from '../../platform/clock.ts';
+import { type Clock, sleep } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/logger.ts';
 import { FailureLog } from '../../platform/failure-log.ts';
 import { type GroupChange, memberOperations, type RoleOperations } from '../group/group-change.ts';
 import { ColdBatch, type Order } from './cold-batch.ts';
 import type { ColdRoles } from './cold-roles.ts';
 import type { ColdStandby } from './cold-standby.ts';
-import { failedCoolingsMax, overridesValidMs, probeValidMs } from './limits.ts';
+import {
+  failedCoolingsMax,
+  overridesValidMs,
+  probeValidMs,
+  runningChangePollMs,
+  runningChangeWaitMs,
+} from './limits.ts';
 import type { Authority, Result, Turns } from './site-change.ts';
 import type { Page } from './site-plan.ts';
 import type { BatchJournal } from './site-store.ts';
@@ -43,6 +49,10 @@ export interface SiteCommandOptions {
 
 export type JournalEntry = BatchJournal['tenants'][number];
 
+/** Whether the request is a later attempt of the command that wrote the journal. */
+export const continues = ({ commandId }: SiteRoleChange, journal: BatchJournal | null): boolean =>
+  commandId !== undefined && journal?.request.commandId === commandId;
+
 const skipped = (detail: string): Result => ({ state: 'skipped', detail });
 
 export class SiteCommand implements Authority {
@@ -54,6 +64,7 @@ export class SiteCommand implements Authority {
   /** The selected tenants, as they were listed. */
   readonly #tenants: ReadonlyMap<string, TenantInfo>;
   readonly #failures: FailureLog;
+  readonly #isStopped: () => boolean;
   /** Null unless the command is or resumes a switchover or a failover, and tenants become cold. */
   readonly #cold: ColdBatch | null;
   /** The cold tenants whose orders an interrupted failover has decided, and that must still wake. */
@@ -75,6 +86,7 @@ export class SiteCommand implements Authority {
     request: Order,
     journal: BatchJournal | null,
     tenants: readonly TenantInfo[],
+    isStopped: () => boolean,
   ) {
     const { kind, planOnly } = request;
     const cold = options.coldRoles?.() ?? null;
@@ -82,15 +94,16 @@ export class SiteCommand implements Authority {
     this.#options = options;
     this.#request = request;
     this.#journal = journal;
+    this.#isStopped = isStopped;
     this.#entries = new Map(journal?.tenants.map(entry => [entry.name, entry]));
     this.#tenants = new Map(tenants.map(info => [info.name, info]));
     this.#failures = new FailureLog(options, 'role change');
     this.#cold = cold && this.#newColdBatch(cold);
-    const continues = !planOnly && (kind === 'failover' || kind === 'resume');
+    const wakesOrdered = !planOnly && (kind === 'failover' || kind === 'resume');
     this.#ordered = new Set(
       tenants.filter(
         info =>
-          continues && info.cold === true && info.role === 'PRIMARY' && cold?.owesPromotion(info.tenantId),
+          wakesOrdered && info.cold === true && info.role === 'PRIMARY' && cold?.owesPromotion(info.tenantId),
       ),
     );
     const standbys = kind === 'switchover' ? tenants.filter(({ role }) => role === 'STANDBY') : [];
@@ -130,12 +143,15 @@ export class SiteCommand implements Authority {
   }
 
   async changeTenant(name: string, group: GroupChange | null): Promise<Result | null> {
+    if (this.#isStopped()) return null;
     const { operations } = this.#options;
     const info = must(this.#tenants.get(name), 'a selected tenant');
     const roles = group === null ? operations : memberOperations(operations, group);
     if (this.#ordered.has(info)) return activate(info, this.#request, null, roles);
     if (this.#mayCool.delete(name) && group === null && (await this.#hasCooled(info))) return null;
-    return this.#change(info, roles);
+    const change = (): Promise<Result> => this.#change(info, roles);
+    const mayBeRunning = this.#request.kind === 'resume' && continues(this.#request, this.#journal);
+    return mayBeRunning && group === null ? afterRunningChange(this.#options.clock, change) : change();
   }
 
   /** Whether a standby is cold by its turn in a switchover. One that is idle in the warm set cools now. */
@@ -158,7 +174,7 @@ export class SiteCommand implements Authority {
     const { operations } = this.#options;
     const [request, journal] = [this.#request, this.#journal];
     const resumes = request.kind === 'resume' && !request.planOnly && journal !== null;
-    const order = resumes ? resumed(journal, request.decidedAt) : request;
+    const order = resumes ? resumed(journal, request) : request;
     if (order.kind !== 'switchover' && order.kind !== 'failover') return null;
     const probe = async (name: string): Promise<boolean> =>
       (await this.#silentSource(await awakeStatus(operations, name), 0)) !== null;
@@ -183,10 +199,12 @@ export class SiteCommand implements Authority {
     // The plan of a resume or a rollback needs no leader.
     const mustWake = !knowsRole(listed) && (isPromotion || !planOnly);
     const info = mustWake ? await awakeStatus(operations, listed.name) : listed;
+    // A cold standby that has this command's order is promoted by its wake.
+    if (kind === 'failover' && !planOnly && isPromotedSince(entry, info)) return promotedEarlier(info, true);
     if (isPromotion) return this.#promote(info, request, roles);
     const owed =
       journal !== null && entry !== undefined && info.roleEpoch <= entry.epoch
-        ? resumed(journal, request.decidedAt)
+        ? resumed(journal, request)
         : null;
     if (planOnly) {
       if (info.switchoverStatus !== 'NORMAL')
@@ -215,6 +233,8 @@ export class SiteCommand implements Authority {
       const detail = `it was created after the command began; run obstandby switchover ${info.name}`;
       return { state: 'incomplete', detail };
     }
+    if (continues(request, journal) && isPromotedSince(entry, now))
+      return promotedEarlier(now, journal?.request.kind === 'failover');
     const isOvertaken = entry !== undefined && now.role === 'STANDBY';
     return skipped(
       isOvertaken ? 'still a standby: its primary has reopened or changed since' : 'nothing to do',
@@ -259,13 +279,16 @@ export class SiteCommand implements Authority {
 
 /**
  * Returns the interrupted command as `resume` repeats it. Its overrides reflect what the operator knew at the
- * time, so they expire after `overridesValidMs`. The `primary` override is never kept, because the primary
- * may have returned since, and must be probed again.
+ * time, so they expire after `overridesValidMs`. An operator's `resume` never keeps the `primary` override,
+ * because the primary may have returned since. A command that only moves to the next root service keeps it,
+ * as it would have at the first.
  */
-function resumed(journal: BatchJournal, now: WallMicros): Order {
+function resumed(journal: BatchJournal, resume: Order): Order {
+  const now = resume.decidedAt;
   const request = { ...journal.request, decidedAt: journal.startTime };
   const ageMs = Math.abs(now - journal.startTime) / 1_000;
   if (ageMs > overridesValidMs) return { ...request, force: false, overrides: [], decidedAt: now };
+  if (continues(resume, journal)) return request;
   if (request.force) return { ...request, force: false, overrides: ['archive', 'unapplied'], maxLagMs: null };
   return { ...request, overrides: request.overrides.filter(guard => guard !== 'primary') };
 }
@@ -288,6 +311,34 @@ async function activate(
     detail: `${done}; archive ${unfencedArchive.archive} is not fenced`,
     certificate,
   };
+}
+
+/** A change that a crashed root service started goes on at the tenant's leader, which refuses a second one. */
+async function afterRunningChange(clock: Clock, change: () => Promise<Result>): Promise<Result> {
+  const deadline = clock.now() + runningChangeWaitMs;
+  for (; ; await sleep(clock, runningChangePollMs)) {
+    try {
+      return await change();
+    } catch (error) {
+      if (!isObError(error, 'OBS_ROLE_OPERATION_RUNNING') || clock.now() >= deadline) throw error;
+    }
+  }
+}
+
+const isPromotedSince = (entry: JournalEntry | undefined, info: TenantInfo): boolean =>
+  entry !== undefined &&
+  entry.epoch > 0 &&
+  info.roleEpoch > entry.epoch &&
+  info.role === 'PRIMARY' &&
+  info.switchoverStatus === 'NORMAL';
+
+/** The result for a tenant that the command promoted before its turn, or at an earlier root service. */
+function promotedEarlier(info: TenantInfo, isFailover: boolean): Result {
+  const { name, roleEpoch, unfencedArchive } = info;
+  const loss = isFailover ? `; for what was lost, run obstandby failover ${name} --certificate` : '';
+  const done = `primary here, epoch ${roleEpoch}${loss}`;
+  if (unfencedArchive === undefined) return resultFor(info, [], done);
+  return { state: 'incomplete', detail: `${done}; archive ${unfencedArchive.archive} is not fenced` };
 }
 
 async function rollBack(info: TenantInfo, wasOwed: boolean, roles: RoleOperations): Promise<Result> {

@@ -24,6 +24,7 @@ import { publicLocation } from '../../archive/store/location.ts';
 import { parseAddress, splitAddresses } from '../../base/address.ts';
 import { isSurvivable, ObError } from '../../base/errors.ts';
 import { standbyReturnMs } from '../../cluster/limits.ts';
+import type { NodeId } from '../../base/scalars.ts';
 import { sleep } from '../../platform/clock.ts';
 import { currentPin } from '../../platform/pinned-tls.ts';
 import type { Random } from '../../platform/random.ts';
@@ -83,6 +84,7 @@ export interface SitePorts extends InvitationPorts {
 }
 
 export interface SiteControlOptions extends ServicePorts {
+  readonly self: NodeId;
   readonly siteId: string;
   readonly archives: ArchiveKeeper;
   readonly store: SiteStore;
@@ -169,6 +171,7 @@ export class SiteControl extends Invitations implements Omit<SiteOperations, 'si
 
   stop(): void {
     this.#options.archives.stop();
+    this.#batch.stop();
     this.#reconciler.stop();
     this.#policies.stop();
   }
@@ -402,7 +405,11 @@ export class SiteControl extends Invitations implements Omit<SiteOperations, 'si
     return outcome;
   }
 
-  changeRoles(request: SiteRoleChange, progress: Progress = () => {}): Promise<readonly RoleChangeOutcome[]> {
+  async changeRoles(
+    request: SiteRoleChange,
+    progress: Progress = () => {},
+  ): Promise<readonly RoleChangeOutcome[]> {
+    this.#batch.mustNotHaveEnded(request);
     const decidedAt = this.#options.clock.wall();
     const { kind, planOnly } = request;
     const change = (): Promise<readonly RoleChangeOutcome[]> =>

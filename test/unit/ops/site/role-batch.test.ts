@@ -214,3 +214,25 @@ test('resume promotes a standby that was dormant, unless it was primary then or 
   expect(await run('resume')).toEqual(['done', 'incomplete', 'skipped']);
   expect(promote.mock.calls.map(([name]) => name)).toEqual(['a']);
 });
+
+test('a later attempt of a command keeps its overrides, and reports the tenants that it promoted before', async () => {
+  const { errors, promote, store, batch } = site(['a', 'b']);
+  const command = {
+    ...siteInputs.roleChange.parse({ kind: 'failover', overrides: ['primary'] }),
+    commandId: 'one',
+  };
+  errors.set('b', interruption);
+  const { update } = store;
+  vi.spyOn(store, 'update').mockImplementationOnce(update).mockRejectedValueOnce(interruption);
+  await expect(batch.run(command, () => {})).rejects.toBe(interruption);
+  errors.clear();
+
+  const again = { ...command, hasBegun: true };
+  batch.mustNotHaveEnded(again);
+  expect(await batch.run(again, () => {})).toMatchObject([
+    { state: 'done', detail: expect.stringContaining('obstandby failover a --certificate') },
+    { state: 'done' },
+  ]);
+  expect(promote).toHaveBeenLastCalledWith('b', expect.objectContaining({ overrides: ['primary'] }));
+  expect(() => batch.mustNotHaveEnded(again)).toThrow(expect.objectContaining({ code: 'OBS_SITE_NO_MATCH' }));
+});

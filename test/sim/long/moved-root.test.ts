@@ -1,0 +1,11 @@
+/** A role change of a whole site outlasts the root service that began it. */
+import { expect, test } from 'vitest';
+import { longSeeds } from '../seeds.ts';
+import { runSeeds } from '../simulators.ts';
+import { unreached } from '../situations.ts';
+
+test('W27: the next root service finishes the command, unless it was cancelled', {
+  tags: 'shard3',
+}, async () => {
+  expect(unreached('moved-root', ...(await runSeeds('moved-root', longSeeds('moved-root'))))).toEqual([]);
+});
