@@ -49,6 +49,8 @@ const featureReleases = {
   /** A small adopted tenant is created with all its replicas. */
   smallUploads: '0.5',
   archivePromise: '0.6',
+  /** The next root service continues a role change of many tenants. */
+  continuedChanges: '0.6',
 } as const;
 type Feature = keyof typeof featureReleases;
 

@@ -47,6 +47,7 @@ import type { TenantId } from '../base/scalars.ts';
 import { tenantTokenText } from '../base/tenant-token.ts';
 import { expiryOf, withExpiry } from '../base/token-expiry.ts';
 import { sysTenant } from '../cluster/root/root-state.ts';
+import { allServersSupport } from '../cluster/topology.ts';
 import type { Random } from '../platform/random.ts';
 import type { WhileAwake } from './while-awake.ts';
 import { decryptJson, encryptJson } from '../rpc/encrypted-json.ts';
@@ -110,6 +111,9 @@ const forwardedCall = z.object({
  * a tenant that the first attempt created. A server of an earlier release forwards it without the id.
  */
 const identifiedCreation = z.object({ creationId: z.string() });
+
+/** A role change of many tenants that is sent again only continues its journal, so it may be repeated. */
+const resentChange = z.object({ isResent: z.literal(true) });
 
 /** How a statement of the root service fails if it is running when the leadership or its lease ends. */
 const interruptions: ReadonlySet<ObError['code']> = new Set([
@@ -180,7 +184,9 @@ async function runHere(
     } catch (error) {
       if (!isObError(error)) throw error;
       const mayRepeat =
-        repeatable || (method === 'createTenant' && identifiedCreation.safeParse(given[0]).success);
+        repeatable ||
+        (method === 'createTenant' && identifiedCreation.safeParse(given[0]).success) ||
+        (method === 'changeRoles' && resentChange.safeParse(given[0]).success);
       if (mayRepeat && runsAt === 'root' && interruptions.has(error.code))
         throw new ObError('OBS_CLUSTER_NOT_LEADER', { what: 'the root service', self, node: null }, error);
       // The call may have taken partial effect, so the caller must not retry it at the next leader.
@@ -355,7 +361,9 @@ export class Router extends Forwarder implements ServerOperations {
     const { node, random } = this.#options;
     const send: RootOperations['changeRoles'] = (...all) =>
       forward(this.#options, 'changeRoles', all) as ReturnType<typeof send>;
-    if ((node.topology?.servers.length ?? 1) === 1) return send(request, progress);
+    const { topology } = node;
+    if (topology?.servers.length === 1 || !allServersSupport(topology, 'continuedChanges'))
+      return send(request, progress);
     return acrossRootChanges({ ...request, commandId: random.uuid() }, progress, send);
   };
 

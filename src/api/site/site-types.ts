@@ -66,8 +66,8 @@ export interface AcceptedArchive {
 export type SiteRoleChange = z.output<typeof siteInputs.roleChange> & {
   /** The same in each attempt of a command. The server that takes it adds this and the next field. */
   readonly commandId?: string;
-  /** An earlier attempt has reported a tenant's outcome. */
-  readonly hasBegun?: boolean;
+  /** An earlier attempt was interrupted. */
+  readonly isResent?: boolean;
 };
 export type FollowRequest = z.output<typeof siteInputs.follow>;
 export type PolicyRequest = z.output<typeof siteInputs.policy>;
@@ -94,13 +94,24 @@ export interface RoleChangeOutcome extends TenantOutcome {
 export interface BatchReport extends StepReport {
   readonly ended: number;
   readonly total: number;
+  /** The step's `state` is `done`, but `detail` says what remains. Absent before release 0.6.0. */
+  readonly isIncomplete?: true;
 }
 
 /** A batch's `onOutcome` that reports each tenant as a step. */
 export const reportingTo =
   (progress: (report: BatchReport) => void) =>
   ({ tenant: step, state, detail, ms }: TenantOutcome, ended: number, total: number): void =>
-    progress({ step, site: '', state: state === 'failed' ? state : 'done', detail, ms, ended, total });
+    progress({
+      step,
+      site: '',
+      state: state === 'failed' ? state : 'done',
+      detail,
+      ms,
+      ended,
+      total,
+      ...(state === 'incomplete' && { isIncomplete: true }),
+    });
 
 /** Where two of three decide. Both fields are absent before release 0.6.0. */
 export interface ArchivePromiseInfo {

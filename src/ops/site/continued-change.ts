@@ -3,33 +3,42 @@
  * change itself can cause (W27). It runs at the server that took the command. `role-batch.ts` decides what
  * the next root service does with it.
  */
-import type { SiteRoleChange } from '../../api/site/site-types.ts';
+import type {
+  BatchReport,
+  RoleChangeOutcome,
+  SiteOperations,
+  SiteRoleChange,
+} from '../../api/site/site-types.ts';
 import type { Progress } from '../../api/tenant-types.ts';
 import { isObError, ObError } from '../../base/errors.ts';
 import { acrossLeaderChanges } from '../../rpc/leader-changes.ts';
 
 /** `send` forwards one attempt to the leader of the root service. */
-export async function acrossRootChanges<Result>(
+export async function acrossRootChanges(
   command: SiteRoleChange,
   progress: Progress | undefined,
-  send: (attempt: SiteRoleChange, progress: Progress) => Promise<Result>,
-): Promise<Result> {
-  let hasBegun = false;
-  let interruption: ObError | undefined;
+  send: SiteOperations['changeRoles'],
+): Promise<readonly RoleChangeOutcome[]> {
+  let firstError: ObError | undefined;
+  // The next root service sees that a tenant is primary, but not that a last step of its change has failed.
+  const unfinished = new Map<string, string>();
   const relay: Progress = report => {
-    hasBegun = true;
+    if ((report as BatchReport).isIncomplete === true) unfinished.set(report.step, report.detail);
     progress?.(report);
   };
-  const attempt = (): Promise<Result> =>
-    send({ ...command, hasBegun }, relay).catch((error: unknown) => {
-      if (isObError(error)) interruption ??= error;
+  const attempt = (): Promise<readonly RoleChangeOutcome[]> =>
+    send({ ...command, isResent: firstError !== undefined }, relay).catch((error: unknown) => {
+      if (isObError(error)) firstError ??= error;
       throw error;
     });
-  try {
-    return await acrossLeaderChanges(attempt);
-  } catch (error) {
-    if (!isObError(error) || interruption === undefined || error === interruption) throw error;
+  const outcomes = await acrossLeaderChanges(attempt).catch((error: unknown) => {
+    if (!isObError(error) || firstError === undefined || error === firstError) throw error;
     // The refusal of a later attempt would tell the operator that nothing has changed.
-    throw error.kind === 'unknown' ? error : new ObError(interruption.code, interruption.details, error);
-  }
+    throw error.kind === 'unknown' ? error : new ObError(firstError.code, firstError.details, error);
+  });
+  return outcomes.map(outcome => {
+    const detail = unfinished.get(outcome.tenant);
+    const looksFinished = outcome.state === 'done' || outcome.state === 'skipped';
+    return detail !== undefined && looksFinished ? { ...outcome, state: 'incomplete', detail } : outcome;
+  });
 }

@@ -49,18 +49,19 @@ export class RoleBatch {
     this.#options = options;
   }
 
-  /** A running command ends after the tenants that it has started, and leaves its journal as it is. */
+  /** A running command ends after the tenants that it has started, if its caller will send it again. */
   stop(): void {
     this.#isStopped = true;
   }
 
   /**
-   * Throws OBS_SITE_NO_MATCH for a switchover or failover that has begun, and has left the journal since. An
-   * operator may have cancelled it, so it must not start again.
+   * Throws OBS_CLUSTER_NOT_LEADER after `stop`. Throws OBS_SITE_NO_MATCH for a resent switchover or failover
+   * that is not in the journal: an operator may have cancelled it, so it must not start again.
    */
-  mustNotHaveEnded(command: SiteRoleChange): void {
-    const { hasBegun, pattern } = command;
-    if (hasBegun === true && isJournaled(command) && !continues(command, this.#options.store.state.journal))
+  mustAccept(command: SiteRoleChange): void {
+    this.#mustNotYield(command);
+    const { isResent, pattern } = command;
+    if (isResent === true && isJournaled(command) && !continues(command, this.#options.store.state.journal))
       throw new ObError('OBS_SITE_NO_MATCH', { pattern });
   }
 
@@ -108,13 +109,15 @@ export class RoleBatch {
   ): Promise<RoleChangeOutcome[]> {
     const { store, operations, clock } = this.#options;
     const { pattern, planOnly } = command;
-    const begun = begunBy(command, store.state.journal, selects);
-    const request: Order = begun === null ? command : { ...command, kind: 'resume' };
-    // A standby that the journal lacks is left to the command's last look for new tenants.
-    const isCovered = ({ name, role }: TenantInfo): boolean =>
-      selects(name) && (begun === null || begun.has(name) || role === 'PRIMARY');
+    const earlier = store.state.journal;
+    // The command's later rounds select only new tenants, which its journal does not list.
+    const resumes = continues(command, earlier) && earlier?.tenants.some(({ name }) => selects(name));
+    const request: Order = resumes === true ? { ...command, kind: 'resume' } : command;
     const all = await operations.tenants();
-    const tenants = selectTenants(all.filter(isCovered), pattern);
+    const tenants = selectTenants(
+      all.filter(({ name }) => selects(name)),
+      pattern,
+    );
     const stored = await withLease(clock, () => store.roles());
     if (isJournaled(request)) await this.#begin(request, tenants, stored);
     const { journal } = store.state;
@@ -147,7 +150,7 @@ export class RoleBatch {
     const { store, promotions } = this.#options;
     const { journal } = store.state;
     const kind = request.kind === 'resume' ? journal?.request.kind : request.kind;
-    const command = new SiteCommand(this.#options, request, journal, tenants, () => this.#isStopped);
+    const command = new SiteCommand(this.#options, request, journal, tenants, () => this.#yields(request));
     const change = new SiteChange(
       {
         ...this.#options,
@@ -160,7 +163,7 @@ export class RoleBatch {
     const last = new Map((command.movesColdLast ? cold : []).map(each => [each.row.tenant, each]));
     const early = candidates.filter(({ name }) => !last.has(name));
     const first = await change.run(planSiteChange(early, cold, 'command'));
-    this.#mustNotBeStopped();
+    this.#mustNotYield(request);
     // The second plan has the tenants that are left: in a switchover, the cold standbys. Reading the cold
     // records again adds the standbys that have cooled during the first plan, and updates the others. A
     // standby that has woken meanwhile stays in `last`; the handover skips it, and it switches over warm
@@ -170,13 +173,18 @@ export class RoleBatch {
     const outcomes = await change.run(
       planSiteChange(candidates.filter(isLeft), [...last.values()], 'command'),
     );
-    this.#mustNotBeStopped();
+    this.#mustNotYield(request);
     return tenants.map(({ name }) => must(outcomes.get(name), "a tenant's outcome"));
   }
 
-  #mustNotBeStopped(): void {
+  /** Whether the rest of the command is left to the next root service. */
+  #yields({ commandId }: SiteRoleChange): boolean {
+    return this.#isStopped && commandId !== undefined;
+  }
+
+  #mustNotYield(command: SiteRoleChange): void {
     const { self } = this.#options;
-    if (this.#isStopped)
+    if (this.#yields(command))
       throw new ObError('OBS_CLUSTER_NOT_LEADER', { what: 'the root service', self, node: null });
   }
 
@@ -199,20 +207,6 @@ export class RoleBatch {
 
 const isJournaled = ({ kind, planOnly }: SiteRoleChange): boolean =>
   !planOnly && (kind === 'switchover' || kind === 'failover');
-
-/**
- * The tenants that an earlier attempt of the command has put into the journal. Null if there was none, and in
- * the command's later rounds, which select only new tenants.
- */
-function begunBy(
-  command: SiteRoleChange,
-  journal: BatchJournal | null,
-  selects: (name: string) => boolean,
-): ReadonlySet<string> | null {
-  if (journal === null || !continues(command, journal)) return null;
-  const names = journal.tenants.map(({ name }) => name);
-  return names.some(name => selects(name)) ? new Set(names) : null;
-}
 
 /**
  * A tenant group changes its role as a whole. If the command selects only some members, each is treated as a

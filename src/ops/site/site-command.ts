@@ -150,7 +150,7 @@ export class SiteCommand implements Authority {
     if (this.#ordered.has(info)) return activate(info, this.#request, null, roles);
     if (this.#mayCool.delete(name) && group === null && (await this.#hasCooled(info))) return null;
     const change = (): Promise<Result> => this.#change(info, roles);
-    const mayBeRunning = this.#request.kind === 'resume' && continues(this.#request, this.#journal);
+    const mayBeRunning = this.#request.isResent === true;
     return mayBeRunning && group === null ? afterRunningChange(this.#options.clock, change) : change();
   }
 
@@ -200,8 +200,12 @@ export class SiteCommand implements Authority {
     const mustWake = !knowsRole(listed) && (isPromotion || !planOnly);
     const info = mustWake ? await awakeStatus(operations, listed.name) : listed;
     // A cold standby that has this command's order is promoted by its wake.
-    if (kind === 'failover' && !planOnly && isPromotedSince(entry, info)) return promotedEarlier(info, true);
+    const hasOrder =
+      kind === 'failover' && (entry?.epoch ?? 0) > 0 && journal?.startTime === request.decidedAt;
+    if (hasOrder && !planOnly && isPrimaryAtRest(info)) return promotedEarlier(info, [], kind);
     if (isPromotion) return this.#promote(info, request, roles);
+    if (journal !== null && continues(request, journal))
+      return this.#continue(info, resumed(journal, request), roles);
     const owed =
       journal !== null && entry !== undefined && info.roleEpoch <= entry.epoch
         ? resumed(journal, request)
@@ -233,12 +237,30 @@ export class SiteCommand implements Authority {
       const detail = `it was created after the command began; run obstandby switchover ${info.name}`;
       return { state: 'incomplete', detail };
     }
-    if (continues(request, journal) && isPromotedSince(entry, now))
-      return promotedEarlier(now, journal?.request.kind === 'failover');
     const isOvertaken = entry !== undefined && now.role === 'STANDBY';
     return skipped(
       isOvertaken ? 'still a standby: its primary has reopened or changed since' : 'nothing to do',
     );
+  }
+
+  /** Finishes what `order` began at an earlier root service. */
+  async #continue(info: TenantInfo, order: Order, roles: RoleOperations): Promise<Result> {
+    const { name } = info;
+    const entry = this.#entryOf(info);
+    const notChanged = (why: string): Result => ({
+      state: 'incomplete',
+      detail: `still a standby: ${why}; run obstandby ${order.kind} ${name}`,
+    });
+    if (entry === undefined) {
+      const why = whyNotPromoted(info);
+      return why === null ? notChanged('it was not one when the command began') : skipped(why);
+    }
+    if (info.cold === true && isPrimaryAtRest(info)) return promotedEarlier(info, [], order.kind);
+    const steps = isColdAtRest(info) ? [] : await roles.resume(name);
+    const now = await awakeStatus(this.#options.operations, name);
+    if (isPrimaryAtRest(now)) return promotedEarlier(now, steps, order.kind);
+    if (now.roleEpoch === entry.epoch) return this.#promote(now, order, roles);
+    return notChanged('its primary has reopened or changed since the command began');
   }
 
   async #promote(info: TenantInfo, request: Order, roles: RoleOperations): Promise<Result> {
@@ -313,7 +335,7 @@ async function activate(
   };
 }
 
-/** A change that a crashed root service started goes on at the tenant's leader, which refuses a second one. */
+/** A change that a crashed root service started goes on at the tenant's leader, which refuses another. */
 async function afterRunningChange(clock: Clock, change: () => Promise<Result>): Promise<Result> {
   const deadline = clock.now() + runningChangeWaitMs;
   for (; ; await sleep(clock, runningChangePollMs)) {
@@ -325,19 +347,15 @@ async function afterRunningChange(clock: Clock, change: () => Promise<Result>): 
   }
 }
 
-const isPromotedSince = (entry: JournalEntry | undefined, info: TenantInfo): boolean =>
-  entry !== undefined &&
-  entry.epoch > 0 &&
-  info.roleEpoch > entry.epoch &&
-  info.role === 'PRIMARY' &&
-  info.switchoverStatus === 'NORMAL';
+const isPrimaryAtRest = ({ role, switchoverStatus }: TenantInfo): boolean =>
+  role === 'PRIMARY' && switchoverStatus === 'NORMAL';
 
 /** The result for a tenant that the command promoted before its turn, or at an earlier root service. */
-function promotedEarlier(info: TenantInfo, isFailover: boolean): Result {
+function promotedEarlier(info: TenantInfo, steps: readonly StepReport[], kind: Order['kind']): Result {
   const { name, roleEpoch, unfencedArchive } = info;
-  const loss = isFailover ? `; for what was lost, run obstandby failover ${name} --certificate` : '';
+  const loss = kind === 'failover' ? `; for what was lost, run obstandby failover ${name} --certificate` : '';
   const done = `primary here, epoch ${roleEpoch}${loss}`;
-  if (unfencedArchive === undefined) return resultFor(info, [], done);
+  if (unfencedArchive === undefined) return resultFor(info, steps, done);
   return { state: 'incomplete', detail: `${done}; archive ${unfencedArchive.archive} is not fenced` };
 }
 

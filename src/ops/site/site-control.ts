@@ -409,7 +409,7 @@ export class SiteControl extends Invitations implements Omit<SiteOperations, 'si
     request: SiteRoleChange,
     progress: Progress = () => {},
   ): Promise<readonly RoleChangeOutcome[]> {
-    this.#batch.mustNotHaveEnded(request);
+    this.#batch.mustAccept(request);
     const decidedAt = this.#options.clock.wall();
     const { kind, planOnly } = request;
     const change = (): Promise<readonly RoleChangeOutcome[]> =>

@@ -4,7 +4,9 @@ import type { TenantInfo } from '../../../src/api/tenant-types.ts';
 import { must } from '../../../src/base/assert.ts';
 import { isObError } from '../../../src/base/errors.ts';
 import { RoleBatch } from '../../../src/ops/site/role-batch.ts';
+import { SiteChange } from '../../../src/ops/site/site-change.ts';
 import { SiteControl } from '../../../src/ops/site/site-control.ts';
+import { namesOf } from '../../../src/ops/site/site-plan.ts';
 import { SimRandom } from '../../support/sim/random.ts';
 import type { Mutant } from '../mutation.ts';
 import { applyPatches, wrap } from '../patch.ts';
@@ -29,25 +31,22 @@ function isolate({ b, network }: SiteRoles, server: Server): void {
   network.partition(hosts.get(true) ?? [], hosts.get(false) ?? []);
 }
 
-/** Starts the command. Resolves when it has reported `ended` tenants, with the promise of its result. */
+/** Starts the command. Resolves when it is in the journal, and `ended` tenants have their outcomes. */
 async function begin(
   { scheduler }: SiteRoles,
   caller: Server,
   kind: string,
   ended: number,
 ): Promise<{ readonly result: Promise<RoleChangeOutcome[] | string> }> {
-  let reports = 0;
+  let countEnded = (): number => -1;
   const undo = applyPatches([
     wrap(
-      RoleBatch.prototype,
+      SiteChange.prototype,
       it => it.run,
-      (real, request, progress, ...rest) => {
+      function (real, plan) {
         undo();
-        const count: typeof progress = report => {
-          reports += 1;
-          progress(report);
-        };
-        return real(request, count, ...rest);
+        countEnded = () => plan.flatMap(namesOf).filter(name => !this.isPending(name)).length;
+        return real(plan);
       },
     ),
   ]);
@@ -55,7 +54,7 @@ async function begin(
     (error: unknown) => (isObError(error) ? error.code : Promise.reject(error)),
   );
   do await scheduler.sleep(2);
-  while (reports < ended);
+  while (countEnded() < ended);
   return { result };
 }
 
@@ -161,7 +160,7 @@ export const movedRootMutants: readonly Mutant[] = [
         SiteControl.prototype,
         it => it.changeRoles,
         (real, request, progress) =>
-          real(request.hasBegun === true ? { ...request, commandId: 'another' } : request, progress),
+          real(request.isResent === true ? { ...request, commandId: 'another' } : request, progress),
       ),
     ],
     caughtBy: /W27: the failover has ended with/,
@@ -174,7 +173,7 @@ export const movedRootMutants: readonly Mutant[] = [
       wrap(
         SiteControl.prototype,
         it => it.changeRoles,
-        (real, request, progress) => real({ ...request, hasBegun: false }, progress),
+        (real, request, progress) => real({ ...request, isResent: false }, progress),
       ),
     ],
     caughtBy: /W27: \d tenants of a cancelled command/,

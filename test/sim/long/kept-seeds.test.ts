@@ -26,7 +26,6 @@ const hunted = [
   ['group', 217894001, 'an overloaded leader pauses for a lease during a write'],
   ['leases', 708835062, 'no server can stretch its leases at first'],
   ['mistaken', 919222564, 'the first switchover finds its standby behind'],
-  ['moved-root', 18, 'cold standbys are listed without their roles, and their orders promote them'],
   ['moved-root', 29, 'a switchover that the crashed root service started is still running'],
   ['quiet', 1671581077, 'a primary is dropped between the login of its standby and the subscription'],
   ['quiet', 1910972453, 'a partition delays the end of a login'],

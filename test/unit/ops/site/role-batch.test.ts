@@ -227,12 +227,44 @@ test('a later attempt of a command keeps its overrides, and reports the tenants 
   await expect(batch.run(command, () => {})).rejects.toBe(interruption);
   errors.clear();
 
-  const again = { ...command, hasBegun: true };
-  batch.mustNotHaveEnded(again);
+  const again = { ...command, isResent: true };
+  batch.mustAccept(again);
   expect(await batch.run(again, () => {})).toMatchObject([
     { state: 'done', detail: expect.stringContaining('obstandby failover a --certificate') },
     { state: 'done' },
   ]);
   expect(promote).toHaveBeenLastCalledWith('b', expect.objectContaining({ overrides: ['primary'] }));
-  expect(() => batch.mustNotHaveEnded(again)).toThrow(expect.objectContaining({ code: 'OBS_SITE_NO_MATCH' }));
+  expect(() => batch.mustAccept(again)).toThrow(expect.objectContaining({ code: 'OBS_SITE_NO_MATCH' }));
+});
+
+test('a later attempt promotes no standby that has changed since the command began, and names each', async () => {
+  const { tenants, promote, store, batch } = site(['a', 'b']);
+  const command = { ...siteInputs.roleChange.parse({ kind: 'switchover' }), commandId: 'one' };
+  const { incarnation, roleEpoch } = tenants.get('a');
+  const entries = [{ name: 'a', incarnation, epoch: roleEpoch }];
+  await store.update(() => ({ journal: { request: command, startTime: 7, tenants: entries } }));
+  tenants.set('a', { ...tenants.get('a'), roleEpoch: roleEpoch + 1 });
+  expect(await batch.run({ ...command, isResent: true }, () => {})).toMatchObject([
+    { state: 'incomplete', detail: expect.stringContaining('run obstandby switchover a') },
+    { state: 'incomplete', detail: expect.stringContaining('run obstandby switchover b') },
+  ]);
+  expect(promote).not.toHaveBeenCalled();
+});
+
+test('a former root service finishes a command that nobody will send again', async () => {
+  const { run, batch } = site(['a']);
+  batch.stop();
+  const command = { ...siteInputs.roleChange.parse({ kind: 'failover' }), commandId: 'one' };
+  await expect(batch.run(command, () => {})).rejects.toMatchObject({ code: 'OBS_CLUSTER_NOT_LEADER' });
+  expect(await run('failover')).toEqual(['done']);
+});
+
+test('a standby that its wake promotes during a failover counts as done', async () => {
+  const { tenants, operations, store, run } = site(['a']);
+  const standby = tenants.get('a');
+  tenants.set('a', { ...standby, roleEpoch: 0 });
+  store.roles = async () => new Map([[standby.tenantId, standby]]);
+  operations.lossCertificate = async () =>
+    void tenants.set('a', { ...standby, role: 'PRIMARY', roleEpoch: 2 });
+  expect(await run('failover')).toEqual(['done']);
 });
