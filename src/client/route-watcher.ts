@@ -12,7 +12,12 @@ import {
   watchPath,
   watchResponseSchema,
 } from '../api/proxy/route-protocol.ts';
-import type { RouteSource, RouteTable, SiteRecord } from '../api/proxy/route-types.ts';
+import {
+  type RouteSource,
+  type RouteTable,
+  refreshIntervalMs,
+  type SiteRecord,
+} from '../api/proxy/route-types.ts';
 import { backoffMs } from '../base/backoff.ts';
 import { isObError, type ObError } from '../base/errors.ts';
 import { type Clock, sleep, type Timer } from '../platform/clock.ts';
@@ -29,7 +34,6 @@ const retryMsMin = 50;
 const retryMsMax = 2_000;
 /** How long `start` waits for a site that neither responds nor refuses. */
 const startMs = 2_000;
-const refreshIntervalMs = 100;
 const cacheIntervalMs = 1_000;
 const watchesMax = 256;
 /**

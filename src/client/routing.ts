@@ -12,27 +12,10 @@
 import type { RouteTable, TenantRoute } from '../api/proxy/route-types.ts';
 import { type Claimant, prevails } from '../base/succession.ts';
 import type { ReplicaReport } from '../mysql/proxy-frames.ts';
+import { routesNamed, routesOf } from './route-lookup.ts';
 
 /** One tenant at one site: a primary or one of its standbys. */
 const copyOf = ({ site, name }: TenantRoute): string => `${site}/${name}`;
-
-/** Returns a lookup of routes by one of their fields. Each table is indexed once, when it is first used. */
-function lookupBy(field: 'identity' | 'name'): (table: RouteTable, value: string) => readonly TenantRoute[] {
-  const indexes = new WeakMap<RouteTable, Map<string, TenantRoute[]>>();
-  return (table, value) => {
-    let index = indexes.get(table);
-    if (index === undefined) {
-      index = new Map();
-      indexes.set(table, index);
-      for (const route of table.tenants)
-        if (!index.get(route[field])?.push(route)) index.set(route[field], [route]);
-    }
-    return index.get(value) ?? [];
-  };
-}
-
-export const routesOf = lookupBy('identity');
-const routesNamed = lookupBy('name');
 
 export const copiesOf = (table: RouteTable, identity: string): Set<string> =>
   new Set(routesOf(table, identity).map(copyOf));

@@ -12,6 +12,7 @@ import { proxyParameterDefaults } from '../api/proxy/proxy-parameters.ts';
 import type { RouteSource } from '../api/proxy/route-types.ts';
 import { ObError } from '../base/errors.ts';
 import type { MonoMs } from '../base/scalars.ts';
+import { routesOf } from '../client/route-lookup.ts';
 import {
   type BlockReason,
   copiesOf,
@@ -25,7 +26,6 @@ import {
   type Observation,
   onlyStandby,
   type Routing,
-  routesOf,
   type Target,
 } from '../client/routing.ts';
 import { earlierWakeWaitMsMax, wakeWaitMsMax } from '../mysql/limits.ts';

@@ -4,6 +4,7 @@ import { createSecureContext } from 'node:tls';
 import type { RouteSource } from '../api/proxy/route-types.ts';
 import { ObError } from '../base/errors.ts';
 import { sysTenantId } from '../base/scalars.ts';
+import { changedTenants } from '../client/route-lookup.ts';
 import { findTarget, leaderFor, type Target } from '../client/routing.ts';
 import { encodeEarlyError } from '../mysql/answers.ts';
 import { PacketWriter } from '../mysql/packet-writer.ts';
@@ -109,8 +110,12 @@ class Worker implements ProxyWorker, ConnectionHost {
     tls?.onRenewed?.(() => {
       this.handshake = handshake();
     });
-    this.#unsubscribe = routes.onChange(() => {
-      for (const watch of this.#watches.values()) watch.readTable();
+    let previous = routes.table();
+    this.#unsubscribe = routes.onChange(table => {
+      const changed = changedTenants(previous, table);
+      previous = table;
+      for (const identity of changed === 'all' ? this.#watches.keys() : changed)
+        this.#watches.get(identity)?.readTable();
     });
   }
 

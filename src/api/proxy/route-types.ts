@@ -93,6 +93,9 @@ export interface RouteTable {
   readonly tenants: readonly TenantRoute[];
 }
 
+/** The least time between two calls of `RouteSource.refresh` that have an effect. */
+export const refreshIntervalMs = 100;
+
 export interface RouteSource {
   /** The current table; empty until a config server has responded or the cache was read. */
   table(): RouteTable;

@@ -42,8 +42,12 @@ export interface WorkerReport {
 
 export function tableDelta(previous: RouteTable, next: RouteTable): TableDelta {
   const delta = <Item>(before: readonly Item[], now: readonly Item[]): (Item | number)[] => {
-    const indexes = new Map(before.map((item, index) => [item, index]));
-    return now.map(item => indexes.get(item) ?? item);
+    // Most records keep their place, and a map of thousands would delay the connections that wait.
+    const displaced = new Map<Item, number>();
+    before.forEach((item, index) => {
+      if (item !== now[index]) displaced.set(item, index);
+    });
+    return now.map((item, index) => (item === before[index] ? index : (displaced.get(item) ?? item)));
   };
   return { sites: delta(previous.sites, next.sites), tenants: delta(previous.tenants, next.tenants) };
 }

@@ -1,7 +1,7 @@
 /** Composition root of a proxy worker. Runs the data path on routes and connections from the supervisor. */
 import type { Socket } from 'node:net';
 import { proxyParametersSchema } from '../../api/proxy/proxy-parameters.ts';
-import type { RouteSource, RouteTable } from '../../api/proxy/route-types.ts';
+import { type RouteSource, type RouteTable, refreshIntervalMs } from '../../api/proxy/route-types.ts';
 import { nodeClock } from '../../platform/clock.ts';
 import { nodeLogger } from '../../platform/logger.ts';
 import { shareLookups } from '../../platform/name-lookups.ts';
@@ -44,13 +44,19 @@ export function runProxyWorker(): void {
   shareLookups();
   let table: RouteTable = { sites: [], tenants: [] };
   const listeners = new Set<(table: RouteTable) => void>();
+  let refreshedAt = Number.NEGATIVE_INFINITY;
   const routes: RouteSource = {
     table: () => table,
     onChange(listener) {
       listeners.add(listener);
       return () => listeners.delete(listener);
     },
-    refresh: () => send({ kind: 'refresh' }),
+    refresh() {
+      // Each login of a crowd asks for this.
+      if (nodeClock.now() - refreshedAt < refreshIntervalMs) return;
+      refreshedAt = nodeClock.now();
+      send({ kind: 'refresh' });
+    },
   };
   const settings = proxyParametersSchema.parse({});
   const keys = new SiteKeys();
