@@ -356,7 +356,9 @@ export class SiteCatalogue {
       ),
     );
     const first = await change(name => !later.has(name)).catch((error: unknown) => {
-      if (before.length === 0 || !isObError(error, 'OBS_SITE_NO_MATCH')) throw error;
+      // A resent command that matches nothing may have been cancelled, so it recovers no tenant either.
+      const mayRecover = before.length > 0 && request.isResent !== true;
+      if (!mayRecover || !isObError(error, 'OBS_SITE_NO_MATCH')) throw error;
       return [];
     });
     const outcomes = looksAgain

@@ -149,9 +149,22 @@ export class SiteCommand implements Authority {
     const roles = group === null ? operations : memberOperations(operations, group);
     if (this.#ordered.has(info)) return activate(info, this.#request, null, roles);
     if (this.#mayCool.delete(name) && group === null && (await this.#hasCooled(info))) return null;
-    const change = (): Promise<Result> => this.#change(info, roles);
-    const mayBeRunning = this.#request.isResent === true;
-    return mayBeRunning && group === null ? afterRunningChange(this.#options.clock, change) : change();
+    const mayBeRunning = this.#request.isResent === true && group === null;
+    return mayBeRunning ? this.#changeAfterRunning(info, roles) : this.#change(info, roles);
+  }
+
+  /** A change that a crashed root service started goes on at the tenant's leader, which refuses another. */
+  async #changeAfterRunning(info: TenantInfo, roles: RoleOperations): Promise<Result | null> {
+    const { clock } = this.#options;
+    const deadline = clock.now() + runningChangeWaitMs;
+    for (; !this.#isStopped(); await sleep(clock, runningChangePollMs)) {
+      try {
+        return await this.#change(info, roles);
+      } catch (error) {
+        if (!isObError(error, 'OBS_ROLE_OPERATION_RUNNING') || clock.now() >= deadline) throw error;
+      }
+    }
+    return null;
   }
 
   /** Whether a standby is cold by its turn in a switchover. One that is idle in the warm set cools now. */
@@ -259,6 +272,9 @@ export class SiteCommand implements Authority {
     const steps = isColdAtRest(info) ? [] : await roles.resume(name);
     const now = await awakeStatus(this.#options.operations, name);
     if (isPrimaryAtRest(now)) return promotedEarlier(now, steps, order.kind);
+    // Without both epochs, nothing shows whether the roles have changed since the command began.
+    if (entry.epoch === 0 || !knowsRole(now))
+      return { state: 'incomplete', detail: `it had no leader; run obstandby ${order.kind} ${name}` };
     if (now.roleEpoch === entry.epoch) return this.#promote(now, order, roles);
     return notChanged('its primary has reopened or changed since the command began');
   }
@@ -335,20 +351,8 @@ async function activate(
   };
 }
 
-/** A change that a crashed root service started goes on at the tenant's leader, which refuses another. */
-async function afterRunningChange(clock: Clock, change: () => Promise<Result>): Promise<Result> {
-  const deadline = clock.now() + runningChangeWaitMs;
-  for (; ; await sleep(clock, runningChangePollMs)) {
-    try {
-      return await change();
-    } catch (error) {
-      if (!isObError(error, 'OBS_ROLE_OPERATION_RUNNING') || clock.now() >= deadline) throw error;
-    }
-  }
-}
-
-const isPrimaryAtRest = ({ role, switchoverStatus }: TenantInfo): boolean =>
-  role === 'PRIMARY' && switchoverStatus === 'NORMAL';
+const isPrimaryAtRest = (info: TenantInfo): boolean =>
+  knowsRole(info) && info.role === 'PRIMARY' && info.switchoverStatus === 'NORMAL';
 
 /** The result for a tenant that the command promoted before its turn, or at an earlier root service. */
 function promotedEarlier(info: TenantInfo, steps: readonly StepReport[], kind: Order['kind']): Result {

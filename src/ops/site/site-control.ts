@@ -412,8 +412,14 @@ export class SiteControl extends Invitations implements Omit<SiteOperations, 'si
     this.#batch.mustAccept(request);
     const decidedAt = this.#options.clock.wall();
     const { kind, planOnly } = request;
+    let hasBegun = false;
     const change = (): Promise<readonly RoleChangeOutcome[]> =>
-      this.catalogue.account(request, selects => this.#batch.run(request, progress, decidedAt, selects));
+      this.catalogue.account(request, async selects => {
+        // The catalogue first waits for other sites, and an operator may cancel the command meanwhile.
+        if (!hasBegun) this.#batch.mustAccept(request);
+        hasBegun = true;
+        return this.#batch.run(request, progress, decidedAt, selects);
+      });
     const continued = kind === 'resume' ? this.#options.store.state.journal?.request.kind : kind;
     return continued === 'failover' && !planOnly
       ? this.catalogue.names.holdDuring('failover', change)

@@ -3,6 +3,7 @@ import type { RoleChangeOutcome, SiteInfo } from '../../../src/api/site/site-typ
 import type { TenantInfo } from '../../../src/api/tenant-types.ts';
 import { must } from '../../../src/base/assert.ts';
 import { isObError } from '../../../src/base/errors.ts';
+import { SiteCatalogue } from '../../../src/ops/catalogue/site-catalogue.ts';
 import { RoleBatch } from '../../../src/ops/site/role-batch.ts';
 import { SiteChange } from '../../../src/ops/site/site-change.ts';
 import { SiteControl } from '../../../src/ops/site/site-control.ts';
@@ -92,7 +93,7 @@ const moved =
     world.count(`continued ${kind}s`);
   };
 
-/** An operator cancels the command at the next root service, before its caller hears of the move. */
+/** An operator cancels the command after the next root service has accepted it, and before it continues. */
 const cancelled: Script = async world => {
   const { b, scheduler } = world;
   const root = rootOf(world);
@@ -100,26 +101,23 @@ const cancelled: Script = async world => {
     b.servers.find(each => each !== root),
     'another server',
   );
+  const { result } = await begin(world, root, 'switchover', 1);
   let isHeld = true;
   const undo = applyPatches([
     wrap(
-      SiteControl.prototype,
-      it => it.changeRoles,
-      async (real, ...request) => {
-        undo();
-        try {
-          return await real(...request);
-        } finally {
-          while (isHeld) await scheduler.sleep(100);
-        }
+      SiteCatalogue.prototype,
+      it => it.account,
+      async (real, request, change) => {
+        while (isHeld && request.kind === 'switchover') await scheduler.sleep(100);
+        return real(request, change);
       },
     ),
   ]);
-  const { result } = await begin(world, root, 'switchover', 1);
   isolate(world, root);
   await scheduler.sleep(7_000);
   world.network.heal();
   await scheduler.sleep(30_000);
+  undo();
   await callAt(other, 'site-role-change', { kind: 'rollback' });
   isHeld = false;
   const outcome = await result;
@@ -152,6 +150,8 @@ export function runMovedRoot(seed: number, trace?: (line: string) => void): Prom
   }).run();
 }
 
+const accepted = new WeakSet<object>();
+
 export const movedRootMutants: readonly Mutant[] = [
   {
     mistake: 'the next root service does not recognise the command in the journal',
@@ -174,6 +174,22 @@ export const movedRootMutants: readonly Mutant[] = [
         SiteControl.prototype,
         it => it.changeRoles,
         (real, request, progress) => real({ ...request, isResent: false }, progress),
+      ),
+    ],
+    caughtBy: /W27: \d tenants of a cancelled command/,
+    seed: 2,
+    seedsMax: 1,
+  },
+  {
+    mistake: 'a resent command is looked up in the journal only when it arrives',
+    patches: [
+      wrap(
+        RoleBatch.prototype,
+        it => it.mustAccept,
+        (real, command) => {
+          if (!accepted.has(command)) real(command);
+          accepted.add(command);
+        },
       ),
     ],
     caughtBy: /W27: \d tenants of a cancelled command/,

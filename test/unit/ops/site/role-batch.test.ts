@@ -268,3 +268,37 @@ test('a standby that its wake promotes during a failover counts as done', async 
     void tenants.set('a', { ...standby, role: 'PRIMARY', roleEpoch: 2 });
   expect(await run('failover')).toEqual(['done']);
 });
+
+/** The site has one standby, `a`, which the journal of a switchover lists with this epoch. */
+async function resentSwitchover(epoch) {
+  const world = site(['a']);
+  const request = { ...siteInputs.roleChange.parse({ kind: 'switchover' }), commandId: 'one' };
+  const entries = [{ name: 'a', incarnation: world.tenants.get('a').incarnation, epoch }];
+  await world.store.update(() => ({ journal: { request, startTime: 7, tenants: entries } }));
+  return { ...world, resend: () => world.batch.run({ ...request, isResent: true }, () => {}) };
+}
+
+test.for([
+  ['PRIMARY', 1],
+  ['STANDBY', 0],
+])('a later attempt does not trust a leaderless %s whose journalled epoch is %i', async ([role, epoch]) => {
+  const { tenants, promote, resend } = await resentSwitchover(epoch);
+  tenants.set('a', { ...tenants.get('a'), role, roleEpoch: 0 });
+  expect(await resend()).toMatchObject([
+    { state: 'incomplete', detail: expect.stringContaining('no leader') },
+  ]);
+  expect(promote).not.toHaveBeenCalled();
+});
+
+test('a former root service stops waiting to change a tenant whose change is still running', async () => {
+  const { operations, clock, batch, promote, resend } = await resentSwitchover(1);
+  clock.after = (_ms, callback) => queueMicrotask(callback);
+  operations.resume = vi
+    .fn(async () => [])
+    .mockImplementationOnce(async tenant => {
+      batch.stop();
+      throw new ObError('OBS_ROLE_OPERATION_RUNNING', { tenant });
+    });
+  await expect(resend()).rejects.toMatchObject({ code: 'OBS_CLUSTER_NOT_LEADER' });
+  expect(promote).not.toHaveBeenCalled();
+});
