@@ -229,6 +229,9 @@ test('after 10,000 random statements with kills and a switchover, both stores ho
      INSERT INTO bank VALUES (1, 0), (2, 0), (3, 0); UPDATE bank SET id = 0 WHERE id = 3`,
   );
   await query(proxy, 'CREATE TABLE keyed (id INTEGER PRIMARY KEY, body TEXT) WITHOUT ROWID', 'sqlite');
+  // A store lags, so it could still show `bank` before its first rows, with a sum of NULL.
+  for (const site of [primary, standby])
+    await expect.poll(() => analyse(fullOf(site), 'SELECT count(*) FROM bank')).toEqual([[3]]);
   const killStore = async (site: LocalCluster) =>
     void process.kill(must((await storeOf(site))?.pid ?? undefined, 'a pid'), 'SIGKILL');
   const restart = (server: LocalSite) => server.kill().then(() => server.start());
