@@ -38,8 +38,10 @@ export function clusterProblems(cluster: ClusterInfo): Problem[] {
       'Set the same value in every configuration and restart the servers one at a time.',
     );
   const dormant = cluster.replicas.filter(replica => replica.dormant === true).length;
+  // Without a majority, they stay dormant until the servers return.
+  const addDormant = 2 * cluster.silent.length >= cluster.servers.length ? addOutage : add;
   if (dormant > 0)
-    add(
+    addDormant(
       `Dormant replicas: ${dormant}`,
       'Each starts on its first request, or in its turn. Wait for them before you stop a server.',
     );

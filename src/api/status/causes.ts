@@ -56,7 +56,10 @@ export function diagnose(facts: OutageFacts): Diagnosis {
     return unexplained(group, byName, facts);
   });
   const isAwaited = outages.some(({ cause }) => cause === 'restart-check');
-  const isAllServed = !facts.tenants.some(isRefused) && [...outages, ...others].every(each => !each.refusal);
+  const isAllServed =
+    refused.size === 0 &&
+    !facts.tenants.some(isRefused) &&
+    [...outages, ...others].every(each => !each.refusal);
   const causes = [...outages.filter(outage => !(isAwaited && outage.isAwaited)), ...others].map(outage =>
     causeOf(outage, facts.tenants, isAllServed),
   );

@@ -3,7 +3,7 @@
  * rule says which tenants and findings its outage explains. Pure.
  */
 import { countText, secondsText } from '../../base/quantities.ts';
-import type { ClusterInfo } from '../cluster/cluster-types.ts';
+import type { ClusterInfo, PlacedTenant } from '../cluster/cluster-types.ts';
 import { matchesGlob } from '../tenant-batch.ts';
 import type { TenantInfo } from '../tenant-types.ts';
 import { type AutoFailoverSummary, leaseAlarm } from './auto-failover-summary.ts';
@@ -13,11 +13,11 @@ import type { ProxySummary } from './overview-types.ts';
 import type { CauseCode, Problem } from './problem.ts';
 import { seeTenant, type UnreadyTenant } from './readiness.ts';
 import { sourceAddresses, sourceSiteOf } from './source-site.ts';
-import { isLed, knowsRole } from './tenant-state.ts';
+import { isLed, knowsRole, stateOf } from './tenant-state.ts';
 import { unansweredProblem } from './witnesses.ts';
 
 export interface OutageFacts extends Pick<SiteFacts, 'tenants' | 'site' | 'siteNames'> {
-  readonly cluster: Pick<ClusterInfo, 'servers' | 'silent'>;
+  readonly cluster: Pick<ClusterInfo, 'servers' | 'silent' | 'tenants' | 'isArbiterActive'>;
   readonly proxies: readonly Pick<ProxySummary, 'name' | 'isSilent'>[];
   readonly findings: readonly Finding[];
   readonly autoFailover: AutoFailoverSummary | undefined;
@@ -118,13 +118,29 @@ function fullDisks({ tenants, cluster, findings }: OutageFacts): Outage[] {
   ];
 }
 
+/** Whether too few of a tenant's voters are reachable to elect a leader. */
+function lacksMajority({ replicas, arbitration }: PlacedTenant, cluster: OutageFacts['cluster']): boolean {
+  const voters = replicas.filter(({ type }) => type === 'FULL');
+  const reachable = voters.filter(({ nodeId }) => !cluster.silent.includes(nodeId));
+  // An arbiter takes lost replicas out of the quorum, so a single one may be enough.
+  const hasArbiter = arbitration !== 'DISABLED' && cluster.isArbiterActive !== false;
+  return hasArbiter ? reachable.length === 0 : 2 * reachable.length <= voters.length;
+}
+
 function servers({ tenants, cluster, findings }: OutageFacts): Outage[] {
   const explains = ({ cause }: Finding): boolean => cause === 'server';
   const down = cluster.servers.filter(({ nodeId }) => cluster.silent.includes(nodeId));
   // Until there is a finding, the root service takes the silence for a short pause.
   if (down.length === 0 || !findings.some(explains)) return [];
   const names = down.map(({ address }) => address).join(', ');
-  const refused = tenants.filter(info => !knowsRole(info) && isRefused(info));
+  // An idle tenant shows no symptom until a client asks for it.
+  const stranded = new Set(
+    cluster.tenants.filter(placed => lacksMajority(placed, cluster)).map(({ tenantId }) => tenantId),
+  );
+  const refused = tenants.filter(
+    info =>
+      (!knowsRole(info) && isRefused(info)) || (stranded.has(info.tenantId) && stateOf(info) !== 'leading'),
+  );
   const isLastMajority = 2 * (down.length + 1) >= cluster.servers.length;
   const remove = `To remove it instead: obstandby cluster remove-server ${names}`;
   return [

@@ -22,7 +22,7 @@ import {
   type SiteSurvival,
   type Survival,
 } from '../../api/status/survival-types.ts';
-import { stateOf } from '../../api/status/tenant-state.ts';
+import { knowsRole, stateOf } from '../../api/status/tenant-state.ts';
 import type { TenantInfo } from '../../api/tenant-types.ts';
 import { must } from '../../base/assert.ts';
 import { ageText, bytesText, countText } from '../../base/quantities.ts';
@@ -298,7 +298,7 @@ function overviewText(
     info.name,
     ...(stateOf(info) === 'unreachable'
       ? ['?', '?', '?', '?']
-      : [info.role, info.switchoverStatus, String(info.roleEpoch), bytesText(info.log.endLsn)]),
+      : [info.role, info.switchoverStatus, epochText(info), bytesText(info.log.endLsn)]),
     lagText(info),
     ...(isShared ? [info.placement?.leader ?? '-'] : []),
     survivalCell(info.survival),
@@ -332,6 +332,8 @@ function overviewText(
   ].join('\n');
 }
 
+const epochText = (info: JudgedTenant): string => (knowsRole(info) ? String(info.roleEpoch) : '?');
+
 const sysPasswordWarning =
   "Warning: root@sys has no password. As the owner of the data directory, log in and run ALTER USER root IDENTIFIED BY '...'";
 
@@ -348,7 +350,7 @@ const waitingText = ({ clusterName, pid }: { clusterName: string; pid: number })
 
 function detailText(info: JudgedTenant, cluster: ClusterInfo, findings: readonly Finding[]): string {
   const ofReplica: [string, string][] = [
-    ['role', `${info.role}, ${info.switchoverStatus}, epoch ${info.roleEpoch}${info.cold ? ', cold' : ''}`],
+    ['role', `${info.role}, ${info.switchoverStatus}, epoch ${epochText(info)}${info.cold ? ', cold' : ''}`],
     [
       'log',
       `LSN ${info.log.beginLsn} … ${info.log.endLsn}, SCN ${info.log.endScn}, ${info.log.accessMode}, proposal ${info.log.proposalId}`,

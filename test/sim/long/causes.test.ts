@@ -57,9 +57,13 @@ const ofServers: Fault[] = [
   },
   {
     name: 'two servers',
-    begin: ({ a }) => kill(a, 2),
+    async begin({ a, scheduler }) {
+      kill(a, 2);
+      // By then, tenants that nobody asks for are dormant.
+      await scheduler.sleep(30_000);
+    },
     repair: restart,
-    lines: { a: /^CRITICAL: Servers a2:2885, a3:2885 are unreachable\./ },
+    lines: { a: /^CRITICAL: Servers a2:2885, a3:2885 are unreachable\. Clients of 2 of 2 tenants / },
   },
   {
     name: 'the observer',

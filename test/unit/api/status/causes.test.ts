@@ -107,6 +107,26 @@ test('one server without a standby or an archive has no cause', () => {
   expect(linesOf(many(2, { followers: [] }), [])).toEqual([]);
 });
 
+test.each([
+  ['three replicas', ['n1', 'n2', 'n3'], 'DISABLED', true, true],
+  ['two replicas', ['n1', 'n2'], 'DISABLED', true, true],
+  ['one replica, on the remaining server', ['n1'], 'DISABLED', true, false],
+  ['two replicas and an arbiter', ['n1', 'n2'], 'ENABLED', true, false],
+  ['two replicas and a lost arbiter', ['n1', 'n2'], 'ENABLED', false, true],
+])('two lost servers, and a dormant tenant with %s', (_, nodes, arbitration, isArbiterActive, isRefused) => {
+  const info = tenantInfo({ roleEpoch: 0, dormant: 'unelected' });
+  const replicas = nodes.map(nodeId => ({ nodeId, type: 'FULL' }));
+  const placed = [{ tenantId: info.tenantId, replicas, arbitration }];
+  const cluster = { ...clusterInfo(3), tenants: placed, silent: ['n2', 'n3'], isArbiterActive };
+  const findings = [{ cause: 'server', area: 'cluster', tenant: null }];
+  const { causes } = diagnose({ tenants: [info], site: null, siteNames: {}, cluster, proxies: [], findings });
+  expect(causes).toMatchObject([
+    isRefused
+      ? { severity: 'critical', service: 'Clients of 1 of 1 tenant are refused.' }
+      : { severity: 'warning', service: 'The tenant is served.' },
+  ]);
+});
+
 test('a silent proxy is only a warning while another one reports', () => {
   const proxies = [true, false].map((isSilent, at) => ({ name: `p${at}`, isSilent }));
   expect(linesOf([], [], proxies)).toEqual([expect.stringMatching(/^WARNING: The proxy at p0 /)]);
