@@ -72,5 +72,10 @@ export function stateOf(info: TenantInfo): TenantState['kind'] {
   return info.createTime === 0 ? 'unreachable' : 'following';
 }
 
+/** Whether the role is only a placeholder. An unopened tenant refuses writes unless it is a known standby. */
+export const hasUnknownRole = (info: TenantInfo): boolean =>
+  stateOf(info) === 'unreachable' ||
+  (stateOf(info) === 'dormant' && info.role === 'STANDBY' && info.writesRefused !== null);
+
 /** Whether the report is a leader's, so that its standbys and its archive are real too. */
 export const isLed = (info: TenantInfo): boolean => knowsRole(info) && info.failure === null;

@@ -22,7 +22,7 @@ import {
   type SiteSurvival,
   type Survival,
 } from '../../api/status/survival-types.ts';
-import { knowsRole, stateOf } from '../../api/status/tenant-state.ts';
+import { hasUnknownRole, knowsRole } from '../../api/status/tenant-state.ts';
 import type { TenantInfo } from '../../api/tenant-types.ts';
 import { must } from '../../base/assert.ts';
 import { ageText, bytesText, countText } from '../../base/quantities.ts';
@@ -296,7 +296,7 @@ function overviewText(
   }));
   const rows = shown.map(info => [
     info.name,
-    ...(stateOf(info) === 'unreachable'
+    ...(hasUnknownRole(info)
       ? ['?', '?', '?', '?']
       : [info.role, info.switchoverStatus, epochText(info), bytesText(info.log.endLsn)]),
     lagText(info),
@@ -360,7 +360,7 @@ function detailText(info: JudgedTenant, cluster: ClusterInfo, findings: readonly
   ];
   const lines: [string, string][] = [
     ['tenant', `${info.name} (id ${info.tenantId}, incarnation ${info.incarnation})`],
-    ...(stateOf(info) === 'unreachable' ? [] : ofReplica),
+    ...(hasUnknownRole(info) ? [] : ofReplica),
   ];
   if (info.staysWarm !== undefined) lines.push(['stays warm', info.staysWarm]);
   if (info.group !== undefined) lines.push(['group', `${info.group.name}: ${info.group.members.join(', ')}`]);

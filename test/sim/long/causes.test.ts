@@ -293,6 +293,7 @@ class World extends ColdSites {
       await this.#untilLine(this[site], line, ms);
       const { exitCode, output } = await run(this[site], 'status');
       expect(exitCode, name).toBe(4);
+      if (name === 'two servers') expect(output, 'a primary without a leader').not.toMatch(/^t\d +STANDBY/m);
       // Each site and job notices a failing archive at its own time, so the number of lines can vary.
       if (!name.startsWith('the archive'))
         expect(output.match(/^(CRITICAL|WARNING): /gm), output).toHaveLength(1);
