@@ -8,6 +8,7 @@ import { type Cause, causeSeverities } from './cause.ts';
 import { type Finding, needsAction } from './findings.ts';
 import { isRefused, type Outage, type OutageFacts, outagesOf } from './outages.ts';
 import { type CauseCode, ofSubject } from './problem.ts';
+import { isSealed } from './tenant-state.ts';
 
 /** The causes that refuse clients although each tenant here may look sound. */
 const refusals: Partial<Record<CauseCode, string>> = {
@@ -103,6 +104,7 @@ const hasOwnFault = (info: TenantInfo): boolean =>
     info.unfencedArchive ??
     info.aheadSeconds) !== undefined ||
   info.switchoverStatus !== 'NORMAL' ||
+  isSealed(info) ||
   info.standby?.obstacle?.kind === 'stopped' ||
   !outageStatuses.includes(info.standby?.syncStatus ?? 'NORMAL');
 

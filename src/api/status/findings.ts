@@ -18,10 +18,11 @@ import type { Health } from './overview-types.ts';
 import { type CauseCode, ofSubject, type Problem } from './problem.ts';
 import { seeTenant, type UnreadyTenant, unreadyAmong, withReadiness } from './readiness.ts';
 import type { SiteInfo } from '../site/site-types.ts';
-import { sourceSiteOf } from './source-site.ts';
+import { observesPeer, sourceSiteOf } from './source-site.ts';
 import { commandsIn, type StepCommand } from './step-commands.ts';
 import type { JobReport } from './survival.ts';
 import { attention } from './tenant-attention.ts';
+import { isSealed } from './tenant-state.ts';
 import type { TenantInfo } from '../tenant-types.ts';
 import { decisionProblem, unansweredProblem } from './witnesses.ts';
 
@@ -155,7 +156,9 @@ function alarms(facts: SiteFacts, autoFailover: AutoFailoverSummary | undefined)
 function lostSources({ tenants, siteNames, site }: SiteFacts): [string, readonly unknown[]][] {
   const nameOf = (id: string | undefined = ''): string =>
     siteNames[id] ?? site?.pairings?.find(each => each.id === id)?.site ?? 'its source';
-  const standbys = tenants.flatMap(({ standby }) => (standby?.source?.startsWith('SERVICE=') ? standby : []));
+  const standbys = tenants
+    .filter(info => observesPeer(info, site))
+    .flatMap(({ standby }) => (standby?.source?.startsWith('SERVICE=') ? standby : []));
   return [...Map.groupBy(standbys, standby => nameOf(sourceSiteOf(standby, site?.pairings)))].filter(
     ([, group]) => group.length > 1 && group.every(({ syncStatus }) => syncStatus === 'CHECK NETWORK'),
   );
@@ -178,6 +181,11 @@ function siteProblems({ interrupted, findings }: SiteInfo): Problem[] {
   return [...(unfinished ? [unfinished] : []), ...findings.map(ofSubject)];
 }
 
+function causeOf(info: TenantInfo): Pick<Problem, 'cause'> {
+  if (info.failure !== null) return { cause: 'replica' };
+  return isSealed(info) ? { cause: 'no-primary' } : {};
+}
+
 /** Returns the tenant's worst problem. `remote` has the obstacles of its copies at paired sites. */
 function tenantFinding(
   info: TenantInfo,
@@ -187,12 +195,7 @@ function tenantFinding(
   const { name, role, followers, archive, standby } = info;
   const found = (severity: Finding['severity'], problem: string, step: string | null = null): Finding => {
     const nextStep = isStopped && role === 'PRIMARY' ? null : (info.nextStep ?? step);
-    return newFinding(
-      severity,
-      'tenant',
-      { problem, nextStep, ...(info.failure && { cause: 'replica' }) },
-      name,
-    );
+    return newFinding(severity, 'tenant', { problem, nextStep, ...causeOf(info) }, name);
   };
   if (info.waking) return found('advice', 'it was cold, and is waking');
   const problem = attention(info);

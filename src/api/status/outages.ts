@@ -10,10 +10,10 @@ import { type AutoFailoverSummary, leaseAlarm } from './auto-failover-summary.ts
 import type { Finding, SiteFacts } from './findings.ts';
 import { lagsOf } from './lags.ts';
 import type { ProxySummary } from './overview-types.ts';
-import type { CauseCode, Problem } from './problem.ts';
+import { type CauseCode, ofSubject, type Problem, unlistedProblem } from './problem.ts';
 import { seeTenant, type UnreadyTenant } from './readiness.ts';
-import { sourceAddresses, sourceSiteOf } from './source-site.ts';
-import { isLed, knowsRole, stateOf } from './tenant-state.ts';
+import { observesPeer, sourceAddresses, sourceSiteOf } from './source-site.ts';
+import { isLed, isSealed, knowsRole, stateOf } from './tenant-state.ts';
 import { unansweredProblem } from './witnesses.ts';
 
 export interface OutageFacts extends Pick<SiteFacts, 'tenants' | 'site' | 'siteNames'> {
@@ -46,6 +46,7 @@ export const outagesOf = (facts: OutageFacts): Outage[] =>
     fullDisks,
     servers,
     sites,
+    stalledSources,
     closedPrimaries,
     archives,
     standbyArchives,
@@ -168,6 +169,10 @@ const isCutOff = ({ standby, nextStep }: TenantInfo): boolean =>
   standby?.syncStatus === 'FETCH LOG TIMEOUT' ||
   (standby?.transport === 'archive' && standby.syncStatus === 'NORMAL' && nextStep !== null);
 
+/** One standby says little about a paired site that still lists its tenants. */
+const areCutOff = (standbys: readonly TenantInfo[], isPaired: boolean): boolean =>
+  standbys.length > (isPaired ? 1 : 0) && standbys.every(isCutOff);
+
 function sites(facts: OutageFacts): Outage[] {
   const { tenants, site } = facts;
   const unlisted = (site?.findings ?? []).filter(({ cause }) => cause === 'site');
@@ -193,6 +198,9 @@ function sourceOf({ standby }: TenantInfo, site: OutageFacts['site']): string | 
   return addresses && (sourceSiteOf(standby, site?.pairings) ?? addresses);
 }
 
+const standbysOf = (id: string, { tenants, site }: Pick<OutageFacts, 'tenants' | 'site'>): TenantInfo[] =>
+  tenants.filter(info => sourceOf(info, site) === id && observesPeer(info, site));
+
 const latest = (times: readonly (number | null | undefined)[]): number | undefined =>
   times.reduce<number>((last, time) => Math.max(last, time ?? 0), 0) || undefined;
 
@@ -207,12 +215,14 @@ function remoteSite(
     follower.site === id && (unlisted !== undefined || !follower.connected);
   // A standby may remember its source as a follower from before a role change.
   const followed = tenants.filter(
-    info => info.waking !== true && sourceOf(info, site) !== id && info.followers.some(isAway),
+    info =>
+      info.waking !== true &&
+      observesPeer(info, site) &&
+      sourceOf(info, site) !== id &&
+      info.followers.some(isAway),
   );
-  const following = tenants.filter(info => sourceOf(info, site) === id);
-  // One standby says little about a paired site that still lists its tenants.
-  const isSilent = following.length > (pairing === undefined ? 0 : 1) && following.every(isCutOff);
-  const isLost = unlisted !== undefined || isSilent;
+  const following = standbysOf(id, { tenants, site });
+  const isLost = unlisted !== undefined || areCutOff(following, pairing !== undefined);
   if (!isLost && followed.length === 0) return [];
   const standbys = isLost ? following : [];
   const primaries = followed.filter(isPrimary);
@@ -278,6 +288,34 @@ function lostSiteStep(name: string, standbys: readonly TenantInfo[], held: reado
   return held[0] === undefined
     ? start
     : `${start} To release a tenant's commits without it: obstandby protection ${held[0].name} maximum-performance`;
+}
+
+const getsNoLog = (info: TenantInfo): boolean =>
+  isCutOff(info) ||
+  info.standby?.syncStatus === 'WAIT LOG STREAM CREATED' ||
+  info.standby?.syncStatus === 'NOT AVAILABLE';
+
+/** The paired sites that respond, but neither list their tenants nor send log, as without a majority. */
+function stalledSources(facts: OutageFacts): Outage[] {
+  return (facts.site?.pairings ?? []).flatMap(({ id, site: name }) => {
+    const unlisted = facts.site?.findings.find(
+      ({ subject, problem, cause }) =>
+        subject === name && cause !== 'site' && problem.startsWith(unlistedProblem),
+    );
+    if (id === undefined || unlisted === undefined) return [];
+    const standbys = standbysOf(id, facts);
+    const stalled = standbys.filter(info => getsNoLog(info) && !isSealed(info));
+    if (stalled.length === 0 || areCutOff(standbys, true)) return [];
+    return {
+      cause: 'site',
+      problem: `${name} responds, but has sent no log`,
+      since: latest(stalled.map(({ standby }) => standby?.lag.datumTime)),
+      tenants: stalled,
+      refusal: `If it has lost most of its servers, no site takes writes for ${countText(stalled.length, 'tenant')}.`,
+      nextStep: `Run obstandby status at ${name}. If it cannot be repaired, see what a failover would lose: obstandby failover --all --plan`,
+      explains: ({ problem }) => problem === ofSubject(unlisted).problem,
+    };
+  });
 }
 
 /** The primaries that are closed at a site which still responds. Their standbys are here. */

@@ -31,6 +31,9 @@ export interface Problem {
   readonly cause?: CauseCode;
 }
 
+/** How the finding begins if a paired site does not list its tenants. */
+export const unlistedProblem = 'its tenants cannot be listed';
+
 export const problemText = ({ problem, nextStep }: Problem): string =>
   nextStep === null ? problem : `${problem}. ${nextStep}`;
 

@@ -17,3 +17,10 @@ export function sourceSiteOf(standby: Source, pairings: SiteInfo['pairings'] = [
   const addresses = sourceAddresses(standby)?.split(';') ?? [];
   return pairings.find(({ from }) => from?.split(';').some(address => addresses.includes(address)))?.id;
 }
+
+/**
+ * Whether a tenant's status says anything about the other site. A cold one shows the last contact that the
+ * root service has recorded, so without a root service even a sound site looks silent.
+ */
+export const observesPeer = ({ cold }: TenantInfo, site: SiteInfo | null): boolean =>
+  cold !== true || site !== null;

@@ -79,3 +79,7 @@ export const hasUnknownRole = (info: TenantInfo): boolean =>
 
 /** Whether the report is a leader's, so that its standbys and its archive are real too. */
 export const isLed = (info: TenantInfo): boolean => knowsRole(info) && info.failure === null;
+
+/** Whether it is a former primary that has sealed its log for a switchover, and follows no new one yet. */
+export const isSealed = ({ role, switchoverStatus, nextStepCode }: TenantInfo): boolean =>
+  role === 'STANDBY' && switchoverStatus === 'NORMAL' && nextStepCode === 'role-change-unfinished';

@@ -18,7 +18,7 @@ export function serversText(cluster: ClusterInfo): string {
       String(placesOn(cluster, server)),
       server.sqlAddress ?? '-',
       server.httpAddress ?? '-',
-      server.isRoot ? 'root service' : '',
+      noteOn(server, cluster),
     ];
   });
   return table(['SERVER', 'ZONE', 'STATUS', 'LEADERS', 'REPLICAS', 'SQL', 'API', ''], rows);
@@ -53,6 +53,12 @@ export const columnstoreLines = (cluster: ClusterInfo, tenant: TenantId): string
 
 const placesOn = ({ tenants }: ClusterInfo, { nodeId }: ServerInfo): number =>
   tenants.filter(({ replicas }) => replicas.some(replica => replica.nodeId === nodeId)).length;
+
+/** Only the root service changes a server's status, so without a majority a dead server stays ACTIVE. */
+function noteOn({ nodeId, isRoot }: ServerInfo, { silent }: ClusterInfo): string {
+  if (silent.includes(nodeId)) return 'unreachable';
+  return isRoot ? 'root service' : '';
+}
 
 const statusOf = ({ status, stopTime }: ServerInfo): string =>
   stopTime === null || status !== 'ACTIVE' ? status : 'STOPPED';

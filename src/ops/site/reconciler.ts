@@ -3,6 +3,7 @@
  * polls ask only for a revision. They must go on, because the other site takes them for signs of life (W13).
  */
 import type { ServerOperations } from '../../api/operations.ts';
+import { unlistedProblem } from '../../api/status/problem.ts';
 import type { UnreadyTenant } from '../../api/status/readiness.ts';
 import type { SiteFinding } from '../../api/site/site-types.ts';
 import { isSurvivable } from '../../base/errors.ts';
@@ -168,7 +169,7 @@ export class Reconciler {
             return listing;
           } catch (error) {
             if (!isSurvivable(error)) throw error;
-            const finding = findingOf(pairing.site, 'its tenants cannot be listed', error);
+            const finding = findingOf(pairing.site, unlistedProblem, error);
             failures.push(
               isSilence(error)
                 ? { ...finding, nextStep: `${error.hint} ${ifMoved}`, cause: 'site' }

@@ -63,7 +63,10 @@ const ofServers: Fault[] = [
       await scheduler.sleep(30_000);
     },
     repair: restart,
-    lines: { a: /^CRITICAL: Servers a2:2885, a3:2885 are unreachable\. Clients of 2 of 2 tenants / },
+    lines: {
+      a: /^CRITICAL: Servers a2:2885, a3:2885 are unreachable\. Clients of 2 of 2 tenants /,
+      b: /^CRITICAL: a .* no site takes writes for 2 tenants\. .* obstandby failover --all --plan$/,
+    },
   },
   {
     name: 'the observer',
@@ -293,7 +296,9 @@ class World extends ColdSites {
       await this.#untilLine(this[site], line, ms);
       const { exitCode, output } = await run(this[site], 'status');
       expect(exitCode, name).toBe(4);
-      if (name === 'two servers') expect(output, 'a primary without a leader').not.toMatch(/^t\d +STANDBY/m);
+      if (name === 'two servers' && site === 'a')
+        expect(output, 'a primary without a leader').not.toMatch(/^t\d +STANDBY/m);
+      if (name === 'two servers' && site === 'a') expect(output).toMatch(/^a3:2885 .* unreachable$/m);
       // Each site and job notices a failing archive at its own time, so the number of lines can vary.
       if (!name.startsWith('the archive'))
         expect(output.match(/^(CRITICAL|WARNING): /gm), output).toHaveLength(1);

@@ -64,6 +64,66 @@ test('a lost primary site is one cause, although standbys that have restarted kn
   ]);
 });
 
+const noLag = { bytes: 0, seconds: 0 };
+const standbyIn = (name, syncStatus, more = {}) =>
+  tenantInfo({
+    name,
+    role: 'STANDBY',
+    standby: {
+      source: 'SERVICE=b2:2882',
+      sourceSite: 's2',
+      syncStatus,
+      comment: 'no log arrives',
+      lag: { datumTime: 60e6, transport: noLag, flush: noLag, apply: noLag },
+    },
+    ...more,
+  });
+const unlisted = { subject: 'oslo', problem: 'its tenants cannot be listed', nextStep: 'Wait.' };
+
+test('a primary site that responds, but has neither a root service nor leaders, is critical', () => {
+  const tenants = ['WAIT LOG STREAM CREATED', 'NOT AVAILABLE', 'CHECK NETWORK'].map((status, at) =>
+    standbyIn(`t${at}`, status),
+  );
+  expect(linesOf(tenants, [unlisted])).toEqual([
+    expect.stringMatching(
+      /^CRITICAL: oslo responds, but has sent no log since .* no site takes writes for 3 tenants\. .* --plan$/,
+    ),
+  ]);
+});
+
+test('a primary site that only elects a root service is not', () => {
+  expect(linesOf([standbyIn('t0', 'NORMAL')], [unlisted])).toEqual([
+    expect.stringMatching(/^WARNING: oslo: its tenants cannot be listed/),
+  ]);
+});
+
+test('a log that is sealed for a switchover is not counted as served', () => {
+  const sealed = standbyIn('t9', 'NOT AVAILABLE', {
+    nextStepCode: 'role-change-unfinished',
+    nextStep: 'Go.',
+  });
+  expect(linesOf([...many(1, { followers: [] }), sealed], [unlisted])).toEqual([
+    'CRITICAL: t9: NOT AVAILABLE: no log arrives. Clients can only read. Go.',
+    expect.stringMatching(/^WARNING: oslo: .* This alone refuses no client/),
+  ]);
+});
+
+test('without a root service, cold tenants do not show that the other site is lost', () => {
+  const tenants = ['t0', 't1'].map(name => standbyIn(name, 'CHECK NETWORK', { cold: true }));
+  tenants.push(tenantInfo({ name: 't2', cold: true, followers: [{ ...away, site: 's3' }] }));
+  const facts = {
+    tenants,
+    site: null,
+    siteNames: {},
+    clusterProblems: [],
+    jobs: null,
+    twoPrimaries: [],
+    time: 0,
+  };
+  const { causes } = diagnose({ ...facts, ...assessSite(facts), cluster: clusterInfo(1), proxies: [] });
+  expect(causes.map(({ code }) => code)).toEqual(['other']);
+});
+
 test('it names the risk of primaries that have opened without it', () => {
   expect(linesOf(many(2, { followers: [] }))).toEqual([
     expect.stringContaining('No other copy of 2 tenants is known to be current.'),
