@@ -1,7 +1,15 @@
 /**
  * The columnstores of one server, and its access to those of the others. The topology says which replicas
  * have one. A query goes from the session's server to a store over a byte stream, so clients and proxies need
- * no route of their own.
+ * no route of their own. Closing the stream cancels the query.
+ *
+ * The path of a change to a columnstore:
+ * 1. Replay on a `C` replica reports the pages that it changes, and pauses while the store's process takes a
+ *    snapshot (`replica/storage/replay-tap.ts`).
+ * 2. That process derives the changed rows from those pages (`store/table-tree.ts`).
+ * 3. One DuckDB transaction stores the rows, their hashes and the SCN. The process ends whenever the
+ *    replica's engine closes, and the next one compares the stored hashes with the database
+ *    (`replica-store.ts`).
  */
 import { join } from 'node:path';
 import { deserialize, serialize } from 'node:v8';

@@ -2,6 +2,15 @@
  * The HTTP listener of libSQL's Hrana protocol, versions 1 to 3 with JSON, for a server or a proxy. It checks
  * the token before it reads a body, and finds a request's stream by its baton. An open stream takes only its
  * newest baton; one that is gone is rebuilt from it.
+ *
+ * The path of a request:
+ * 1. This listener finds the stream. At a proxy it runs in the supervisor, so a baton does not depend on a
+ *    worker.
+ * 2. A stream is a client of its own process's MySQL port, logged in as the token's user (`sql-session.ts`).
+ *    Limits, routing, holding and retries therefore exist once.
+ * 3. Each statement is one private command (`mysql/libsql-command.ts`).
+ * 4. `sql/libsql` numbers the parameters, and runs the statement in the SQLite dialect with a mark that makes
+ *    the engine keep each value's type.
  */
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';

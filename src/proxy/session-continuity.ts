@@ -1,6 +1,18 @@
 /**
  * Hides a lost server from the client of one session: resolves the write that was in flight, and replays the
  * open transaction at the next leader. `continuity-core.ts` decides.
+ *
+ * 1. A write or a COMMIT carries a request id, under which its transaction stores the engine's results
+ *    (`tenant/stored-outcomes.ts`).
+ * 2. After a lost server, the proxy resolves the id with a write that also shuts out a late original. If it
+ *    has committed, the proxy sends the command again, and the server builds the response from the stored
+ *    results (`sql/identified-command.ts`).
+ * 3. The proxy keeps the commands and responses of an open transaction, and replays them from the session's
+ *    earlier state.
+ *
+ * Steps 2 and 3 need a leader that has every commit acknowledged in the session's role epoch
+ * (`role/intact-since.ts`). `test/sim/continuity` checks K5 to K7 with a fault at every command, and a second
+ * one at every command of the resolution and the replay.
  */
 import { isObError, ObError } from '../base/errors.ts';
 import { type Classification, ofKind } from '../client/retry-rules.ts';

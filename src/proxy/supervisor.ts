@@ -8,6 +8,17 @@
  * A restart starts candidates beside the serving workers. Only when they have passed a check do they serve,
  * and the old workers hand their sessions over through this process. Workers may be of another version, so
  * messages may only be added.
+ *
+ * The path of a session through the proxy:
+ * 1. Each tenant's leader publishes its route, and the servers relay it (`ops/config-server`).
+ * 2. The supervisor watches those routes and sends them to its workers. It hands each client's socket to one.
+ * 3. The worker probes the servers that a route names. `client/routing.ts` chooses the leader from routes,
+ *    probes and refusals; until there is one, requests are held.
+ * 4. The session logs in there and forwards commands (`routed-session.ts`).
+ * 5. Servers report the session's state (`sql/session-items.ts`) with their responses. When the leader
+ *    changes, the session logs in at the new one and restores that state, without the old server.
+ *    `client/retry-rules.ts` decides whether an interrupted statement may be sent again.
+ * 6. After a lost server, `session-continuity.ts` resolves a write and replays an open transaction.
  */
 import type { ChildProcess } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';

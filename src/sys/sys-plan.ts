@@ -1,6 +1,7 @@
 /**
  * A change of the sys tenant that reads, decides, and only then writes. Its writes travel to the worker as
  * one message, together with the rows that it read. The worker commits only if those are unchanged.
+ * Otherwise the plan runs again, so it must have no other effect than its writes. Frequent changes are plans.
  */
 import { assert } from '../base/assert.ts';
 import type { Cell } from '../base/cell.ts';

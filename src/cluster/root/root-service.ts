@@ -2,6 +2,18 @@
  * The root service, which runs on the leader of the sys tenant. It receives heartbeats, maintains the rows of
  * servers and replicas, runs the tasks that move replicas, and executes operator commands. It starts and
  * stops with the leadership; all work in progress is stored in its rows.
+ *
+ * How the control plane's work stays small with many tenants:
+ * - This service reads and sweeps only the tenants whose rows or reports have changed. A server's death or
+ *   return causes one pass over all.
+ * - Servers (`topology-feed.ts`) and proxies receive the changes since their last revision, and everything
+ *   after a gap.
+ * - A new tenant needs only one election, because no majority of its replicas exists before the one in its
+ *   primary zone (`placement.ts`).
+ * - Up to 64 changes of the sys tenant share a commit (`sys/sys-session.ts`). Queries do not queue behind
+ *   changes, except those of a tenant's own rows, which are read in bulk.
+ * - Every server polls for cold records and API tokens, and gets the last result while that is current
+ *   (`sys/polled-queries.ts`).
  */
 import { isSurvivable, ObError } from '../../base/errors.ts';
 import { type MonoMs, monoMs, type NodeId } from '../../base/scalars.ts';

@@ -2,6 +2,15 @@
  * Drives the schedule core on the leader of the sys tenant, and answers the job operations. It starts and
  * stops with the leadership. Changes are stored before they take effect; after a failed write the state is
  * loaded again.
+ *
+ * The path of a job:
+ * 1. `schedule-core.ts` turns a due job into a stored run.
+ * 2. The scheduler offers the run's id to a queue (`queue.ts`) until the run has finished, so a queue may
+ *    lose an id or deliver it twice.
+ * 3. A worker (`job-service.ts`) asks the scheduler for the run, and calls the same operation as the command
+ *    would. That operation runs on the tenant's leader.
+ * 4. The worker reports the result, and the scheduler stores it or schedules a retry. A new leader of the sys
+ *    tenant continues from the stored rows.
  */
 import {
   type CheckAges,

@@ -3,6 +3,17 @@
  * own, is committed to the sys tenant before it is given anything. Only the same claim can repeat the
  * request, after a crash or a lost response.
  *
+ * The path of an invitation:
+ * 1. The root service stores the SCRAM verifier of the invitation's secret with the site's pairings.
+ * 2. The invited machine connects to a peer port with the pin, logs in to the sys tenant with the secret, and
+ *    sends its claim. That server relays it to the root service.
+ * 3. One commit stores the claim's hash and, for a site, the pairing. Only then is the credential or the
+ *    cluster secret returned.
+ * 4. Later connections require TLS with those pins (`codec/pinned-user.ts`), or with their successors after a
+ *    rotation (`site-keys.ts`).
+ * 5. An invited proxy names SQL or the config server by ALPN, and the peer port hands the TLS connection to
+ *    that listener (`platform/pinned-tls.ts`).
+ *
  * Must never store an invitation's secret or a claim, only their hashes.
  */
 import { hash } from 'node:crypto';

@@ -3,6 +3,24 @@
  * dialects passes through after one scan (`plainPlan`). Any other is parsed once, and its template is cached
  * by text. Never throws on client input.
  *
+ * A query or a write passes through these folders, in order:
+ * 1. `fast` passes a short statement through if the types of its columns and values prove that it means the
+ *    same in SQLite. Any other is translated, and cached by its text and the kinds of its parameters.
+ * 2. `lex` reads tokens as MySQL does.
+ * 3. `parse` builds a syntax tree, in which every operator is a call. Nesting is bounded.
+ * 4. `bind` resolves names to columns and gives every value its MySQL type, which is also the result's
+ *    metadata. `operations` has the arguments, result type and SQLite text of each function and operator.
+ * 5. `print` writes SQLite text, with the conversions, comparisons and collations that the types call for.
+ *    `writes` binds and prints a write value by value, so that a large INSERT needs no second tree.
+ * 6. `differences` refuses what may differ from MySQL, if `ob_refuse_differences` is on.
+ *
+ * `schema` has DDL, and `session` has SET, SHOW and the like. They read tokens directly, and pass their
+ * expressions through the same stages. To add a function, add a line to a file in `operations`. If SQLite
+ * lacks it, write it in `builtins/functions` too.
+ *
+ * A plan names the schema that it was made for. The worker compares that with the schema of the connection
+ * that runs it, and the session translates a stale statement again.
+ *
  * Must never pass a literal to SQLite with a different value than MySQL would have read, and never assume the
  * schema of a table that it has not looked up.
  */

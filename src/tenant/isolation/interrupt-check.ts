@@ -3,6 +3,9 @@
  * a progress handler, but a SQL function that throws aborts its statement, and SQLite undoes what the
  * statement wrote. `loop-checks.ts` puts calls of such a function into a statement's loops; this module
  * decides whether it throws.
+ *
+ * Only statements that may run long get those calls. The function throws when the main thread asks, to end
+ * the statement or to make it leave a shared worker. `placement.ts` chooses the workers.
  */
 import { ObError } from '../../base/errors.ts';
 import { withOwnWarnings } from '../../builtins/functions/definition.ts';

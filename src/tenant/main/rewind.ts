@@ -3,6 +3,13 @@
  * differ are written. Those that the database does not use now go first, in entries that no reader can
  * notice. One last entry changes all others, so readers and a recovery see either the old state or the new
  * one.
+ *
+ * The path of a rewind:
+ * 1. The leader restores the past state into a temporary file, takes the writer, and copies the tables that
+ *    do not go back into that file. `tenant/hidden-tables.ts` says which those are.
+ * 2. It adds a record of the rewind, by which a repeated command recognises it, and raises the id counters
+ *    (`tenant/worker/id-counters.ts`).
+ * 3. It writes the pages that differ, as above.
  */
 import { statfs } from 'node:fs/promises';
 import { ObError } from '../../base/errors.ts';

@@ -1,5 +1,6 @@
 /**
- * The durable page checksums of one database (format: codec/checksum-record.ts).
+ * The durable page checksums of one database (format: codec/checksum-record.ts). They take 8 bytes for each
+ * page, in `tenants/ID/db/checksums`. `tenant.db` beside that file stays a plain SQLite file.
  *
  * Checksums are written ahead: a record for LSN X is durable before the log is told that the file may hold
  * pages up to X. Recovery redoes the log to exactly that LSN, so it knows every page's checksum, however far
