@@ -29,7 +29,6 @@ import { nodeRandom } from '../platform/random.ts';
 import { ResourceBudget } from '../platform/resource-budget.ts';
 import { tuneRuntime } from '../platform/runtime-settings.ts';
 import { refreshFollowerScns } from '../replica/follower/follower-scns.ts';
-import { flushArchives } from '../replica/lifecycle/final-flush.ts';
 import { ArchiveProbes } from '../replica/sites/archive-probes.ts';
 import { openHostStore } from '../replica/sites/host-store.ts';
 import { SiteNames } from '../replica/sites/site-names.ts';
@@ -415,10 +414,10 @@ function createTenants(context: Context, cluster: Cluster | null): Tenants {
   return { parts, configServer, operationsFor };
 }
 
-async function openTenants({ shutdown, logger }: Context, { parts, configServer }: Tenants): Promise<void> {
+async function openTenants({ shutdown }: Context, { parts, configServer }: Tenants): Promise<void> {
   shutdown.add('tenants', () => parts.close());
   shutdown.add('resource budget', () => parts.host.pool.budget?.stop());
-  shutdown.add('archives', () => flushArchives(parts.registry, logger));
+  shutdown.add('archives', () => parts.flush());
   shutdown.add('config server', () => configServer.stop());
   await parts.open();
   configServer.start();

@@ -141,6 +141,19 @@ export class SiteCatalogue {
     this.#ticks.stop();
   }
 
+  /**
+   * Archives the changes since the last update, before a clean stop. Waits at most `publishWaitMs`; the next
+   * root service sends whatever has not arrived.
+   */
+  async flush(): Promise<void> {
+    const publish = async (): Promise<void> => {
+      await this.#tryUpdate();
+      await Promise.all(this.archives.writes.running.values());
+      await this.archives.send();
+    };
+    await within(this.#ports.clock, publishWaitMs, publish());
+  }
+
   close(): Promise<void> {
     this.stop();
     return this.#ports.store.close();

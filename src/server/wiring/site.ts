@@ -245,6 +245,11 @@ export class SiteComponents implements Service {
     this.#control?.catalogue.stop();
   }
 
+  /** Before a clean stop. Does nothing unless this server leads the root service. */
+  async flushCatalogue(): Promise<void> {
+    await this.#control?.catalogue.flush();
+  }
+
   /** Throws OBS_CLUSTER_NOT_LEADER unless this server leads the root service. */
   control(): SiteControl {
     return this.#control ?? this.#notLeading();

@@ -26,6 +26,7 @@ import { within } from '../../platform/clock.ts';
 import { LeaseCeiling } from '../../logstream/lease-ceiling.ts';
 import { nodeRandom } from '../../platform/random.ts';
 import type { TenantHost, TenantSettings } from '../../replica/host.ts';
+import { flushArchives } from '../../replica/lifecycle/final-flush.ts';
 import { comparedTenants } from '../../ops/cold/compared-tenants.ts';
 import { StandbyArchives } from '../../ops/cold/standby-archives.ts';
 import { reclaimColdLog } from '../../replica/storage/cold-log.ts';
@@ -292,6 +293,11 @@ export class TenantComponents {
       stopWatching();
       return events.stop();
     };
+  }
+
+  /** Completes the archives before a clean stop. Call it after disconnecting the clients. */
+  async flush(): Promise<void> {
+    await Promise.all([flushArchives(this.registry, this.host.logger), this.site.flushCatalogue()]);
   }
 
   async close(): Promise<void> {

@@ -12,7 +12,6 @@ import type { ConfigServer } from '../../../src/ops/config-server/config-server.
 import { nodeDisk } from '../../../src/platform/disk.ts';
 import type { Logger } from '../../../src/platform/logger.ts';
 import type { Random } from '../../../src/platform/random.ts';
-import { flushArchives } from '../../../src/replica/lifecycle/final-flush.ts';
 import { SiteNames } from '../../../src/replica/sites/site-names.ts';
 import type { TenantLeader } from '../../../src/replica/leader/tenant-leader.ts';
 import { NodeLinks } from '../../../src/rpc/node-links.ts';
@@ -315,7 +314,7 @@ export class Server {
     routes?.start();
     this.#close = async () => {
       routes?.stop();
-      await flushArchives(parts.registry, logger);
+      await parts.flush();
       await parts.close();
       await logServer.stop();
       await cluster?.links.stop();

@@ -63,6 +63,20 @@ test('a server without its data names the tenants in its archive, until it has r
     expect(await report(world, a)).toBe('none');
   }));
 
+// The delays place the creation at different points between two updates of the catalogue.
+test.for([200, 600])('a clean stop archives the record of a tenant that was created after %i ms', delayMs =>
+  play(async (world, location) => {
+    const { a } = world;
+    await world.scheduler.sleep(delayMs);
+    await succeed(a, 'tenant create late');
+    while (!(await show(world, a, 'late')).archive?.lastBackupTime) await world.scheduler.sleep(10);
+    await a.servers[0].stop();
+    a.servers[0].config.archive.location = location;
+    await empty(world, a);
+    expect((await run(a, 'status')).output).toMatch(/3 living tenants of another site.*late, t0, t1/s);
+  }),
+);
+
 test('both sites report a name that they share, until it is dropped or the other site is accepted', () =>
   play(async (world, location) => {
     const { a, b, scheduler } = world;
