@@ -179,9 +179,10 @@ export class SiteArchives implements KnownArchives {
   reportLoss(name: string, loss: CountedLoss): Promise<void> {
     const { host, tenant } = this.#options;
     // A report needs no conditional write, so the probes of an archiver are skipped.
-    return this.#using(name, 'read', inspectTiming, store =>
+    const writing = this.#using(name, 'read', inspectTiming, store =>
       writeLossReport(store, tenant.incarnation, { kind: 'loss-report', site: host.siteId, ...loss }),
     );
+    return host.roleFailures.attempt('store the count of lost transactions in an archive', writing);
   }
 
   copyLog(name: string, until: Scn): Promise<void> {

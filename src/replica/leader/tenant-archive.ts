@@ -31,6 +31,7 @@ import type { LogHold, LogPosition, ReplicatedLog } from '../../base/log-access.
 import { type Lsn, lsn, type RoleEpoch, sysTenantId, type WallMicros } from '../../base/scalars.ts';
 import { SerialQueue } from '../../base/serial-queue.ts';
 import type { Timer } from '../../platform/clock.ts';
+import { briefError } from '../../role/procedure.ts';
 import type { ArchiveFence, ChainHead, EpochClaim } from '../../role/ports.ts';
 import type { EpochStart, SealRecord } from '../../role/row.ts';
 import { putBackEvent } from '../../sys/catalogue-schema.ts';
@@ -87,7 +88,8 @@ export class TenantArchive implements ArchiveFence {
   } | null = null;
   /** A switchover began under this leader and has not tried to write its seal, so the chain lacks it. */
   #isSealNew = false;
-  #problem = '';
+  /** Why the destination could not be opened. */
+  #failure: ObError | null = null;
   #backupTime: WallMicros | undefined;
   #runningBackups = 0;
   #retry: Timer | null = null;
@@ -115,13 +117,13 @@ export class TenantArchive implements ArchiveFence {
 
   /** Why the archiver is not running although it should be, or an empty string. */
   get problem(): string {
-    return this.#problem;
+    return this.#failure === null ? '' : briefError(this.#failure);
   }
 
   /** Why the archive needs an operator, if it does. */
   get fault(): ArchiveFault | null {
     if (this.#archiver !== null) return this.#archiver.status().fault;
-    return this.#dest?.enabled === true && this.#problem !== '' ? 'unavailable' : null;
+    return this.#dest?.enabled === true && this.#failure !== null ? 'unavailable' : null;
   }
 
   /** When the newest base backup finished: null if there is none, undefined if unknown. Sends no request. */
@@ -176,7 +178,7 @@ export class TenantArchive implements ArchiveFence {
         await this.#closeArchiver('stop');
       // An archiver cannot change its settings, so a new one continues its round.
       else if (wasRunning && !sameTerms(dest, this.#dest)) await this.#closeArchiver('leave');
-      if (dest?.location !== this.#dest?.location) [this.#problem, this.#backupTime] = ['', undefined];
+      if (dest?.location !== this.#dest?.location) [this.#failure, this.#backupTime] = [null, undefined];
       this.#dest = dest;
       if (dest?.deferred === true) this.#archiver?.suspend();
       else this.#archiver?.resume();
@@ -362,7 +364,8 @@ export class TenantArchive implements ArchiveFence {
     if (this.#archiver !== null) return this.#archiver;
     throw new ObError('OBS_ARCHIVE_UNAVAILABLE', {
       dest: this.#dest === null ? 'none' : publicLocation(this.#dest.location),
-      why: this.#problem === '' ? 'this site does not archive' : this.#problem,
+      why: this.#failure === null ? 'this site does not archive' : this.problem,
+      ...(this.#failure !== null && { nextStep: this.#failure.hint }),
     });
   }
 
@@ -405,7 +408,7 @@ export class TenantArchive implements ArchiveFence {
     const opening = this.#opening;
     this.#holdLog();
     if (dest === null || !dest.enabled || opening === null || this.#archiver !== null) {
-      this.#problem = '';
+      this.#failure = null;
       return;
     }
     const { host, tenant, log, openings } = this.#options;
@@ -418,7 +421,7 @@ export class TenantArchive implements ArchiveFence {
     } catch (error) {
       if (!isObError(error)) throw error;
       if (this.#media.closed) return;
-      this.#problem = `${error.code}: ${error.message}`;
+      this.#failure = error;
       host.logger.error({ tenant: tenant.name, code: error.code }, 'the archive destination cannot be used');
       this.#retryLater();
       this.#lookForClaim().catch(host.onFatal);
@@ -428,7 +431,7 @@ export class TenantArchive implements ArchiveFence {
       destination.release();
       return;
     }
-    this.#problem = '';
+    this.#failure = null;
     this.#backupTime = undefined;
     this.#destination = destination;
     this.#archiver = new Archiver({
