@@ -16,6 +16,7 @@ import { Violation } from './history.ts';
 import { SimObserver } from './observer.ts';
 import { enable, protect, untilArmed } from './protected-runs.ts';
 import type { Site } from './server.ts';
+import { succeed } from './site-commands.ts';
 import { SiteRoles } from './site-roles.ts';
 import type { HalfFailure } from './store-views.ts';
 
@@ -353,6 +354,29 @@ const slowTakeover: Script = async ({ world, choose }) => {
   await world.mustWrite(a, 't2');
 };
 
+/**
+ * The standby misses an undrop, and reads the new epoch from the archive. It then does not know which site has
+ * opened that epoch, and must still keep its promise to claim in the archive.
+ */
+const missedUndrop: Script = async ({ world, choose }) => {
+  const { a, b, archive, network, scheduler } = world;
+  await scheduler.sleep(30_000);
+  world.kill(b);
+  await succeed(a, 'tenant drop t0 --yes');
+  await succeed(a, 'tenant undrop t0');
+  await world.mustWrite(a, 't0');
+  await scheduler.sleep(outageMs);
+  world.kill(a);
+  archive.fail(choose(['read-only', 'full']), [b]);
+  await world.start(b);
+  await scheduler.sleep(60_000);
+  await world.changeRoles(b, { kind: 'failover' });
+  network.partition(a.hosts, b.hosts);
+  await world.start(a);
+  await world.mustWrite(a, 't0');
+  await mustStayClosed(world, b, ['t0'], 'W19: two primaries after an undrop');
+};
+
 const scripts = [
   restarts,
   failover,
@@ -368,6 +392,7 @@ const scripts = [
   mirrorAt('a'),
   mirrorAt('b'),
   slowTakeover,
+  missedUndrop,
 ];
 
 /** The seeds from 1 to this run each script once with cold tenants, and once with warm ones. */
