@@ -1,11 +1,12 @@
 /** What a client sees when the proxy resolves its write or replays its transaction, and where that ends. */
-import type { Connection, RowDataPacket } from 'mysql2/promise';
+import type { Connection, ResultSetHeader, RowDataPacket } from 'mysql2/promise';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { ObError } from '../../../src/base/errors.ts';
 import { proxyCommand } from '../../../src/mysql/proxy-frames.ts';
-import { command, type } from '../../../src/mysql/wire-constants.ts';
+import { command, status, type } from '../../../src/mysql/wire-constants.ts';
 import { replaysMax } from '../../../src/proxy/limits.ts';
 import { IdentifiedCommand } from '../../../src/sql/identified-command.ts';
+import { Session } from '../../../src/sql/session.ts';
 import { outcomeSlotsMax } from '../../../src/tenant/limits.ts';
 import type { Fault } from '../../sim/continuity/relay.ts';
 import { startWorld, type World } from '../../sim/continuity/world.ts';
@@ -248,6 +249,28 @@ describe('a replay', () => {
     await client.query('COMMIT');
     expect([await countOf(10), await countOf(11), await countOf(12)]).toEqual([0, 1, 1]);
     expect(await countsOf(client)).toEqual([0, 1, {}]);
+  });
+
+  test('follows a drain between a statement and its response', async () => {
+    const { engine } = world.server.site;
+    const client = await newClient('BEGIN');
+    const unpatch = applyPatches([
+      wrap(
+        Session.prototype,
+        it => it.run,
+        async (real, ...parameters) => {
+          unpatch();
+          const answer = await real(...parameters);
+          await engine.drainWrites('a switchover', 0);
+          engine.resumeWrites();
+          return answer;
+        },
+      ),
+    ]);
+    const flagOf = async (sql: string): Promise<number> =>
+      (await client.query<ResultSetHeader>(sql))[0].serverStatus & status.inTransaction;
+    expect([await flagOf(insert(31)), await flagOf(insert(31)), await flagOf('COMMIT')]).toEqual([1, 1, 0]);
+    expect([await countOf(31), await countsOf(client)]).toEqual([2, [0, 1, {}]]);
   });
 
   test('takes no writer before the next command, and none for a ROLLBACK', async () => {
