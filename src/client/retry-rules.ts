@@ -60,8 +60,21 @@ function statementStart(text: string): number {
   return at;
 }
 
-const killStatement = /^kill\s+(?:(query)\s+|connection\s+)?(\d+)[\s;]*$/i;
 const secondStatement = /;\s*\S/;
+/**
+ * The tokens that every dialect and SQL mode reads alike. That excludes comments, `[names]`, `$$strings$$`,
+ * and a string with a backslash before its own kind of quote.
+ */
+const unambiguous = /[^'"`;#$[\\/-]+|'(?:[^'\\]|\\[^'])*'|"(?:[^"\\]|\\[^"])*"|`[\w ]*`|-(?!-)|\/(?!\*)/y;
+
+function mayHaveSecondStatement(text: string): boolean {
+  if (!secondStatement.test(text)) return false;
+  let at = 0;
+  while (unambiguous.test(text)) at = unambiguous.lastIndex;
+  return secondStatement.test(text.slice(at));
+}
+
+const killStatement = /^kill\s+(?:(query)\s+|connection\s+)?(\d+)[\s;]*$/i;
 const changes = /\b(?:insert|update|delete|replace)\b/i;
 const needsLeader = /@@|\b(?:update|share|into|strong)\b/i;
 /** Only before the first quote: further on, it may be part of a value. */
@@ -69,7 +82,7 @@ const weakHint = /^[^'"`]*?\bread_consistency\s*\(\s*weak\s*\)/i;
 
 /** `mayBeSeveral`: the server would run a second statement. Otherwise it rejects the whole text. */
 export function classify(text: string, mayBeSeveral = true): Classification {
-  if (text.length > classifiedBytesMax || (mayBeSeveral && secondStatement.test(text)))
+  if (text.length > classifiedBytesMax || (mayBeSeveral && mayHaveSecondStatement(text)))
     return ofKind('other');
   const at = statementStart(text);
   const word = /^[a-z]+\b/i.exec(text.slice(at, at + 16))?.[0].toLowerCase() ?? '';

@@ -1,5 +1,8 @@
 import { expect, test } from 'vitest';
+import { isObError } from '../../../src/base/errors.ts';
 import { classify, type CommandKind, recoveryOf } from '../../../src/client/retry-rules.ts';
+import { NativeDialect } from '../../../src/sql/native/dialect.ts';
+import { DialectSession } from '../../support/dialect-session.ts';
 
 const statements: Record<Exclude<CommandKind, 'protocol'>, string[]> = {
   read: [
@@ -7,6 +10,7 @@ const statements: Record<Exclude<CommandKind, 'protocol'>, string[]> = {
     '/* a */ -- b\n# c\n (select 1)',
     'WITH a AS (SELECT 1) SELECT * FROM a',
     'SHOW TABLES',
+    String.raw`SELECT -1 / 2, 'it''s; \"a\" \\', "b;c" /* d */;`,
     'DESC t',
   ],
   change: ['insert into t values (1)', '/* SELECT */ DELETE FROM t', 'ROLLBACK TO a', 'ROLLBACK AND CHAIN'],
@@ -27,6 +31,35 @@ const statements: Record<Exclude<CommandKind, 'protocol'>, string[]> = {
 
 test.each(Object.entries(statements))('statements of kind %s', (kind, texts) => {
   expect(texts.filter(text => classify(text).kind !== kind)).toEqual([]);
+});
+
+test('no dialect finds a second statement in a text that counts as one', () => {
+  const { context, dialect: mysql } = new DialectSession();
+  const readers = [
+    [mysql, context],
+    [mysql, { ...context, noBackslashEscapes: true }],
+    [mysql, { ...context, ansiQuotes: true }],
+    [new NativeDialect(mysql), { ...context, clientName: 'libmysql' }],
+  ] as const;
+  const pieces = ['', "'", '"', '`', '\\', '[', ']', '#', '-- ', '/*', '*/', '\n', ';'];
+  const extend = (texts: string[]): string[] => texts.flatMap(text => pieces.map(piece => text + piece));
+  const texts = extend(extend(extend(extend(['SELECT '])))).flatMap(start =>
+    ['', "'", '"', '`'].map(quote => `${start}; DELETE FROM t -- ${quote}`),
+  );
+  const single = texts.filter(text => classify(text).kind === 'read');
+  expect(single.length).toBeGreaterThan(1_000);
+  for (const [dialect, mode] of readers) {
+    const isSplit = (text: string): boolean => {
+      try {
+        return dialect.splitStatements(text, mode).length > 1;
+      } catch (error) {
+        // No part of such a text runs.
+        if (isObError(error, 'OBS_SQL_SYNTAX')) return false;
+        throw error;
+      }
+    };
+    expect(single.filter(isSplit)).toEqual([]);
+  }
 });
 
 test('a replica gets only SELECTs from tables that lock nothing and ask nothing about the server', () => {

@@ -74,6 +74,19 @@ describe('a resolved write', () => {
     expect(await observe(true)).toEqual(await observe(false));
   });
 
+  test('may have a semicolon in a literal, although its client enables multiple statements', async () => {
+    const client = await world.connect({ multipleStatements: true });
+    onTestFinished(() => client.destroy());
+    const write = () => client.query('INSERT INTO `entry` (n, note) VALUES (32, ?)', ['a "b"; c\n']);
+    loseResponse();
+    await write();
+    await client.query('BEGIN');
+    await write();
+    world.relay.cut();
+    await client.query('COMMIT');
+    expect([await countOf(32), (await countsOf(client)).slice(1)]).toEqual([2, [1, {}]]);
+  });
+
   test('keeps the type of each value that libSQL returns', async () => {
     const sql = `${insert(1)} RETURNING 1.5, -0.0, 2.0, 2, x'00ff', NULL, '{"$integer":"1"}'`;
     const { rows } = await world.libsql.execute(sql);
