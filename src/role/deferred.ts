@@ -94,7 +94,7 @@ export function ordered(
   return { ...row, order: { ...order, protection, isDecided: false } };
 }
 
-/** Only the taker can hold the lease or the promise. The beat makes those of the new epoch. */
+/** Only the taker can hold the lease or the promise. The site poll makes those of the new epoch. */
 const withoutOldPromise = (row: RoleRow): Pick<RoleRow, 'protection'> =>
   row.protection === undefined ? {} : { protection: { ...withoutPromise(protectionOf(row)), lease: null } };
 

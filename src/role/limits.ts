@@ -35,8 +35,8 @@ export const lateFencePauses = 2;
 export const protectionTimeoutDefaultMs = 10_000;
 /** A pending mode is raised when its standby is at most this far behind. */
 export const armingLagMs = 1_000;
-/** A gap of this length between two beats of a paired site does not count as silence. */
-export const beatSlackMs = 2_000;
+/** A gap of this length between two polls by a paired site does not count as silence. */
+export const sitePollSlackMs = 2_000;
 /** A reply awaits the standby for two timeouts (one to degrade, one for lease expiry) plus this margin. */
 export const standbyWaitSlackMs = 10_000;
 /** Longest delay of a commit whose standby is within its lag bound. */

@@ -190,7 +190,7 @@ export function peerDirectory(parts: Parts): PeerDirectory {
         });
       if (isForOther && replica.userTenant?.isWaking === false) return;
       if (mayWait !== true) registry.want(name, 'peer');
-      // The standby may be back although its site's beat is not (Z13).
+      // The standby may be back although its site does not answer polls (Z13).
       else if (replica.cold && parts.host.cold().standing(replica.id)?.entry.owes?.standby)
         registry.want(name, 'owed');
     },

@@ -112,10 +112,10 @@ export interface ColdEntry extends ColdRecord, ColdRole {
 export const watermarkKeyOf = ({ archive, standbyArchive, role }: ColdEntry): string | null =>
   archive ?? (role === 'PRIMARY' ? (standbyArchive ?? null) : null);
 
-/** The last beat of a paired site. It covers every standing record with that peer. */
+/** The last poll of a paired site. It covers every standing record with that peer. */
 export interface ColdContact {
   readonly scn: Scn;
-  /** When the beat was requested, on this site's clock. */
+  /** When the poll began, on this site's clock. */
   readonly time: WallMicros;
   /** The runs of this site and of the other at that time. */
   readonly run: number;

@@ -64,10 +64,10 @@ export class ColdTable {
   readonly promises: ArchivePromiseTable;
   /** The root service keeps this current. It is not stored. */
   readonly archives: Record<string, ColdArchive> = {};
-  /** The lease that each paired site's last heartbeat gave a cold standby. The root service updates this. */
+  /** The lease that the last poll of each paired site gave a cold standby. The root service updates this. */
   readonly leases = new Map<string | null, (row: RoleRow, record: ColdRecord) => HeldLease | null>();
   /**
-   * When each paired site last requested a heartbeat. The previous leader may have answered such a request as
+   * When each paired site last polled this one. The previous leader may have answered such a poll as
    * late as `#since`.
    */
   readonly #askedAt = new Map<string, number>();
@@ -262,7 +262,7 @@ export class ColdTable {
     };
   }
 
-  /** Call once the removal is committed, so that no later beat lists the record. */
+  /** Call once the removal is committed, so that no later site poll lists the record. */
   #protectionOf({ record, row }: Stored): Pick<Thaw, 'standby' | 'lease'> {
     const { peer: site, end, isPending, owes } = record;
     if (site === null || isPending === true || owes?.standby) return {};
@@ -275,10 +275,10 @@ export class ColdTable {
     await this.#wake(draft, [id]);
   }
 
-  /** Call once the records that this beat does not cover are removed or doubted. */
-  async heard(peer: string, beat: Omit<ColdContact, 'run'>, hasRecords: boolean): Promise<void> {
+  /** Call once the records that this site poll does not cover are removed or doubted. */
+  async heard(peer: string, contact: Omit<ColdContact, 'run'>, hasRecords: boolean): Promise<void> {
     const { run, contacts } = this.#site;
-    this.#site = { ...this.#site, contacts: { ...contacts, [peer]: { ...beat, run } } };
+    this.#site = { ...this.#site, contacts: { ...contacts, [peer]: { ...contact, run } } };
     const now = this.#clock.now();
     if (!hasRecords || now - this.#savedAt < contactSaveMs) return;
     this.#savedAt = now;
@@ -341,7 +341,7 @@ export class ColdTable {
   }
 
   /**
-   * A standby keeps the last heartbeat that covered it as its last contact. Earlier releases may lead once no
+   * A standby keeps the last site poll that covered it as its last contact. Earlier releases may lead once no
    * record remains.
    */
   #remove(draft: Draft, removed: readonly Removed[]): void {

@@ -32,9 +32,9 @@
  * writes and cooled with debts to both. `single` was killed after a write to `notes` that only its durable
  * ends prove.
  *
- * From 0.6.0 on, `level.tar.gz` has two paired sites at the release's level of defaults, and their bucket with
- * its id and stamps. Each has promised the other to use that archive. `orders.db` is an export that carries
- * a dialect and a size limit.
+ * From 0.6.0 on, `level.tar.gz` has two paired sites at the release's level of defaults, and their bucket
+ * with its id and stamps. Each has promised the other to use that archive. `orders.db` is an export that
+ * carries a dialect and a size limit.
  */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
@@ -342,7 +342,7 @@ async function writeOutage(sites: Deployment): Promise<object> {
     );
     await untilFollowing({ api: remote }, names.length);
     rows['orders'] = await settledRows(sites, ['single', 'remote'], 'orders', 500);
-    // A debt to the standby needs a beat that the primary's site remembers.
+    // A debt to the standby needs a site poll that the primary's site remembers.
     await until(async () => assert((await show('stock')).cold));
     await sites.kill(['remote']);
   } finally {

@@ -1,5 +1,5 @@
 /**
- * The root service's work for cold tenants: a heartbeat for each paired site, a watermark for each location,
+ * The root service's work for cold tenants: a poll of each paired site, a watermark for each location,
  * and their audits.
  */
 import { isRetried, isSurvivable, ObError } from '../../base/errors.ts';
@@ -13,7 +13,7 @@ import { FailureLog } from '../../platform/failure-log.ts';
 import {
   auditAfterMs,
   auditGapMs,
-  beatRefusedMs,
+  sitePollRefusedMs,
   coldCallMs,
   coldPollMs,
   pendingMsMax,
@@ -25,7 +25,7 @@ import { type ColdEntry, watermarkKeyOf } from '../../sys/cold-record.ts';
 import type { ColdTable } from '../../sys/cold-table.ts';
 import type { PairedSiteClient, SiteRoute } from '../site/paired-site-client.ts';
 import type { Pairing } from '../site/site-store.ts';
-import { Beat } from './beat.ts';
+import { SitePoll } from './site-poll.ts';
 import { coldVoters, speakerOf } from './placement.ts';
 import { ColdWatermarks, type ColdWatermarksOptions } from './watermarks.ts';
 
@@ -41,14 +41,14 @@ export interface ColdKeeperOptions extends Pick<ColdWatermarksOptions, 'heedFail
 }
 
 interface Link {
-  /** The site that the route has led to. Null after a beat has failed. */
+  /** The site that the route has led to. Null after a site poll has failed. */
   reached: { readonly site: string; readonly route: SiteRoute } | null;
   /**
-   * The beat holds the position up to which the other site's changes have been read. It is kept when the
+   * The site poll holds the position up to which the other site's changes have been read. It is kept when the
    * connection fails, so that a new connection reads only the later changes.
    */
-  followed: { readonly site: string; readonly beat: Beat } | null;
-  /** When the next round of the beat may begin. Infinite while a round runs. */
+  followed: { readonly site: string; readonly poll: SitePoll } | null;
+  /** When the next round of the site poll may begin. Infinite while a round runs. */
   dueAt: number;
   /** Settles with the next round that begins. */
   awaited?: PromiseWithResolvers<void> | undefined;
@@ -82,34 +82,40 @@ export class ColdKeeper {
     this.#watermarks.stop();
   }
 
-  /** Asks a site that responds to beats. Throws OBS_PEER_UNREACHABLE, and what that site throws. */
+  /** Asks a site that responds to site polls. Throws OBS_PEER_UNREACHABLE, and what that site throws. */
   async askSite(site: string, body: object): Promise<unknown> {
     const { client, op } = this.#options;
     for (const { reached } of this.#links.values())
       if (reached?.site === site) return client.ask(reached.route, { op, body, timeoutMs: coldCallMs, site });
-    throw new ObError('OBS_PEER_UNREACHABLE', { address: site, why: 'its beat is not connected' });
+    throw new ObError('OBS_PEER_UNREACHABLE', {
+      address: site,
+      why: 'the poll of its cold tenants is not connected',
+    });
   }
 
-  /** Resolves when a beat that begins after this call has ended. Throws what `askSite` throws. */
-  async nextBeat(site: string): Promise<void> {
+  /** Resolves when a site poll that begins after this call has ended. Throws what `askSite` throws. */
+  async nextSitePoll(site: string): Promise<void> {
     const link = [...this.#links.values()].find(({ followed }) => followed?.site === site);
     if (link !== undefined) {
       link.awaited ??= Promise.withResolvers();
       const ended = link.awaited.promise.then(() => true);
-      this.#startBeats();
+      this.#startPolls();
       if (await within(this.#options.host.clock, coldCallMs, ended)) return;
     }
-    throw new ObError('OBS_PEER_UNREACHABLE', { address: site, why: 'its beat is overdue' });
+    throw new ObError('OBS_PEER_UNREACHABLE', {
+      address: site,
+      why: 'the poll of its cold tenants is overdue',
+    });
   }
 
   async #tick(): Promise<void> {
-    this.#startBeats();
+    this.#startPolls();
     if (this.#options.view.head === null) return;
     this.#watermarks.step();
     await this.reviews.attempt(() => this.#review());
   }
 
-  #startBeats(): void {
+  #startPolls(): void {
     const { host, pairings } = this.#options;
     for (const secret of this.#links.keys())
       if (!pairings().some(each => each.secret === secret)) this.#links.delete(secret);
@@ -117,11 +123,11 @@ export class ColdKeeper {
       if (from === null || secret === null) continue;
       const link = this.#links.get(secret) ?? { reached: null, followed: null, dueAt: 0 };
       this.#links.set(secret, link);
-      if (host.clock.now() >= link.dueAt) this.#beat(link, { from, secret }).catch(host.onFatal);
+      if (host.clock.now() >= link.dueAt) this.#poll(link, { from, secret }).catch(host.onFatal);
     }
   }
 
-  async #beat(link: Link, route: SiteRoute): Promise<void> {
+  async #poll(link: Link, route: SiteRoute): Promise<void> {
     const { host, table, view, client } = this.#options;
     const { clock } = host;
     const began = clock.now();
@@ -135,20 +141,20 @@ export class ColdKeeper {
       const ask = (after: number): Promise<unknown> => this.askSite(site, { kind: 'beat', after });
       const terms = () => host.siteLease.terms;
       if (link.followed?.site !== site)
-        link.followed = { site, beat: new Beat({ clock, table, view, peer: site, ask, terms }) };
-      await link.followed.beat.round();
+        link.followed = { site, poll: new SitePoll({ clock, table, view, peer: site, ask, terms }) };
+      await link.followed.poll.round();
       link.dueAt = 0;
       awaited?.resolve();
     } catch (error) {
       if (!isSurvivable(error)) throw error;
       awaited?.reject(error);
-      this.#failures.note('exchange a beat with the paired site', error);
+      this.#failures.note('poll the paired site', error);
       if (link.reached !== null && isSilence(error)) {
         host.sightings.fellSilent(link.reached.site, began);
         client.disconnect(link.reached.route);
       }
       link.reached = null;
-      link.dueAt = clock.now() + (isRetried(error, 'slowly') ? beatRefusedMs : coldPollMs);
+      link.dueAt = clock.now() + (isRetried(error, 'slowly') ? sitePollRefusedMs : coldPollMs);
     }
   }
 

@@ -1,4 +1,4 @@
-/** Drives `role/protection/cold.ts` with what the beat knows of one paired site. */
+/** Drives `role/protection/cold.ts` with what the site poll knows of one paired site. */
 import type { Clock } from '../../platform/clock.ts';
 import { ageMs, type Moment } from '../../replica/moment.ts';
 import type { PromiseTerms } from '../../role/observer/lease-share.ts';
@@ -42,7 +42,7 @@ export class ColdProtector {
     this.#options = options;
   }
 
-  /** `copies` is by token, from a beat that was requested at the moment `asked`. */
+  /** `copies` is by token, from a poll that began at the moment `asked`. */
   async update(
     entries: Iterable<ColdEntry>,
     copies: ReadonlyMap<string, RemoteCopy>,

@@ -103,13 +103,13 @@ export class ColdArchives {
 
   /**
    * Whether the archive's marker was written when the tenant cooled with the log that this standby has. The
-   * last beat (this site's poll of the paired site's cold records) showed that the primary has no further
-   * entry up to the beat's SCN (Z5). So the marker of a longer log would have a later SCN than the beat.
+   * last poll of the paired site showed that the primary has no further entry up to the poll's SCN (Z5). So
+   * the marker of a longer log would have a later SCN than the poll.
    */
   isCaughtUp({ peer, end }: ColdRecord, marker: ColdMarker | undefined): boolean {
-    const beat = this.#options.store.cold.site.contacts[peer ?? ''];
+    const poll = this.#options.store.cold.site.contacts[peer ?? ''];
     return (
-      marker !== undefined && beat?.marksWakes === true && end.scn <= marker.scn && marker.scn <= beat.scn
+      marker !== undefined && poll?.marksWakes === true && end.scn <= marker.scn && marker.scn <= poll.scn
     );
   }
 

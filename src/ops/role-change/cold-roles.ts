@@ -67,7 +67,7 @@ export const handoverRequest = z.object({
     .max(2048)
     .refine(text => text.split(/[;,]/).every(part => parseAddress(part) !== undefined)),
   tenants: z.array(wanted).max(coldRolesPageMax),
-  /** The response waits for the giver's next beat. Releases before 0.5.0 ignore this. */
+  /** The response waits for the giver's next site poll. A wire name, which releases before 0.5.0 ignore. */
   awaitsBeat: z.boolean().optional(),
 });
 export type HandoverRequest = z.output<typeof handoverRequest>;
@@ -94,10 +94,10 @@ export interface ColdRolesOptions {
   /** Tells a primary's leader that another site has claimed a newer epoch. */
   readonly fence: (id: TenantId, claim: { epoch: RoleEpoch; site: string }) => Promise<unknown>;
   /**
-   * A beat is this site's poll of a paired site's cold records (`ops/cold/beat.ts`). Resolves when a beat
-   * that begins after this call has ended.
+   * Resolves when a poll of the paired site's cold records (`ops/cold/site-poll.ts`) that begins after this
+   * call has ended.
    */
-  readonly nextBeat: (site: string) => Promise<void>;
+  readonly nextSitePoll: (site: string) => Promise<void>;
   /** Resolves when the servers that respond report the new roles. */
   readonly publish: () => Promise<unknown>;
   readonly advertise: () => string | null;
@@ -166,13 +166,13 @@ export class ColdRoles {
   }
 
   /**
-   * The cold record of a standby that has just cooled is pending until a beat has shown its primary's record.
-   * Such a tenant cannot be handed over yet, so this waits for the next beat.
+   * The cold record of a standby that has just cooled is pending until a site poll has shown its primary's
+   * record. Such a tenant cannot be handed over yet, so this waits for the next site poll.
    */
   async confirmRecords(peer: string): Promise<void> {
-    const { view, nextBeat } = this.#options;
+    const { view, nextSitePoll } = this.#options;
     await view.refresh();
-    await nextBeat(peer);
+    await nextSitePoll(peer);
     await view.refresh();
   }
 
@@ -329,13 +329,13 @@ export class ColdRoles {
 
   /**
    * After a handover of protected tenants, waits until the old primary's site (`peer`) could take them back
-   * by automatic failover (X7). This site's next beat stores the protection promises of the new epoch, and
-   * the other site's beat after that copies them. Returns false if that did not happen in time.
+   * by automatic failover (X7). This site's next poll stores the protection promises of the new epoch, and
+   * the other site's poll after that copies them. Returns false if that did not happen in time.
    */
   async rearm(peer: string): Promise<boolean> {
-    const { nextBeat, clock } = this.#options;
+    const { nextSitePoll, clock } = this.#options;
     for (const deadline = clock.now() + rearmMsMax; clock.now() < deadline; ) {
-      const copied = nextBeat(peer).then(() => this.ask(peer, [], true));
+      const copied = nextSitePoll(peer).then(() => this.ask(peer, [], true));
       if ((await this.#failures.attempt('renew protection', copied)) !== undefined) return true;
       await sleep(clock, handoverRetryMs);
       if (!(await this.#responds(peer))) break;
@@ -344,9 +344,9 @@ export class ColdRoles {
   }
 
   /** Answers the request of the paired site `site` with the tokens of the tenants that it may take. */
-  async give(site: string, { address, tenants, awaitsBeat }: HandoverRequest): Promise<string[]> {
-    const { nextBeat, publish } = this.#options;
-    if (awaitsBeat === true) await nextBeat(site);
+  async give(site: string, { address, tenants, awaitsBeat: awaitsPoll }: HandoverRequest): Promise<string[]> {
+    const { nextSitePoll, publish } = this.#options;
+    if (awaitsPoll === true) await nextSitePoll(site);
     if (tenants.length === 0) return [];
     const tokens = await this.#give(site, address, tenants);
     await publish();
@@ -378,11 +378,16 @@ export class ColdRoles {
   async ask(
     peer: string,
     tenants: HandoverRequest['tenants'],
-    awaitsBeat = false,
+    awaitsPoll = false,
   ): Promise<readonly string[]> {
     const address = this.#options.advertise();
     if (address === null) return [];
-    const response = await this.#options.askSite(peer, { kind: 'hand-over', address, tenants, awaitsBeat });
+    const response = await this.#options.askSite(peer, {
+      kind: 'hand-over',
+      address,
+      tenants,
+      awaitsBeat: awaitsPoll,
+    });
     return z.array(token).safeParse(response).data ?? [];
   }
 

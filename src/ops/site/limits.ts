@@ -66,7 +66,7 @@ export const coldRolesPageMax = 500;
 export const coldPageDelayMsMax = 3_000;
 /** How long a role change waits for a lapsed lease of `sys`. By then, another server would lead it. */
 export const leaseReturnMs = 5_000;
-/** The pause before a switchover repeats a failed request. The beat reconnects within it. */
+/** The pause before a switchover repeats a failed request. The site poll reconnects within it. */
 export const handoverRetryMs = 2_000;
 /** A policy moves a protected tenant only to a standby that lacks at most this much log. */
 export const policyMoveLagBytesMax = 1_048_576;

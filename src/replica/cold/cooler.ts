@@ -1,8 +1,8 @@
 /**
  * Cools an idle tenant that this server leads. A primary checks its replicas and its standby, stores a
  * pending record, closes them all, marks its archive, and confirms the record. The standby's leader does the
- * same at its site, where the beat confirms the record. A standby or an archive that is away is left out, and
- * the record says so.
+ * same at its site, where the site poll confirms the record. A standby or an archive that is away is left
+ * out, and the record says so.
  *
  * A request may wake the tenant at any point: its next leader removes the record, and the confirmation then
  * does nothing. Must never confirm unless the lease was held after the record was stored, and the log closed

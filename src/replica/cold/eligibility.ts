@@ -51,11 +51,11 @@ export function whyWarm({ view, state, registered, peer, owes = {} }: CoolingCas
 const isAtRest = (row: RoleRow): boolean =>
   !hasPendingWork(row) && row.switchoverStatus === 'NORMAL' && row.recoveryUntilScn === scnUnlimited;
 
-/** A standby's record is only a copy, which the beat keeps current. */
+/** A standby's record is only a copy, which the site poll keeps current. */
 function isProtectionSettled(row: RoleRow, { protection }: LeaderReport, peer: string | null): boolean {
   const record = protectionOf(row);
   if (row.role !== 'PRIMARY') return true;
-  // The beat reports the stored mode, which a failover by release 0.1.0 has ended without changing it.
+  // The site poll reports the stored mode, which a failover by release 0.1.0 has ended without changing it.
   const { mode } = row.protection ?? record;
   return protection?.level === mode && protection.problem === null && isSettledWith(record, peer);
 }

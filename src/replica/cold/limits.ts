@@ -4,14 +4,14 @@
 export const coldPollMs = 500;
 /** The time limit of one request about cold tenants. */
 export const coldCallMs = 5_000;
-/** A paired site counts as unreachable this long after its last beat. */
-export const beatSilenceMs = 5_000;
+/** A paired site counts as unreachable this long after its last response to a site poll. */
+export const sitePollSilenceMs = 5_000;
 /** Primaries cool without a site that has been silent this long. A restart takes less. */
 export const awayAfterMs = 30_000;
 /** A site whose release has no cold tenants logs each request, so it is asked this rarely. */
-export const beatRefusedMs = 60_000;
+export const sitePollRefusedMs = 60_000;
 /** The tokens that are kept for one paired site. */
-export const beatTokensMax = 1_000_000;
+export const sitePollTokensMax = 1_000_000;
 export const coolingsAtOnceMax = 8;
 /** How often a server with idle tenants works out which of them are in the warm set. */
 export const rankingMs = 10_000;
@@ -31,7 +31,7 @@ export const fileChecksAtOnceMax = 25;
 export const fileChecksPerCallMax = 50;
 /** For the first `yieldsMs` after its start, a busy server pauses between the checks of two cold replicas. */
 export const busyFileChecks = { gapMs: 100, yieldsMs: 120_000 } as const;
-/** How long a handover waits for the beats that renew its tenants' protection. */
+/** How long a handover waits for the site polls that renew its tenants' protection. */
 export const rearmMsMax = 30_000;
 /** A tenant whose record is still pending after this long is woken, because its leader has failed. */
 export const pendingMsMax = 30_000;

@@ -19,7 +19,7 @@ import {
 import { archiveAdvice } from '../leader/archive-step.ts';
 import { withheldText } from '../leader/awaited-witnesses.ts';
 import { tenantJson } from '../status/tenant-json.ts';
-import { beatSilenceMs } from './limits.ts';
+import { sitePollSilenceMs } from './limits.ts';
 import type { RestartForecast } from './restart-forecast.ts';
 
 /** What each replica keeps from the moment at which it closed. */
@@ -36,17 +36,17 @@ export interface ColdStanding {
   /** A primary that would not open, because its standby has not responded since the site restarted. */
   readonly isUnconfirmed: boolean;
   readonly forecast: RestartForecast;
-  /** The paired site's beats arrive. */
+  /** The paired site responds to site polls. */
   readonly isHeard: boolean;
 }
 
 export const isHeard = ({ contacts }: ColdSite, peer: string | null, now: WallMicros): boolean =>
-  Math.abs(now - (contacts[peer ?? '']?.time ?? 0)) <= beatSilenceMs * 1_000;
+  Math.abs(now - (contacts[peer ?? '']?.time ?? 0)) <= sitePollSilenceMs * 1_000;
 
 /** When a cold standby last knew that it had every commit of its primary. */
 export function lastContactOf({ isPending, peer, time }: ColdRecord, { contacts }: ColdSite): WallMicros {
-  const beat = isPending === true ? undefined : contacts[peer ?? '']?.time;
-  return beat !== undefined && beat > time ? beat : time;
+  const polled = isPending === true ? undefined : contacts[peer ?? '']?.time;
+  return polled !== undefined && polled > time ? polled : time;
 }
 
 /**

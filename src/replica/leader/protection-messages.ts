@@ -51,7 +51,7 @@ export const protectionReply = stamp.extend({
 });
 export type ProtectionReply = z.output<typeof protectionReply>;
 
-/** For a cold tenant, the beat between the root services carries this instead. */
+/** For a cold tenant, the site poll between the root services carries this instead. */
 export const coldProtection = setting.extend({
   standby: standby.nullable(),
   lease: z.object({ standby, ms: whole }).nullable(),

@@ -50,8 +50,8 @@ export class SiteSightings {
   }
 
   /**
-   * The beat, which is the subscription of cold standbys, got no response to its request of that time. As in
-   * `judgeLife`, a channel between the two sites that fell silent with it is not waited for.
+   * The site poll, which is the subscription of cold standbys, got no response to its request of that time.
+   * As in `judgeLife`, a channel between the two sites that fell silent with it is not waited for.
    */
   fellSilent(site: string, at: number): void {
     const signs = this.#sites.get(site);

@@ -59,8 +59,8 @@ export function armedWhileCold(row: RoleRow, standby: StandbyId, terms: PromiseT
 }
 
 /**
- * The lease that a heartbeat renews. The primary cannot wake before the heartbeat, and honours the lease from
- * that heartbeat on (P1).
+ * The lease that a site poll renews. The primary cannot wake before the poll, and honours the lease from
+ * that poll on (P1).
  */
 export function leaseWhileCold(
   row: RoleRow,

@@ -11,7 +11,7 @@
  * waiver is stored (X2).
  */
 import type { Lsn, MonoMs, RoleEpoch, Scn, WallMicros } from '../../base/scalars.ts';
-import { armingLagMs, beatSlackMs, degradedIntervalsMax, slowdownMsMax } from '../limits.ts';
+import { armingLagMs, sitePollSlackMs, degradedIntervalsMax, slowdownMsMax } from '../limits.ts';
 import type { PromiseTerms } from '../observer/lease-share.ts';
 import type { RoleRow } from '../row.ts';
 import {
@@ -135,12 +135,12 @@ export class PrimaryCore {
 
   /**
    * Call first if the tenant was cold, with its log up to `end` at `site` too. That site has not asked for a
-   * beat for `silentMs`, which count towards its lease and the timeout; otherwise each wake during an outage
-   * would wait for them.
+   * site poll for `silentMs`, which count towards its lease and the timeout; otherwise each wake during an
+   * outage would wait for them.
    */
   woke({ site, end, silentMs }: ColdStandby, now: MonoMs): void {
     if (this.#record.standby?.site !== site) return;
-    this.#progress = { acked: end, heardAt: now - Math.max(0, silentMs - beatSlackMs) };
+    this.#progress = { acked: end, heardAt: now - Math.max(0, silentMs - sitePollSlackMs) };
     this.#leaseEnd -= silentMs;
   }
 

@@ -6,7 +6,7 @@ import { storePreflightMs, storePreflightRequestMs } from '../../base/limits.ts'
 import { lsn, type NodeId, scn, sysTenantId, type TenantId, wallMicros } from '../../base/scalars.ts';
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
 import { allServersSupport } from '../../cluster/topology.ts';
-import { beatPageOf } from '../../ops/cold/beat.ts';
+import { sitePollPageOf } from '../../ops/cold/site-poll.ts';
 import { ColdKeeper } from '../../ops/cold/keeper.ts';
 import { LocalColdTenants } from '../../ops/cold/local-tenants.ts';
 import { coldVoters } from '../../ops/cold/placement.ts';
@@ -57,6 +57,7 @@ const whole = z.int().min(0);
 const text = z.string().max(128);
 const changesBody = z.tuple([whole, z.string().nullable()]);
 const siteRequest = z.discriminatedUnion('kind', [
+  // A site poll, under its released wire name.
   z.object({ kind: z.literal('beat'), after: whole }),
   z.object({ kind: z.literal('routes'), name: text, message: z.unknown() }),
   z.object({
@@ -214,7 +215,7 @@ export class ColdComponents implements Service {
     );
   }
 
-  /** Cold tenants have no leaders, so the root service sends their heartbeats and changes their roles. */
+  /** Cold tenants have no leaders, so the root service polls the paired site and changes their roles. */
   lead({ store }: RootTerm): StepDown {
     const { cold: table } = store;
     const { host, node, site, policy } = this.#options;
@@ -240,7 +241,7 @@ export class ColdComponents implements Service {
       view,
       askSite: (peer, request) => keeper.askSite(peer, request),
       idleAfterMs: hasWarmSet(policy) ? dueAfterMs(policy) : null,
-      nextBeat: peer => keeper.nextBeat(peer),
+      nextSitePoll: peer => keeper.nextSitePoll(peer),
       archives: new ColdArchives({
         ...host,
         store,
@@ -281,7 +282,7 @@ export class ColdComponents implements Service {
       });
     if (request.kind === 'beat') {
       const marksWakes = allServersSupport(node.topology, 'markedWakes');
-      return beatPageOf(await this.#changes(request.after, peer.site), peer.site, marksWakes);
+      return sitePollPageOf(await this.#changes(request.after, peer.site), peer.site, marksWakes);
     }
     if (request.kind === 'hand-over')
       return this.#encrypted.ask(this.#leaderOf(sysTenantId), 'cold.give', [peer.site, request]);

@@ -290,7 +290,7 @@ export class SiteComponents implements Service {
 
   /** Whether `user` is a site credential that has not been revoked. */
   async isPaired(user: string): Promise<boolean> {
-    // A paired site's beats call this twice a second, so the leader skips the encrypted request to itself.
+    // A paired site's polls call this twice a second, so the leader skips the encrypted request to itself.
     if (this.#control !== null && isSiteUser(user)) return this.#control.secretOf(user) !== null;
     return (await this.#secretOf(user)) !== null;
   }

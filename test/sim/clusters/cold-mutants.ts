@@ -27,7 +27,7 @@ export const coldMutants: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'the last beat of a silent site keeps covering its cold tenants',
+    'the last site poll of a silent site keeps covering its cold tenants',
     /^Z5: the closed SCN/,
     wrap(
       ColdTable.prototype,

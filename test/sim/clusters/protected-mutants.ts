@@ -20,7 +20,7 @@ export const protectedMutants: readonly Mutant[] = [
     seedsMax: 1,
   },
   {
-    mistake: 'a waking primary takes the lease of the last beat for expired',
+    mistake: 'a waking primary takes the lease of the last site poll for expired',
     patches: [
       wrap(
         PrimaryCore.prototype,

@@ -100,7 +100,9 @@ const disasters: Script = async (world, random, observer) => {
   for (const name of names) await mustKeep(world, a, name, 'X2');
 };
 
-/** A manual failover within the lease of the last beat, past a primary that has woken behind a partition. */
+/**
+ * A manual failover within the lease of the last site poll, past a primary that has woken behind a partition.
+ */
 const certified: Script = async (world, random) => {
   const { a, b, scheduler } = world;
   await protect(world, 'maximum-availability');
@@ -110,7 +112,7 @@ const certified: Script = async (world, random) => {
   const writing = world.write(a, 't0');
   await scheduler.sleep(random.between(2_000, 5_000));
   world.kill(a);
-  check(!(await writing), 'P1: a commit was acknowledged within the lease of a beat');
+  check(!(await writing), 'P1: a commit was acknowledged within the lease of a site poll');
   await world.changeRoles(b, { kind: 'failover' });
   await scheduler.sleep(2 * timeoutMs);
   for (const name of world.names) await mustKeep(world, b, name, 'P1');

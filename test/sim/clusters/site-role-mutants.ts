@@ -73,7 +73,7 @@ export const siteRoleMutants: readonly Mutant[] = [
     seedsMax,
   },
   {
-    mistake: 'the beat hides a failover order',
+    mistake: 'the site poll hides a failover order',
     patches: [
       wrap(
         ColdTable.prototype,

@@ -137,11 +137,14 @@ export class SiteRoles extends SimSites {
 
   async untilCold(): Promise<void> {
     for (const site of this.sites) await this.untilAll(site, 'are cold', ({ cold }) => cold === true);
-    // The next beat confirms the standbys' records.
+    // The next site poll confirms the standbys' records.
     await this.scheduler.sleep(2_000);
   }
 
-  /** Claims the epoch after the setup's in the archive, as a site that knows of no handover would. `via` only lends its store. */
+  /**
+   * Claims the epoch after the setup's in the archive, as a site that knows of no handover would. `via` only
+   * lends its store.
+   */
   async claimAsThirdSite(via: Site, name: string, owner = via): Promise<EpochFence> {
     const { incarnation } = await this.call<TenantInfo>(owner, 'tenant-show', { name });
     const { host } = must(via.servers[0]?.serving, 'a server').parts;

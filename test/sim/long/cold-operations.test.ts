@@ -80,7 +80,7 @@ test('a failover reports the same loss and last contact, however late the tenant
     await scheduler.sleep(20_000);
     world.kill(a);
     await scheduler.sleep(2_000);
-    const lastContact = must((await show(world, b, 't0')).standby?.lag.datumTime, 'the last beat');
+    const lastContact = must((await show(world, b, 't0')).standby?.lag.datumTime, 'the last site poll');
     const planned = { detail: 'no acknowledged commit is missing' };
     expect(await world.changeRoles(b, { kind: 'failover', planOnly: true })).toMatchObject([
       planned,

@@ -24,7 +24,7 @@ test('the standby of a dropped tenant does not wake a new tenant of that name', 
     expect(await show(world, a)).toMatchObject({ cold: true });
   }).run());
 
-test('a synchronous tenant stays warm without its standby, and another ships its log without a beat', () =>
+test('a synchronous tenant stays warm without its standby, and another ships its log without a site poll', () =>
   new SiteRoles({ tenants: 2, cools: true }, async world => {
     const { a, b, scheduler } = world;
     await world.call(a, 'tenant-protection', { name: 't1', mode: 'maximum-availability' });
@@ -39,12 +39,12 @@ test('a synchronous tenant stays warm without its standby, and another ships its
     expect(primary).toMatchObject({ cold: true, followers: [{ connected: false }] });
     expect(primary.followers[0].ackedLsn).toBeLessThan(primary.log.endLsn);
 
-    const noBeat = wrap(
+    const noSitePoll = wrap(
       ColdKeeper.prototype,
       it => it.askSite,
       (_real, address) => Promise.reject(new ObError('OBS_PEER_UNREACHABLE', { address, why: 'a test' })),
     );
-    onTestFinished(applyPatches([noBeat]));
+    onTestFinished(applyPatches([noSitePoll]));
     await world.start(b);
     await world.eventually(
       't0 is shipped',

@@ -1,10 +1,11 @@
 /**
- * Cold records in the sys tenant: late writes, clearances, earlier releases, and the beat between two tables.
+ * Cold records in the sys tenant: late writes, clearances, earlier releases, and the site poll between two
+ * tables.
  */
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
 import { lsn, scn } from '../../../src/base/scalars.ts';
-import { Beat, beatPageOf } from '../../../src/ops/cold/beat.ts';
+import { SitePoll, sitePollPageOf } from '../../../src/ops/cold/site-poll.ts';
 import { nodeRandom } from '../../../src/platform/random.ts';
 import { ColdView } from '../../../src/replica/cold/view.ts';
 import { newPrimaryRow, type TenantRole } from '../../../src/role/row.ts';
@@ -39,10 +40,10 @@ async function site(role: TenantRole = 'PRIMARY', clock = new ManualClock()) {
   return { store, open, clock, id, row, intent, entry, entries, session: new SysSession(direct.engine) };
 }
 
-function beatOf({ cold: table }: SysTables, other: SysTables, clock: ManualClock): Beat {
+function sitePollOf({ cold: table }: SysTables, other: SysTables, clock: ManualClock): SitePoll {
   const view = new ColdView({ clock, read: after => table.changes(after), onRefresh: () => {} });
-  const ask = async (after: number) => beatPageOf(await other.cold.changes(after), 'other');
-  return new Beat({ clock, table, view, peer: 'other', ask, terms: () => null });
+  const ask = async (after: number) => sitePollPageOf(await other.cold.changes(after), 'other');
+  return new SitePoll({ clock, table, view, peer: 'other', ask, terms: () => null });
 }
 
 test('Z1: a confirmation that arrives after the next leader has begun does nothing, also to its record', async () => {
@@ -121,14 +122,14 @@ test('release 0.3.0 leads neither sys nor the tenant while a record exists', asy
 test('Z5: a standby is covered only while the record of its primary stands, and keeps that contact', async () => {
   const primary = await site();
   const { store, clock, id, entries } = await site('STANDBY', primary.clock);
-  const beat = beatOf(store, primary.store, clock);
-  await beat.round();
+  const poll = sitePollOf(store, primary.store, clock);
+  await poll.round();
   expect(await entries()).toMatchObject([{ isPending: true }]);
   await primary.store.cold.confirm([primary.entry]);
-  await beat.round();
+  await poll.round();
   const covered = { wall: clock.wall(), scn: (await primary.store.cold.thaw(primary.id))?.floor };
   clock.advance(1_000);
-  await beat.round();
+  await poll.round();
   expect(await entries()).toEqual([]);
   expect((await store.startState(id)).sourceEnd).toMatchObject(covered);
 });
@@ -137,13 +138,13 @@ test.for([
   ['is still cold', { hasServed: false, confirmedBy: 'other' }],
   ['has woken', null],
 ] as const)(
-  'after a restart, the beat answers the check only for a standby that is unchanged: it %s',
+  'after a restart, the site poll answers the check only for a standby that is unchanged: it %s',
   async ([state, clearance]) => {
     const [primary, standby] = [await site(), await site('STANDBY')];
     for (const { store, entry } of [primary, standby]) await store.cold.confirm([entry]);
     if (state === 'has woken') await standby.store.cold.thaw(standby.id);
     const restarted = await primary.open();
-    await beatOf(restarted, standby.store, primary.clock).round();
+    await sitePollOf(restarted, standby.store, primary.clock).round();
     expect(await restarted.cold.thaw(primary.id)).toMatchObject({ clearance });
   },
 );

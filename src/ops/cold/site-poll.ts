@@ -1,13 +1,13 @@
 /**
- * The beat: a root service follows the cold records of a paired site, and compares them with its own. A token
- * that stands there shows that the other copy has not changed. That keeps a cold standby current, and answers
- * a cold primary's restart check. Must never store a contact before the records that it does not cover are
- * dealt with (Z5).
+ * The site poll: a root service follows the cold records of a paired site, and compares them with its own. A
+ * token that stands there shows that the other copy has not changed. That keeps a cold standby current, and
+ * answers a cold primary's restart check. Must never store a contact before the records that it does not
+ * cover are dealt with (Z5).
  */
 import { z } from 'zod';
 import { ObError } from '../../base/errors.ts';
 import { scn } from '../../base/scalars.ts';
-import { beatTokensMax } from '../../replica/cold/limits.ts';
+import { sitePollTokensMax } from '../../replica/cold/limits.ts';
 import type { ColdView } from '../../replica/cold/view.ts';
 import { coldProtection } from '../../replica/leader/protection-messages.ts';
 import { momentOf } from '../../replica/moment.ts';
@@ -34,7 +34,7 @@ const pageSchema = z.object({
 });
 
 /** What one paired site may see of a page. */
-export const beatPageOf = (
+export const sitePollPageOf = (
   { entries, gone, cursor, head }: ColdPage,
   site: string,
   marksWakes: boolean,
@@ -76,13 +76,13 @@ function verdictOn(own: ColdEntry, remote: Remote | undefined, site: ColdSite): 
   return isDoubted ? 'doubt' : 'trust';
 }
 
-export interface BeatOptions extends ColdProtectorOptions {
+export interface SitePollOptions extends ColdProtectorOptions {
   readonly view: ColdView;
   readonly ask: (after: number) => Promise<unknown>;
 }
 
-export class Beat {
-  readonly #options: BeatOptions;
+export class SitePoll {
+  readonly #options: SitePollOptions;
   /** By the tenant's id at the other site. */
   readonly #remotes = new Map<number, Remote>();
   readonly #protector: ColdProtector;
@@ -93,7 +93,7 @@ export class Beat {
   /** Both cursors as of the last comparison. */
   #compared = '';
 
-  constructor(options: BeatOptions) {
+  constructor(options: SitePollOptions) {
     this.#options = options;
     this.#protector = new ColdProtector(options);
   }
@@ -107,7 +107,7 @@ export class Beat {
     for (;;) {
       const page = pageSchema.safeParse(await ask(this.#cursor)).data;
       const isStuck = page?.head === null && page.cursor <= this.#cursor;
-      if (page === undefined || isStuck || this.#remotes.size > beatTokensMax)
+      if (page === undefined || isStuck || this.#remotes.size > sitePollTokensMax)
         throw new ObError('OBS_PEER_PROTOCOL', {
           address: peer,
           what: 'its list of cold tenants is malformed',
