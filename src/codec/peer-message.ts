@@ -175,7 +175,10 @@ const subscribe = z.object({
   creditBytes: whole.max(peerCreditBytesMax),
   /** Omitted by a standby of an earlier release, which needs keep-alive entries. */
   canQuiesce: z.boolean().optional(),
-  /** A chunk need not end a quiet period: the standby applies later beats to the chunk's end. Since 0.5.0. */
+  /**
+   * A chunk need not end a quiet period: the standby applies later link heartbeats to the chunk's end. Since
+   * 0.5.0.
+   */
   staysQuiet: z.boolean().optional(),
 });
 /** Without `canQuiesce`, the source knows neither links nor `keep-awake`. */
@@ -195,8 +198,8 @@ const linkHello = z.object({ key: base64, isShared: z.boolean() });
 const quietStatement = z.object({ closedScn: whole.transform(scn), staleMicros: whole });
 export type QuietStatement = z.output<typeof quietStatement>;
 /** For the quiet subscriptions to primaries, and to standbys; null if there are none. */
-const linkBeat = z.object({ direct: quietStatement.nullable(), relayed: quietStatement.nullable() });
-export type LinkBeat = z.output<typeof linkBeat>;
+const linkHeartbeat = z.object({ direct: quietStatement.nullable(), relayed: quietStatement.nullable() });
+export type LinkHeartbeat = z.output<typeof linkHeartbeat>;
 const streamClosed = z.object({ stream: streamId });
 const move = z.object({ link: base64, stream: streamId });
 /** Bytes of the connections in a tunnel. A new number opens a connection, and null closes it. */
@@ -236,7 +239,7 @@ const jsonMessages = {
   'snapshot-end': { type: 33, shape: snapshotEnd, bytesMax: peerControlBytesMax },
   'link-ping': { type: 41, shape: empty, bytesMax: peerHandshakeFrameBytesMax },
   'link-alive': { type: 42, shape: empty, bytesMax: peerHandshakeFrameBytesMax },
-  'link-beat': { type: 43, shape: linkBeat, bytesMax: peerHandshakeFrameBytesMax },
+  'link-heartbeat': { type: 43, shape: linkHeartbeat, bytesMax: peerHandshakeFrameBytesMax },
   'stream-closed': { type: 44, shape: streamClosed, bytesMax: peerHandshakeFrameBytesMax },
   move: { type: 45, shape: move, bytesMax: peerHandshakeFrameBytesMax },
   moved: { type: 46, shape: moved, bytesMax: peerHandshakeFrameBytesMax },

@@ -62,15 +62,18 @@ export const sourceSilenceMicros = 3 * peerHeartbeatMs * 1_000;
 /** A tenant is idle when its closed SCN is this far past its last entry. */
 export const idleAfterMicros = 1_500_000;
 /**
- * A shared heartbeat omits a tenant whose closed SCN lags the clock by more than this. The limits are for a
+ * A link heartbeat omits a tenant whose closed SCN lags the clock by more than this. The limits are for a
  * primary and for a standby that is a source.
  */
 export const quietClosedLagMicrosMax = 1_000_000;
 export const quietRelayedLagMicrosMax = 3_000_000;
-/** Log that a subscription may send between two beats and stay quiet. */
-export const quietBytesPerBeatMax = 65_536;
-/** Subscriptions that one beat wakes because they lag. The beat states the lag of the others. */
-export const beatWakesMax = 32;
+/** Log that a subscription may send between two link heartbeats and stay quiet. */
+export const quietBytesPerHeartbeatMax = 65_536;
+/**
+ * Subscriptions that one link heartbeat wakes because they lag. The link heartbeat states the lag of the
+ * others.
+ */
+export const linkHeartbeatWakesMax = 32;
 /**
  * How many awake subscriptions of a shared link repeat an unchanged heartbeat every `peerHeartbeatMs`. If
  * there are more, they take turns.

@@ -473,7 +473,7 @@ export class StandbyPuller {
             wall: clock.wall(),
           }),
         onQuiet: () => this.#storeSourceEnd(this.#core.view().sourceEnd),
-        onBeat: (sourceEnd, staleMicros, wall) => {
+        onLinkHeartbeat: (sourceEnd, staleMicros, wall) => {
           if (this.#links.has(link)) take({ kind: 'still-quiet', link, sourceEnd, staleMicros, wall });
         },
         onEnded: error => this.#linkLost(link, error),

@@ -1,25 +1,25 @@
 /**
- * When the subscription of an idle tenant may go quiet, and what one beat of a shared link then states for
- * all quiet subscriptions on it: their logs still end where their last messages said. Pure.
+ * When the subscription of an idle tenant may go quiet, and what one heartbeat of a shared link then states
+ * for all quiet subscriptions on it: their logs still end where their last messages said. Pure.
  *
- * A beat states the worst value of any subscription that it covers. One that would make it much worse is
- * woken first, and sends heartbeats of its own. A beat wakes only a few for that, and none while most lag
- * (`base/outliers.ts`).
+ * A link heartbeat states the worst value of any subscription that it covers. One that would make it much
+ * worse is woken first, and sends heartbeats of its own. A link heartbeat wakes only a few for that, and none
+ * while most lag (`base/outliers.ts`).
  *
  * Must never state more than holds for each covered tenant, or cover one whose role or source has changed
  * (D8).
  */
 import { type Scn, scn, type WallMicros } from '../base/scalars.ts';
-import type { LinkBeat, QuietStatement } from '../codec/peer-message.ts';
+import type { LinkHeartbeat, QuietStatement } from '../codec/peer-message.ts';
 import {
-  beatWakesMax,
+  linkHeartbeatWakesMax,
   idleAfterMicros,
   quietClosedLagMicrosMax,
   quietRelayedLagMicrosMax,
   sourceSilenceMicros,
 } from './limits.ts';
 
-/** The state of a source tenant that each beat reads. The calls must be cheap. */
+/** The state of a source tenant that each link heartbeat reads. The calls must be cheap. */
 export interface QuietSource {
   /** The revision changes whenever a standby must be notified of something. */
   revision(): number;
@@ -39,15 +39,18 @@ export interface QuietPromise {
 /** The clock has moved on for some time without a log entry. */
 export const isIdle = (lastScn: Scn, closedScn: Scn): boolean => closedScn - lastScn >= idleAfterMicros;
 
-/** Builds one beat. Relaying standbys are always a little stale, so they are stated apart from primaries. */
-export class BeatBuilder {
+/**
+ * Builds one link heartbeat. Relaying standbys are always a little stale, so they are stated apart from
+ * primaries.
+ */
+export class LinkHeartbeatBuilder {
   readonly #wall: WallMicros;
   readonly #direct = { closedScn: Number.POSITIVE_INFINITY, staleMicros: 0 };
   readonly #relayed = { closedScn: Number.POSITIVE_INFINITY, staleMicros: 0 };
   readonly #wakesMax: number;
   #lagging = 0;
 
-  constructor(wall: WallMicros, wakesMax = beatWakesMax) {
+  constructor(wall: WallMicros, wakesMax = linkHeartbeatWakesMax) {
     this.#wall = wall;
     this.#wakesMax = wakesMax;
   }
@@ -72,7 +75,7 @@ export class BeatBuilder {
     return closedScn;
   }
 
-  beat(): LinkBeat {
+  build(): LinkHeartbeat {
     return { direct: statementOf(this.#direct), relayed: statementOf(this.#relayed) };
   }
 }
@@ -85,6 +88,6 @@ const statementOf = ({
   staleMicros: number;
 }): QuietStatement | null => (Number.isFinite(closedScn) ? { closedScn: scn(closedScn), staleMicros } : null);
 
-/** What a beat states for a subscription that went quiet before it. */
-export const statementFor = (beat: LinkBeat, isRelayed: boolean): QuietStatement | null =>
-  isRelayed ? beat.relayed : beat.direct;
+/** What a link heartbeat states for a subscription that went quiet before it. */
+export const statementFor = (heartbeat: LinkHeartbeat, isRelayed: boolean): QuietStatement | null =>
+  isRelayed ? heartbeat.relayed : heartbeat.direct;

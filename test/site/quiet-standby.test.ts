@@ -20,16 +20,16 @@ async function startSite(options: NodesOptions): Promise<TenantNodes> {
 }
 
 async function startSites(standby: NodesOptions = {}) {
-  const beats = vi.spyOn(Subscription.prototype, 'joinBeat');
-  onTestFinished(() => beats.mockRestore());
+  const joins = vi.spyOn(Subscription.prototype, 'joinLinkHeartbeat');
+  onTestFinished(() => joins.mockRestore());
   const here = await startSite({ site: 'here' });
   const primary = await here.writable();
   await run(primary, 'CREATE TABLE t (id INTEGER PRIMARY KEY)');
   const there = await startSite({ site: 'there', standbyOf: here, ...standby });
-  /** Resolves when that many subscriptions are covered by beats. */
+  /** Resolves when that many subscriptions are covered by link heartbeats. */
   const quiet = (count = 1): Promise<void> => {
-    beats.mockClear();
-    return here.until('quiet subscriptions', () => new Set(beats.mock.contexts).size >= count);
+    joins.mockClear();
+    return here.until('quiet subscriptions', () => new Set(joins.mock.contexts).size >= count);
   };
   return { here, there, primary, standby: await there.led(), quiet };
 }

@@ -17,7 +17,7 @@ import type { FollowerView, PeerIdentity } from './peer-tenant.ts';
 export interface FollowerSession {
   /** Closes the connection and sends the reason. */
   dismiss(why: string): void;
-  /** A quiet follower sends no acknowledgements: reports the last beat in their place. */
+  /** A quiet follower sends no acknowledgements: reports the last link heartbeat in their place. */
   refresh(): void;
 }
 

@@ -78,7 +78,7 @@ export class PeerConnection {
     this.#onQuietChange = listener;
   }
 
-  /** Reports the last beat to a quiet subscription's `onBeat`. */
+  /** Reports the last link heartbeat to a quiet subscription's `onLinkHeartbeat`. */
   refresh(): void {
     this.#stream?.refresh();
   }

@@ -16,7 +16,7 @@ import { moveRetryMs, sharedLinkBytesMax } from '../limits.ts';
 import { isIdle, statementFor } from '../quiet-rule.ts';
 import { TransitMeter } from '../transit-meter.ts';
 import type { SessionChannel } from './session-channel.ts';
-import type { HeardBeat, SourceLink } from './source-link.ts';
+import type { DatedLinkHeartbeat, SourceLink } from './source-link.ts';
 
 /** A source's log end, and how long the primary may have continued beyond it when the report arrives. */
 export interface SourceDatum {
@@ -36,7 +36,7 @@ export interface SubscriptionEvents {
    * Reports that a shared heartbeat confirmed this stream's last heartbeat as of `wall`. Called on `refresh`,
    * and before the quiet period ends.
    */
-  onBeat?(end: ClosedEnd, staleMicros: number, wall: WallMicros): void;
+  onLinkHeartbeat?(end: ClosedEnd, staleMicros: number, wall: WallMicros): void;
   /** Called once, when the source refuses or times out, or the connection closes. */
   onEnded(error: ObError): void;
 }
@@ -52,11 +52,11 @@ export interface ServerLinks {
 }
 
 interface Quiet {
-  /** The end of the log that has arrived, which every later beat confirms. */
+  /** The end of the log that has arrived, which every later link heartbeat confirms. */
   end: ClosedEnd;
   readonly isRelayed: boolean;
-  /** The last beat that was reported, or that came too early to cover this subscription. */
-  seen: HeardBeat | null;
+  /** The last link heartbeat that was reported, or that came too early to cover this subscription. */
+  seen: DatedLinkHeartbeat | null;
 }
 
 export class PullStream {
@@ -108,13 +108,14 @@ export class PullStream {
   /** Adds its time on the way to the age of a report that has just arrived. */
   dated(end: LogPosition, staleMicros: number, hasLog: boolean): Omit<SourceDatum, 'epoch'> {
     const now = this.#clock.now();
-    const beat = this.#shared?.beat ?? null;
-    if (beat !== null) this.transit.answered(now - Math.abs(this.#clock.wall() - beat.wall) / 1_000);
+    const heartbeat = this.#shared?.heartbeat ?? null;
+    if (heartbeat !== null)
+      this.transit.answered(now - Math.abs(this.#clock.wall() - heartbeat.wall) / 1_000);
     return { end, staleMicros: staleMicros + this.transit.delayMicros(end.scn + staleMicros, now, hasLog) };
   }
 
   chunk({ chunk, sourceEnd, staleMicros }: PeerMessageOf<'chunk'>): void {
-    // A beat that came before this chunk says nothing about its end.
+    // A link heartbeat that came before this chunk says nothing about its end.
     this.refresh();
     if (this.#quiet !== null) this.#quiet.end = chunk.end;
     this.#received = chunk.end;
@@ -132,26 +133,26 @@ export class PullStream {
     this.#shareIfIdle(sourceEnd);
   }
 
-  /** The source's last heartbeat: from here on, the beats of the shared link repeat it. */
+  /** The source's last heartbeat: from here on, the heartbeats of the shared link repeat it. */
   quiet({ sourceEnd, isRelayed, peer }: PeerMessageOf<'quiet'>): void {
     this.heartbeat({ sourceEnd, staleMicros: peer.staleMicros, epoch: peer.roleEpoch });
     if (this.#shared === null || !this.#channel.open) return;
-    this.#quiet = { end: sourceEnd, isRelayed, seen: this.#shared.beat };
+    this.#quiet = { end: sourceEnd, isRelayed, seen: this.#shared.heartbeat };
     this.#sharedBytes = 0;
     this.#events.onQuiet?.();
   }
 
-  /** Reports the link's last beat, if it is new and covers this subscription. */
+  /** Reports the link's last heartbeat, if it is new and covers this subscription. */
   refresh(): void {
     const quiet = this.#quiet;
-    const beat = this.#shared?.beat ?? null;
-    if (quiet === null || beat === null || beat === quiet.seen) return;
-    quiet.seen = beat;
-    const stated = statementFor(beat, quiet.isRelayed);
+    const heartbeat = this.#shared?.heartbeat ?? null;
+    if (quiet === null || heartbeat === null || heartbeat === quiet.seen) return;
+    quiet.seen = heartbeat;
+    const stated = statementFor(heartbeat, quiet.isRelayed);
     if (stated === null) return;
     const end = { lsn: quiet.end.lsn, scn: laterScn(quiet.end.scn, stated.closedScn) };
     this.sourceScn = end.scn;
-    this.#events.onBeat?.(end, stated.staleMicros, beat.wall);
+    this.#events.onLinkHeartbeat?.(end, stated.staleMicros, heartbeat.wall);
   }
 
   end(error: ObError): void {

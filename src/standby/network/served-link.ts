@@ -1,21 +1,21 @@
 /**
- * The source's end of a link. It answers each ping with one beat for all quiet subscriptions.
+ * The source's end of a link. It answers each ping with one link heartbeat for all quiet subscriptions.
  *
- * A subscription that the beat cannot cover is woken first. Its heartbeat then precedes the beat on the same
- * connection, so the standby never applies a beat to it (D8).
+ * A subscription that the link heartbeat cannot cover is woken first. Its heartbeat then precedes the link
+ * heartbeat on the same connection, so the standby never applies a link heartbeat to it (D8).
  */
 import { areOutliers } from '../../base/outliers.ts';
 import type { WallMicros } from '../../base/scalars.ts';
 import type { PeerMessage } from '../../codec/peer-message.ts';
 import type { Clock } from '../../platform/clock.ts';
-import { beatWakesMax } from '../limits.ts';
-import { BeatBuilder } from '../quiet-rule.ts';
+import { linkHeartbeatWakesMax } from '../limits.ts';
+import { LinkHeartbeatBuilder } from '../quiet-rule.ts';
 import { Link, type LinkStream, type StreamOwner } from './link.ts';
 import type { PeerChannel } from './peer-channel.ts';
 
 export interface QuietSubscription {
-  /** Adds itself to the beat, or wakes. */
-  joinBeat(beat: BeatBuilder): void;
+  /** Adds itself to the link heartbeat, or wakes. */
+  joinLinkHeartbeat(builder: LinkHeartbeatBuilder): void;
   wake(): void;
 }
 
@@ -43,7 +43,7 @@ export class ServedLink extends Link {
     this.#pingedAt = options.clock.wall();
   }
 
-  /** When the standby's server last asked for a beat. */
+  /** When the standby's server last asked for a link heartbeat. */
   get pingedAt(): WallMicros {
     return this.#pingedAt;
   }
@@ -64,16 +64,16 @@ export class ServedLink extends Link {
     if (advertised !== this.#advertised) for (const subscription of this.quiet) subscription.wake();
     this.#advertised = advertised;
     this.#pingedAt = this.clock.wall();
-    let beat = this.#collectBeat(0);
-    if (beat.lagging > 0 && areOutliers(beat.lagging, this.quiet.size, beatWakesMax))
-      beat = this.#collectBeat(beatWakesMax);
-    this.send({ kind: 'link-beat', ...beat.beat() });
+    let builder = this.#collectHeartbeat(0);
+    if (builder.lagging > 0 && areOutliers(builder.lagging, this.quiet.size, linkHeartbeatWakesMax))
+      builder = this.#collectHeartbeat(linkHeartbeatWakesMax);
+    this.send({ kind: 'link-heartbeat', ...builder.build() });
     return true;
   }
 
-  #collectBeat(wakesMax: number): BeatBuilder {
-    const beat = new BeatBuilder(this.#pingedAt, wakesMax);
-    for (const subscription of this.quiet) subscription.joinBeat(beat);
-    return beat;
+  #collectHeartbeat(wakesMax: number): LinkHeartbeatBuilder {
+    const builder = new LinkHeartbeatBuilder(this.#pingedAt, wakesMax);
+    for (const subscription of this.quiet) subscription.joinLinkHeartbeat(builder);
+    return builder;
   }
 }

@@ -1,12 +1,12 @@
 /**
- * The standby's end of a link. It pings the source and keeps the last beat, which quiet subscriptions read
- * when a caller asks for their lag. A beat is dated by its ping, so neither a queue on the way nor the
- * source's clock makes it look newer.
+ * The standby's end of a link. It pings the source and keeps the last link heartbeat, which quiet
+ * subscriptions read when a caller asks for their lag. A link heartbeat is dated by its ping, so neither a
+ * queue on the way nor the source's clock makes it look newer.
  */
 import type { NetAddress } from '../../base/address.ts';
 import { ObError } from '../../base/errors.ts';
 import type { WallMicros } from '../../base/scalars.ts';
-import type { LinkBeat, PeerMessage } from '../../codec/peer-message.ts';
+import type { LinkHeartbeat, PeerMessage } from '../../codec/peer-message.ts';
 import type { Clock } from '../../platform/clock.ts';
 import type { ClientTls, Net } from '../../platform/net.ts';
 import type { Random } from '../../platform/random.ts';
@@ -15,7 +15,7 @@ import { beginKeyExchange, Link, type LinkStream, type StreamOwner } from './lin
 import { notConnected, shown } from './login-failure.ts';
 import { PeerChannel } from './peer-channel.ts';
 
-export interface HeardBeat extends LinkBeat {
+export interface DatedLinkHeartbeat extends LinkHeartbeat {
   /** The time at which its ping was sent. */
   readonly wall: WallMicros;
 }
@@ -29,7 +29,7 @@ export interface SourceLinkOptions {
 }
 
 export class SourceLink extends Link {
-  #beat: HeardBeat | null = null;
+  #heartbeat: DatedLinkHeartbeat | null = null;
   #pingedAt: WallMicros | null = null;
   #lastStream = 0;
 
@@ -75,9 +75,9 @@ export class SourceLink extends Link {
     return opened.promise.finally(() => timer.cancel());
   }
 
-  /** The last beat; a new object for each. */
-  get beat(): HeardBeat | null {
-    return this.#beat;
+  /** The last link heartbeat; a new object for each. */
+  get heartbeat(): DatedLinkHeartbeat | null {
+    return this.#heartbeat;
   }
 
   openStream(owner: StreamOwner): LinkStream | undefined {
@@ -87,9 +87,9 @@ export class SourceLink extends Link {
 
   protected take(message: PeerMessage): boolean {
     const wall = this.#pingedAt;
-    if (message.kind !== 'link-beat' || wall === null) return false;
+    if (message.kind !== 'link-heartbeat' || wall === null) return false;
     this.#pingedAt = null;
-    this.#beat = { direct: message.direct, relayed: message.relayed, wall };
+    this.#heartbeat = { direct: message.direct, relayed: message.relayed, wall };
     return true;
   }
 
@@ -99,7 +99,7 @@ export class SourceLink extends Link {
       this.#pingedAt = this.clock.wall();
       this.send({ kind: 'link-ping' });
     } else {
-      // The beat may be queued behind log, and the source must not assume that this end is down.
+      // The link heartbeat may be queued behind log, and the source must not assume that this end is down.
       this.send({ kind: 'link-alive' });
     }
   }

@@ -7,10 +7,10 @@
  * Only committed bytes are ever sent (D1). Log for a standby that is far behind is compressed first, on the
  * thread pool.
  *
- * On a shared link, the subscription of an idle tenant goes quiet: it has no timer, and the link's beats
+ * On a shared link, the subscription of an idle tenant goes quiet: it has no timer, and the link's heartbeats
  * replace its heartbeats. It wakes with a heartbeat as soon as they can no longer cover it (D8). A small
- * commit leaves it quiet if the log is sent at once, because the chunk then precedes the next beat on the
- * link.
+ * commit leaves it quiet if the log is sent at once, because the chunk then precedes the next link heartbeat
+ * on the link.
  */
 import { compressIfSmaller } from '../../archive/compression.ts';
 import { ObError } from '../../base/errors.ts';
@@ -24,10 +24,10 @@ import {
   compressedBacklogBytesMin,
   peerChunkBytes,
   peerHeartbeatMs,
-  quietBytesPerBeatMax,
+  quietBytesPerHeartbeatMax,
   stalledHeartbeatsMax,
 } from '../limits.ts';
-import { BeatBuilder, isIdle, type QuietPromise, type QuietSource } from '../quiet-rule.ts';
+import { LinkHeartbeatBuilder, isIdle, type QuietPromise, type QuietSource } from '../quiet-rule.ts';
 import type { PeerTenantState } from './peer-tenant.ts';
 import type { QuietSubscription, ServedLink } from './served-link.ts';
 import type { SessionChannel } from './session-channel.ts';
@@ -57,11 +57,11 @@ export interface SubscriptionOptions {
 
 interface Quiet extends QuietPromise {
   readonly source: QuietSource;
-  /** The closed SCN as of the last beat, and whether it has been passed to `onClosed`. */
+  /** The closed SCN as of the last link heartbeat, and whether it has been passed to `onClosed`. */
   closedScn: Scn;
   isReported: boolean;
-  /** The end of the log at the last beat. */
-  beatLsn: Lsn;
+  /** The end of the log at the last link heartbeat. */
+  coveredLsn: Lsn;
 }
 
 export class Subscription implements QuietSubscription {
@@ -108,20 +108,20 @@ export class Subscription implements QuietSubscription {
     this.#goQuiet();
   }
 
-  joinBeat(beat: BeatBuilder): void {
+  joinLinkHeartbeat(builder: LinkHeartbeatBuilder): void {
     const quiet = this.#quiet;
     if (quiet === null) return;
-    const closedScn = beat.cover(quiet.source, quiet);
+    const closedScn = builder.cover(quiet.source, quiet);
     if (closedScn === null) {
       this.wake();
       return;
     }
     quiet.closedScn = closedScn;
     quiet.isReported = false;
-    quiet.beatLsn = this.#next;
+    quiet.coveredLsn = this.#next;
   }
 
-  /** Reports the last beat, if that is new. */
+  /** Reports the last link heartbeat, if that is new. */
   refresh(): void {
     const quiet = this.#quiet;
     if (quiet === null || quiet.isReported) return;
@@ -148,7 +148,7 @@ export class Subscription implements QuietSubscription {
     try {
       if (this.#quiet !== null) this.#beforeQuietSend(this.#quiet);
       this.#sendCommitted();
-      // Log that waits for credit or for the disk has not been sent, so no later beat may cover it.
+      // Log that waits for credit or for the disk has not been sent, so no later link heartbeat may cover it.
       if (this.#quiet !== null && this.#options.log.state().end.lsn !== this.#next) this.wake();
     } catch (error) {
       this.#fail(error);
@@ -156,11 +156,11 @@ export class Subscription implements QuietSubscription {
   }
 
   /** Wakes the subscription if its log has grown, unless the new log may be sent within the quiet period. */
-  #beforeQuietSend({ source, revision, isRelayed, beatLsn }: Quiet): void {
+  #beforeQuietSend({ source, revision, isRelayed, coveredLsn }: Quiet): void {
     const { log, staysQuiet } = this.#options;
     const end = log.state().end.lsn;
     if (end === this.#next) return;
-    const isSmall = end > this.#next && end - beatLsn <= quietBytesPerBeatMax;
+    const isSmall = end > this.#next && end - coveredLsn <= quietBytesPerHeartbeatMax;
     const mayStay = staysQuiet === true && isSmall && !isRelayed && source.isAsynchronous();
     if (mayStay && source.revision() === revision) this.refresh();
     else this.wake();
@@ -274,14 +274,14 @@ export class Subscription implements QuietSubscription {
     if (refusal() !== null) return false;
     const peer = quiet.describe();
     const isRelayed = peer.role !== 'PRIMARY';
-    const closedScn = new BeatBuilder(clock.wall()).cover(source, { revision, isRelayed });
+    const closedScn = new LinkHeartbeatBuilder(clock.wall()).cover(source, { revision, isRelayed });
     if (closedScn === null) return false;
     this.#heartbeat?.cancel();
     this.#heartbeat = null;
     this.#toldEpoch = peer.roleEpoch;
     this.#isStalled = false;
     this.#sentSinceHeartbeat = false;
-    this.#quiet = { source, revision, isRelayed, closedScn, isReported: true, beatLsn: end.lsn };
+    this.#quiet = { source, revision, isRelayed, closedScn, isReported: true, coveredLsn: end.lsn };
     link.quiet.add(this);
     channel.send({ kind: 'quiet', sourceEnd: withClosed(end, closedScn), isRelayed, peer });
     return true;

@@ -15,7 +15,7 @@ import { ColdSites } from './cold-sites.ts';
 
 /**
  * `entry` counts each log entry once, and `call` is a request between the servers of a site. `siteMessage`
- * leaves out the beats of the shared link, whose number does not depend on the tenants.
+ * leaves out the heartbeats of the shared link, whose number does not depend on the tenants.
  * `heartbeat` renews the lease between two servers, at a fixed pace.
  * `scrub` has the worker requests of each server's rotation, which has a fixed pace.
  * `watermark` has the archive requests of each server's watermark writer, whose pace is fixed too.
@@ -186,7 +186,7 @@ export class OrdinaryDay extends ColdSites {
         it => it.send,
         counting('siteMessage', frame => {
           const message = frame.kind === 'carried' ? frame.message : frame;
-          if (message.kind === 'link-ping' || message.kind === 'link-beat') return null;
+          if (message.kind === 'link-ping' || message.kind === 'link-heartbeat') return null;
           return message.kind === 'control' ? message.op : message.kind;
         }),
       ),

@@ -1,13 +1,13 @@
 /** Mistakes in the rules for idle tenants' standbys. */
 import { must } from '../../../src/base/assert.ts';
 import { lsn, scn } from '../../../src/base/scalars.ts';
-import type { LinkBeat, QuietStatement } from '../../../src/codec/peer-message.ts';
+import type { LinkHeartbeat, QuietStatement } from '../../../src/codec/peer-message.ts';
 import type { Clock } from '../../../src/platform/clock.ts';
 import { ClosedEnds } from '../../../src/standby/closed-scn.ts';
 import { PullStream } from '../../../src/standby/network/pull-stream.ts';
-import { type HeardBeat, SourceLink } from '../../../src/standby/network/source-link.ts';
+import { type DatedLinkHeartbeat, SourceLink } from '../../../src/standby/network/source-link.ts';
 import { Subscription } from '../../../src/standby/network/subscription.ts';
-import { BeatBuilder } from '../../../src/standby/quiet-rule.ts';
+import { LinkHeartbeatBuilder } from '../../../src/standby/quiet-rule.ts';
 import { TransitMeter } from '../../../src/standby/transit-meter.ts';
 import type { Mutant } from '../mutation.ts';
 import { during, misreport, wrap } from '../patch.ts';
@@ -16,21 +16,21 @@ import { QuietWorld } from './world.ts';
 
 let clock: Clock | undefined;
 let isReadingDisk = false;
-const redated = new WeakMap<HeardBeat, HeardBeat>();
-const latestScns = new WeakMap<BeatBuilder, Partial<Record<keyof LinkBeat, number>>>();
+const redated = new WeakMap<DatedLinkHeartbeat, DatedLinkHeartbeat>();
+const latestScns = new WeakMap<LinkHeartbeatBuilder, Partial<Record<keyof LinkHeartbeat, number>>>();
 
 const restate = (statement: QuietStatement | null, change: Partial<QuietStatement>) =>
   statement && { ...statement, ...change };
 
 const mutants: readonly Mutant[] = [
   {
-    mistake: 'a beat covers a tenant that has lost its lease',
+    mistake: 'a link heartbeat covers a tenant that has lost its lease',
     patches: [
       during(
         Subscription.prototype,
-        it => it.joinBeat,
+        it => it.joinLinkHeartbeat,
         wrap(
-          BeatBuilder.prototype,
+          LinkHeartbeatBuilder.prototype,
           it => it.cover,
           (real, source, promise) => real(source, promise) ?? source.closedScn(),
         ),
@@ -40,10 +40,10 @@ const mutants: readonly Mutant[] = [
     seed: 6,
   },
   {
-    mistake: 'a beat covers a tenant whose description has changed',
+    mistake: 'a link heartbeat covers a tenant whose description has changed',
     patches: [
       wrap(
-        BeatBuilder.prototype,
+        LinkHeartbeatBuilder.prototype,
         it => it.cover,
         (real, source, promise) => real(source, { ...promise, revision: source.revision() }),
       ),
@@ -52,10 +52,10 @@ const mutants: readonly Mutant[] = [
     seed: 5,
   },
   {
-    mistake: 'a beat states the closed SCN of the most current tenant',
+    mistake: 'a link heartbeat states the closed SCN of the most current tenant',
     patches: [
       wrap(
-        BeatBuilder.prototype,
+        LinkHeartbeatBuilder.prototype,
         it => it.cover,
         function (real, source, promise) {
           const closedScn = real(source, promise);
@@ -66,14 +66,14 @@ const mutants: readonly Mutant[] = [
         },
       ),
       wrap(
-        BeatBuilder.prototype,
-        it => it.beat,
+        LinkHeartbeatBuilder.prototype,
+        it => it.build,
         function (real) {
-          const beat = real();
+          const heartbeat = real();
           const { direct = 0, relayed = 0 } = latestScns.get(this) ?? {};
           return {
-            direct: restate(beat.direct, { closedScn: scn(direct) }),
-            relayed: restate(beat.relayed, { closedScn: scn(relayed) }),
+            direct: restate(heartbeat.direct, { closedScn: scn(direct) }),
+            relayed: restate(heartbeat.relayed, { closedScn: scn(relayed) }),
           };
         },
       ),
@@ -82,14 +82,14 @@ const mutants: readonly Mutant[] = [
     seed: 7,
   },
   {
-    mistake: 'a beat leaves out how stale a relaying standby is',
+    mistake: 'a link heartbeat leaves out how stale a relaying standby is',
     patches: [
       wrap(
-        BeatBuilder.prototype,
-        it => it.beat,
+        LinkHeartbeatBuilder.prototype,
+        it => it.build,
         real => {
-          const beat = real();
-          return { ...beat, relayed: restate(beat.relayed, { staleMicros: 0 }) };
+          const heartbeat = real();
+          return { ...heartbeat, relayed: restate(heartbeat.relayed, { staleMicros: 0 }) };
         },
       ),
     ],
@@ -97,9 +97,9 @@ const mutants: readonly Mutant[] = [
     seed: 1,
   },
   {
-    mistake: 'a quiet standby is dated by the clock, not by the last beat',
+    mistake: 'a quiet standby is dated by the clock, not by the last link heartbeat',
     patches: [
-      // Every beat is heard again, with the present time, whenever a subscription looks at it.
+      // Every link heartbeat is heard again, with the present time, whenever a subscription looks at it.
       wrap(
         QuietWorld.prototype,
         it => it.run,
@@ -113,12 +113,12 @@ const mutants: readonly Mutant[] = [
         it => it.refresh,
         misreport(
           SourceLink.prototype,
-          it => it.beat,
-          beat => {
+          it => it.heartbeat,
+          heartbeat => {
             const wall = must(clock, 'a clock').wall();
-            if (beat === null || beat.wall === wall) return beat;
-            if (redated.get(beat)?.wall !== wall) redated.set(beat, { ...beat, wall });
-            return must(redated.get(beat), 'a beat');
+            if (heartbeat === null || heartbeat.wall === wall) return heartbeat;
+            if (redated.get(heartbeat)?.wall !== wall) redated.set(heartbeat, { ...heartbeat, wall });
+            return must(redated.get(heartbeat), 'a heartbeat');
           },
         ),
       ),
@@ -163,7 +163,7 @@ const mutants: readonly Mutant[] = [
     mistake: 'an idle subscription never goes quiet',
     patches: [
       wrap(
-        BeatBuilder.prototype,
+        LinkHeartbeatBuilder.prototype,
         it => it.cover,
         () => null,
       ),

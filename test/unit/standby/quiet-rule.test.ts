@@ -1,22 +1,22 @@
-/** Beats and heartbeats when all leaders of a server lag at once. */
+/** Heartbeats of links and of subscriptions when all leaders of a server lag at once. */
 import { expect, test } from 'vitest';
-import { beatWakesMax, peerHeartbeatMs, stalledHeartbeatsMax } from '../../../src/standby/limits.ts';
+import { linkHeartbeatWakesMax, peerHeartbeatMs, stalledHeartbeatsMax } from '../../../src/standby/limits.ts';
 import { ServedLink } from '../../../src/standby/network/served-link.ts';
 import { Subscription } from '../../../src/standby/network/subscription.ts';
-import { BeatBuilder } from '../../../src/standby/quiet-rule.ts';
+import { LinkHeartbeatBuilder } from '../../../src/standby/quiet-rule.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 
-test('a beat wakes a few lagging subscriptions and every changed one, and states the lag of the rest', () => {
-  const beat = new BeatBuilder(9_000_000);
+test('a link heartbeat wakes a few lagging subscriptions and every changed one, and states the lag of the rest', () => {
+  const builder = new LinkHeartbeatBuilder(9_000_000);
   const cover = revision =>
-    beat.cover(
+    builder.cover(
       { revision: () => revision, closedScn: () => 1_000_000, staleMicros: () => 7 },
       { revision: 1, isRelayed: false },
     );
   const woken = Array.from({ length: 1_000 }, () => cover(1)).filter(closedScn => closedScn === null);
-  expect(woken).toHaveLength(beatWakesMax);
+  expect(woken).toHaveLength(linkHeartbeatWakesMax);
   expect(cover(2)).toBeNull();
-  expect(beat.beat().direct).toEqual({ closedScn: 1_000_000, staleMicros: 7 });
+  expect(builder.build().direct).toEqual({ closedScn: 1_000_000, staleMicros: 7 });
 });
 
 test.each([
@@ -24,22 +24,22 @@ test.each([
   ['a minority that lags is woken', 100, 100],
 ])('%s, however long it lasts', (_, lagging, woken) => {
   const clock = new ManualClock();
-  const beats = [];
-  const channel = { send: beat => beats.push(beat) };
+  const heartbeats = [];
+  const channel = { send: heartbeat => heartbeats.push(heartbeat) };
   const link = new ServedLink({ channel, clock, id: 'l', isShared: true, advertise: () => null });
   const stalledAt = clock.wall() - 5_000_000;
   for (let index = 0; index < 1_000; index += 1) {
     const closedScn = () => (index < lagging ? stalledAt : clock.wall());
     const source = { revision: () => 1, closedScn, staleMicros: () => 0 };
     const subscription = {
-      joinBeat: beat =>
-        beat.cover(source, { revision: 1, isRelayed: false }) ?? link.quiet.delete(subscription),
+      joinLinkHeartbeat: builder =>
+        builder.cover(source, { revision: 1, isRelayed: false }) ?? link.quiet.delete(subscription),
     };
     link.quiet.add(subscription);
   }
   for (let ping = 0; ping < 100; ping += 1) link.message({ kind: 'link-ping' });
   expect(1_000 - link.quiet.size).toBe(woken);
-  expect(beats.at(-1).direct.closedScn).toBe(woken === 0 ? stalledAt : clock.wall());
+  expect(heartbeats.at(-1).direct.closedScn).toBe(woken === 0 ? stalledAt : clock.wall());
 });
 
 test('on a crowded link, heartbeats without news take turns', () => {
