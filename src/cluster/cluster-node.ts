@@ -84,7 +84,7 @@ export class ClusterNode {
   #timer: Timer | null = null;
   #problem: string | null = 'no response from the root service yet';
   /** A scheduled heartbeat is awaiting its response. */
-  #isBeating = false;
+  #isSendingHeartbeat = false;
   /** Another heartbeat must follow the current one at once. */
   #isHurried = false;
   #stopped = false;
@@ -195,14 +195,14 @@ export class ClusterNode {
   /** Returns the root service's current topology, or the local copy if it is unreachable. */
   async freshTopology(): Promise<Topology | null> {
     if (this.#root !== null) return this.#root.rootState.topology;
-    await this.#beat();
+    await this.#sendHeartbeat();
     return this.topology;
   }
 
   /** Reports this server's addresses now. Waits for the result only if the root service is here. */
   async report(): Promise<void> {
     if (this.#root === null) this.#hurry();
-    else await this.#beat();
+    else await this.#sendHeartbeat();
   }
 
   /** Throws OBS_SERVER_NO_SUCH_TENANT, or OBS_CLUSTER_NO_LEADER if the root service cannot be asked. */
@@ -243,9 +243,9 @@ export class ClusterNode {
 
   #schedule(ms: number): void {
     this.#timer = this.#options.clock.after(ms, () => {
-      this.#isBeating = true;
-      this.#beat().then(() => {
-        this.#isBeating = false;
+      this.#isSendingHeartbeat = true;
+      this.#sendHeartbeat().then(() => {
+        this.#isSendingHeartbeat = false;
         const isHurried = this.#isHurried;
         this.#isHurried = false;
         if (!this.#stopped) this.#schedule(isHurried ? 0 : heartbeatMs);
@@ -256,7 +256,7 @@ export class ClusterNode {
   /** Sends the next heartbeat at once, or directly after the one in progress. */
   #hurry(): void {
     if (this.#stopped) return;
-    if (this.#isBeating) {
+    if (this.#isSendingHeartbeat) {
       this.#isHurried = true;
       return;
     }
@@ -264,22 +264,22 @@ export class ClusterNode {
     this.#schedule(0);
   }
 
-  async #beat(): Promise<void> {
+  async #sendHeartbeat(): Promise<void> {
     const { description, leaseMs } = this.#options;
     await this.#lookAtDisk();
     for (const id of this.#takeChanged()) {
       this.#sender.mayHaveChanged(id);
       this.#unplaced.add(id);
     }
-    const beat = { server: description(), leaseMs, events: this.#watch.events };
+    const heartbeat = { server: description(), leaseMs, events: this.#watch.events };
     const options = { findMs: 0, timeoutMs: rootCallMs, repeatable: true };
     try {
       await this.#sender.send(
         (op, body) => this.leaders.ask(sysTenant.id, 'the root service', op, body, options),
-        beat,
+        heartbeat,
       );
       this.#problem = null;
-      this.#watch.forgetEvents(beat.events);
+      this.#watch.forgetEvents(heartbeat.events);
       this.#take(this.#sender.topology.current);
       this.#place();
       if (this.topology !== null) this.#options.onTopology?.(this.topology);

@@ -46,27 +46,27 @@ export class HeartbeatSender {
   }
 
   /** May be called concurrently; only one of the calls reports replicas. Throws what `ask` throws. */
-  async send(ask: AskRoot, beat: Omit<Heartbeat, 'replicas' | 'revision'>): Promise<void> {
+  async send(ask: AskRoot, heartbeat: Omit<Heartbeat, 'replicas' | 'revision'>): Promise<void> {
     try {
-      if (this.#isReporting) await this.#exchange(ask, beat, null);
-      else await this.#report(ask, beat);
+      if (this.#isReporting) await this.#exchange(ask, heartbeat, null);
+      else await this.#report(ask, heartbeat);
     } catch (error) {
       if (!isObError(error, 'OBS_NODE_BAD_REQUEST')) throw error;
       const replicas = this.#replicas
         .all()
         .map(each => ({ ...reportOf(each), endLsn: each.state().end.lsn }));
-      const body = { ...beat, replicas, revision: this.topology.current?.revision ?? null };
+      const body = { ...heartbeat, replicas, revision: this.topology.current?.revision ?? null };
       const { picture } = parseBody(legacyResponse, await ask('root.heartbeat', body));
       if (picture !== null && this.#isNews(picture)) this.topology.replace(picture);
     }
   }
 
-  async #report(ask: AskRoot, beat: object): Promise<void> {
+  async #report(ask: AskRoot, heartbeat: object): Promise<void> {
     this.#isReporting = true;
     try {
       for (let isDone = false; !isDone; ) {
         const changes = this.#takeChanges();
-        const isTaken = await this.#exchange(ask, beat, changes).catch((error: unknown) => {
+        const isTaken = await this.#exchange(ask, heartbeat, changes).catch((error: unknown) => {
           for (const id of [...changes.gone, ...changes.changed.map(each => each.tenantId)])
             this.#unsure.add(id);
           throw error;
@@ -108,9 +108,9 @@ export class HeartbeatSender {
   }
 
   /** Resolves with whether the root service took the changes. */
-  async #exchange(ask: AskRoot, beat: object, replicas: ReplicaChanges | null): Promise<boolean> {
+  async #exchange(ask: AskRoot, heartbeat: object, replicas: ReplicaChanges | null): Promise<boolean> {
     const before = this.topology.current;
-    const body = { ...beat, replicas, revision: before?.revision ?? null };
+    const body = { ...heartbeat, replicas, revision: before?.revision ?? null };
     const { page, isTaken } = parseBody(reportResponseSchema, await ask('root.report', body));
     if (page === null) return isTaken;
     const { base, head } = page;

@@ -506,7 +506,7 @@ export class FakeCluster {
   async #live(): Promise<void> {
     for (const stream of this.streams.values()) this.#elect(stream);
     this.clock.advance(50);
-    if (this.clock.now() % 1_000 === 0) await this.#beat();
+    if (this.clock.now() % 1_000 === 0) await this.#sendHeartbeats();
     await new Promise(resolve => setImmediate(resolve));
   }
 
@@ -532,7 +532,7 @@ export class FakeCluster {
       for (const replica of holders([...stream.members, ...stream.learners])) replica.end = stream.end;
   }
 
-  async #beat(): Promise<void> {
+  async #sendHeartbeats(): Promise<void> {
     for (const server of this.servers) {
       if (!server.isUp || !server.isMember || this.root === null) continue;
       const { nodeId: node, address, zone, region, version } = server.describe();

@@ -93,10 +93,10 @@ export class RootService {
   }
 
   /** The heartbeat of release 0.1.0. Responds with the whole topology if the server has another one. */
-  async hear(beat: Heartbeat): Promise<{ readonly picture: Topology | null }> {
-    const replicas = { after: null, number: 0, changed: beat.replicas, gone: [], isComplete: true };
-    await this.#hear({ ...beat, replicas }, false);
-    const { revision } = beat;
+  async hear(heartbeat: Heartbeat): Promise<{ readonly picture: Topology | null }> {
+    const replicas = { after: null, number: 0, changed: heartbeat.replicas, gone: [], isComplete: true };
+    await this.#hear({ ...heartbeat, replicas }, false);
+    const { revision } = heartbeat;
     const { topology } = this.rootState;
     const has =
       revision !== null && !isNewer(topology.revision, revision) && !isNewer(revision, topology.revision);
@@ -104,9 +104,9 @@ export class RootService {
   }
 
   /** Resolves with whether the replica changes were taken. */
-  async #hear(beat: Report, readsPages: boolean): Promise<boolean> {
+  async #hear(heartbeat: Report, readsPages: boolean): Promise<boolean> {
     const { watch, rootState, options, now } = this.#context;
-    const { server, leaseMs, replicas, events } = beat;
+    const { server, leaseMs, replicas, events } = heartbeat;
     const { nodeId } = server;
     const known = rootState.server(nodeId);
     if (known === undefined) throw new ObError('OBS_CLUSTER_NO_SUCH_SERVER', { address: server.address });
@@ -115,7 +115,7 @@ export class RootService {
     const hasOtherDescription = !isReported(known, server);
     watch.hear(nodeId, leaseMs, now);
     const isTaken = replicas !== null && watch.report(nodeId, replicas, now);
-    this.#leaseCheck.look(beat, now);
+    this.#leaseCheck.look(heartbeat, now);
     if (events.length > 0) await options.arbitration.addServerEvents(server.address, events);
     if (hasOtherRelease) await options.store.setReadsPages(nodeId, readsPages);
     if (hasOtherDescription) await options.store.updateServer(server);

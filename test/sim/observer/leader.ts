@@ -112,7 +112,7 @@ export class Leader {
    * Keeps a standby's connection to its source, and confirms its log when that has grown or a heartbeat is
    * due.
    */
-  follow(isBeat: boolean): void {
+  follow(isHeartbeat: boolean): void {
     const { model } = this;
     const { roles } = this.#tenant;
     const from = model.pulling ? roles.at(model.restoreSource ?? '') : undefined;
@@ -125,7 +125,7 @@ export class Leader {
       return this.#disconnect();
     const link =
       this.#link?.source === source && this.#link.connection.open ? this.#link : this.#connect(source);
-    if (!isBeat && link.ackedLsn === end.lsn) return;
+    if (!isHeartbeat && link.ackedLsn === end.lsn) return;
     link.ackedLsn = end.lsn;
     this.#world.network.send(this.server.process, source.server.process, () =>
       source.protection.acked(idOf(model), end),

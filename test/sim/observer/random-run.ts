@@ -229,7 +229,7 @@ class RandomRun {
   #pauseLeader(): () => void {
     const [tenant] = this.#world.tenants;
     const server = tenant?.serverAt(this.#primarySite());
-    tenant?.beat(false);
+    tenant?.tick(false);
     return this.#world.pause(server === undefined ? [] : [server.process.machine]);
   }
 

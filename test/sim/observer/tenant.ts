@@ -172,7 +172,7 @@ export class Tenant {
   }
 
   /** A client at every site writes, or reads what was acknowledged there. The standbys send a heartbeat. */
-  beat(writes: boolean): void {
+  tick(writes: boolean): void {
     for (const leader of this.leaders.values()) {
       if (!leader.server.process.runs) continue;
       leader.follow(true);

@@ -50,7 +50,7 @@ export class ObserverWorld {
     this.invariants = new Invariants(this);
     this.sites = layout.servers.map((servers, at) => new Site(this, 'ABC'.charAt(at), servers));
     this.tenants = ['shop', 'mail'].slice(0, layout.tenants).map(name => new Tenant(this, name));
-    sim.loop.after(0, () => this.#beat());
+    sim.loop.after(0, () => this.#tick());
   }
 
   get pair(): readonly Site[] {
@@ -200,7 +200,7 @@ export class ObserverWorld {
   }
 
   /** Replaces the leaders that do not run, and lets the clients work. */
-  #beat(): void {
+  #tick(): void {
     const { sim } = this;
     for (const site of this.sites) {
       const { running } = site;
@@ -209,7 +209,7 @@ export class ObserverWorld {
       for (const tenant of this.tenants)
         if (tenant.serverAt(site)?.process.runs !== true) tenant.lead(site, sim.random.pick(running));
     }
-    for (const tenant of this.tenants) tenant.beat(sim.chance(0.6));
-    sim.loop.after(sim.grainMs * (0.5 + sim.upTo(0.8)), () => this.#beat());
+    for (const tenant of this.tenants) tenant.tick(sim.chance(0.6));
+    sim.loop.after(sim.grainMs * (0.5 + sim.upTo(0.8)), () => this.#tick());
   }
 }

@@ -122,17 +122,17 @@ test('a disk without room for the list of servers ends nothing: it is noted when
     },
     onFatal: error => failures.push(error),
   });
-  const beat = async (): Promise<void> => {
+  const heartbeat = async (): Promise<void> => {
     clock.advance(heartbeatMs);
     await new Promise(setImmediate);
   };
   node.start();
-  await beat();
-  await beat();
+  await heartbeat();
+  await heartbeat();
   expect(asked).toBe(2);
   isFull = false;
-  await beat();
-  await beat();
+  await heartbeat();
+  await heartbeat();
   expect(failures).toEqual([]);
   expect(noted).toEqual([[own]]);
   node.stop();

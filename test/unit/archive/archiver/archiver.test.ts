@@ -48,14 +48,14 @@ test('keep-alives of an idle tenant are archived rarely, and at once with the fi
   const log = new MemoryClog();
   const archiver = world.archiver(log, world.store('a'), { lagTargetMs: 1_000, idleMs: 10_000 });
   archiver.start();
-  const beat = async (seconds: number) => {
+  const keepAliveFor = async (seconds: number) => {
     for (let n = 0; n < seconds * 2; n += 1) {
       log.append('keep-alive', new Uint8Array(0), world.time.wall());
       log.commit();
       await world.time.run(500);
     }
   };
-  await beat(100);
+  await keepAliveFor(100);
   expect(manifestsIn(world)).toBeGreaterThanOrEqual(9);
   expect(manifestsIn(world)).toBeLessThanOrEqual(12);
   const before = manifestsIn(world);

@@ -3,7 +3,7 @@ import { monoMs, nodeId } from '../../../../src/base/scalars.ts';
 import { LeaseCheck } from '../../../../src/cluster/root/lease-check.ts';
 import { silentLogger } from '../../../../src/platform/logger.ts';
 
-const beat = (leaseMs: number | undefined, node = 'a') => ({
+const heartbeat = (leaseMs: number | undefined, node = 'a') => ({
   server: {
     nodeId: nodeId(node),
     address: '10.0.0.1:2885',
@@ -25,11 +25,11 @@ test('a server with another lease is told of at once, once a minute, and again w
   const told: unknown[] = [];
   const check = new LeaseCheck(1_200, { ...silentLogger, warn: context => told.push(context) });
   const toldAt = (at: number, leaseMs: number | undefined, node?: string): number => {
-    check.look(beat(leaseMs, node), monoMs(at));
+    check.look(heartbeat(leaseMs, node), monoMs(at));
     return told.splice(0).length;
   };
   expect([toldAt(1, 1_200), toldAt(2, undefined)]).toEqual([0, 0]);
-  check.look(beat(1_800), monoMs(3));
+  check.look(heartbeat(1_800), monoMs(3));
   expect(told.splice(0)).toMatchObject([
     {
       code: 'OBS_CLUSTER_LEASE_DIFFERS',

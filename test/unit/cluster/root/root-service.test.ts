@@ -196,7 +196,7 @@ test('a new leader of the root service hears its servers before it takes what is
   expect(cluster.placed(id)).toBe('node-1:F node-2:F node-3:F');
   expect(last.find(id)).toBeDefined();
   last.handlers.set('replica.drop', drop);
-  // It leads right after a beat: the next one comes when its first look is over.
+  // It leads right after a heartbeat: the next one comes when its first look is over.
   await cluster.lead(cluster.at(1));
   await cluster.run(alter(cluster, 'shop', 'F@z1, F@z2, F@z3'));
   expect(last.find(id)).toBeUndefined();
