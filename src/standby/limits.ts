@@ -69,10 +69,7 @@ export const quietClosedLagMicrosMax = 1_000_000;
 export const quietRelayedLagMicrosMax = 3_000_000;
 /** Log that a subscription may send between two link heartbeats and stay quiet. */
 export const quietBytesPerHeartbeatMax = 65_536;
-/**
- * Subscriptions that one link heartbeat wakes because they lag. The link heartbeat states the lag of the
- * others.
- */
+/** Subscriptions that one link heartbeat wakes because they lag. It states the lag of the others. */
 export const linkHeartbeatWakesMax = 32;
 /**
  * How many awake subscriptions of a shared link repeat an unchanged heartbeat every `peerHeartbeatMs`. If

@@ -161,7 +161,7 @@ export interface ColdPage {
 }
 
 /** The part of the restart check that is already answered, provided that the log ends at `end`. */
-export interface ColdClearance {
+export interface RestartCheckWaiver {
   readonly end: LogPosition;
   /** The tenant served in this run, so it owes no check at all. */
   readonly hasServed: boolean;
@@ -171,7 +171,10 @@ export interface ColdClearance {
   readonly isUnclaimed: boolean;
 }
 
-export function clearanceOf(record: ColdRecord, { run, contacts, checked = [] }: ColdSite): ColdClearance {
+export function restartCheckWaiverOf(
+  record: ColdRecord,
+  { run, contacts, checked = [] }: ColdSite,
+): RestartCheckWaiver {
   const { end, number, peer, owes, isDoubted = false, isPending = false } = record;
   const hasServed = !isDoubted && number > run;
   // Without a marker it gets no notice of a claim. The archive may only refuse writes, so it looks first.
@@ -188,7 +191,8 @@ export interface Thaw {
   /** Its entries must be above this SCN. */
   readonly floor: Scn;
   readonly run: number;
-  readonly clearance: ColdClearance | null;
+  /** Servers exchange the waiver under this released name. */
+  readonly clearance: RestartCheckWaiver | null;
   /** Only the leader that removed a standing record gets these: one of a primary, and one of a standby. */
   readonly standby?: ColdStandby;
   readonly lease?: HeldLease | null;

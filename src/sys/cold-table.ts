@@ -15,7 +15,7 @@ import type { RoleRow } from '../role/row.ts';
 import { ArchivePromiseTable } from './archive-promise-table.ts';
 import {
   type ColdArchive,
-  type ColdClearance,
+  type RestartCheckWaiver,
   type ColdContact,
   type ColdEntry,
   type ColdFlags,
@@ -23,11 +23,11 @@ import {
   type ColdPage,
   type ColdRecord,
   type ColdSite,
-  clearanceOf,
+  restartCheckWaiverOf,
   coldRoleOf,
   type Thaw,
 } from './cold-record.ts';
-import { clearanceMs } from './limits.ts';
+import { restartCheckWaiverMs } from './limits.ts';
 import { OpenDecisions } from './open-decisions.ts';
 import type { PolledQueries } from './polled-queries.ts';
 import { replaceRoles } from './role-store.ts';
@@ -52,7 +52,7 @@ interface Stored {
 }
 
 /** The note of a woken tenant's row. */
-interface Woken extends ColdClearance {
+interface Woken extends RestartCheckWaiver {
   readonly time: number;
 }
 
@@ -253,7 +253,7 @@ export class ColdTable {
     const woken =
       removed?.note ??
       (row['record'] === null && Number(row['change']) > this.#site.run && parsed<Woken>(row, 'note'));
-    const isValid = woken && Math.abs(this.#clock.wall() - woken.time) <= clearanceMs * 1_000;
+    const isValid = woken && Math.abs(this.#clock.wall() - woken.time) <= restartCheckWaiverMs * 1_000;
     return {
       floor: this.#close(),
       run: this.#site.run,
@@ -301,11 +301,11 @@ export class ColdTable {
   /** Removes the tenants' records. A tenant that is named twice gets its record the first time. */
   readonly #wake = async (draft: Draft, ids: readonly TenantId[]): Promise<(Removed | undefined)[]> => {
     const removed = (await read(draft, ids)).map(({ record, row }) => {
-      const clearance = clearanceOf(record, this.#site);
+      const waiver = restartCheckWaiverOf(record, this.#site);
       // It has not served in a role that it was given while it was cold.
-      const hasServed = clearance.hasServed && row.revision === record.revision;
+      const hasServed = waiver.hasServed && row.revision === record.revision;
       const note =
-        coldRoleOf(row).role === 'PRIMARY' ? { ...clearance, hasServed, time: this.#clock.wall() } : null;
+        coldRoleOf(row).role === 'PRIMARY' ? { ...waiver, hasServed, time: this.#clock.wall() } : null;
       return { record, row, note };
     });
     this.#remove(draft, removed);

@@ -1,10 +1,10 @@
 /** Fixed limits of the sys tenant's tables. */
 
 /**
- * The sys tenant repeats a cold tenant's clearance for this long, and a leader uses one for this long.
+ * The sys tenant repeats a cold tenant's waiver for this long, and a leader uses one for this long.
  * Together they must be shorter than `leaderAwaitedMs`, after which a failover takes a tenant for dead.
  */
-export const clearanceMs = 5_000;
+export const restartCheckWaiverMs = 5_000;
 
 /** The texts, parameters and rows of changes that are sent whole. Larger ones go statement by statement. */
 export const wholeChangesBytesMax = 4_194_304;

@@ -185,7 +185,7 @@ export class ColdKeeper {
       role === 'PRIMARY' && owes?.archive === true && number <= table.site.run;
     await table.release(entries.filter(owesArchiveCheck));
     // A tenant without a majority cannot answer another site, which may take it for dead and fail over. Its
-    // record is removed, so that it loses its clearance (the right to skip parts of the restart check).
+    // record is removed, so that it loses its restart check waiver.
     await table.release(
       entries.filter(each => lacksMajority(each) || (each.isPending === true && each.isDue === true)),
     );

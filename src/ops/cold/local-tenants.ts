@@ -74,7 +74,7 @@ export class LocalColdTenants implements ColdReports {
   /**
    * Called when another site asks for a tenant. If a cold primary stays without a leader for long, that site
    * takes it for dead and may fail over. A cold record lets the next leader skip parts of the restart check
-   * (its clearance), so this server removes the record now, and the clearance expires before such a failover
+   * (its waiver), so this server removes the record now, and the waiver expires before such a failover
    * (W1). If the removal fails, the other site's next request repeats it.
    */
   noteProbe(id: TenantId): void {

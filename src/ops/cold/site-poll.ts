@@ -11,7 +11,7 @@ import { sitePollTokensMax } from '../../replica/cold/limits.ts';
 import type { ColdView } from '../../replica/cold/view.ts';
 import { coldProtection } from '../../replica/leader/protection-messages.ts';
 import { momentOf } from '../../replica/moment.ts';
-import { type ColdEntry, type ColdPage, type ColdSite, clearanceOf } from '../../sys/cold-record.ts';
+import { type ColdEntry, type ColdPage, type ColdSite, restartCheckWaiverOf } from '../../sys/cold-record.ts';
 import { ColdProtector, type ColdProtectorOptions } from './protection.ts';
 
 const remoteSchema = z.object({
@@ -67,7 +67,7 @@ function verdictOn(own: ColdEntry, remote: Remote | undefined, site: ColdSite): 
   if (own.isPending === true) return 'keep';
   if (remote === undefined) {
     // A primary that has passed its check keeps running without its standby, as a warm one does.
-    const { hasServed, confirmedBy } = clearanceOf(own, site);
+    const { hasServed, confirmedBy } = restartCheckWaiverOf(own, site);
     if (!hasServed && confirmedBy === null) return 'release';
     return own.isDue === true ? 'keep' : 'wake';
   }

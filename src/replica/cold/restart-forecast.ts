@@ -7,7 +7,7 @@ import {
   type ColdArchive,
   type ColdEntry,
   type ColdHead,
-  clearanceOf,
+  restartCheckWaiverOf,
   watermarkKeyOf,
 } from '../../sys/cold-record.ts';
 import { excusedFor } from '../../sys/open-decisions.ts';
@@ -34,7 +34,7 @@ export const passingCheck: RestartForecast = {
 export function owesStandbyCheck(entry: ColdEntry, head: ColdHead): boolean {
   // The restart check does not wait for the primary that this site has replaced.
   if (entry.owes?.fence) return false;
-  const { hasServed, confirmedBy } = clearanceOf(entry, head);
+  const { hasServed, confirmedBy } = restartCheckWaiverOf(entry, head);
   return (
     entry.role === 'PRIMARY' && !entry.isOrdered && entry.peer !== null && !hasServed && confirmedBy === null
   );
@@ -48,7 +48,7 @@ export function forecastRestartCheck(
   head: ColdHead,
   lease: Pick<ServerGrant, 'peer' | 'isAssured'> | null,
 ): RestartForecast {
-  const { hasServed, isUnclaimed, confirmedBy } = clearanceOf(entry, head);
+  const { hasServed, isUnclaimed, confirmedBy } = restartCheckWaiverOf(entry, head);
   if (entry.role !== 'PRIMARY' || hasServed) return passingCheck;
   const { id, peer, isDoubted = false } = entry;
 

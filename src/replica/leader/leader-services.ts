@@ -11,8 +11,8 @@ import type { Members, RoleStore, SiteLeasePort } from '../../role/ports.ts';
 import type { RoleSettings } from '../../role/procedure.ts';
 import { protectionOf } from '../../role/protection/record.ts';
 import { isUnfinished, ownOpenings, type RoleRow } from '../../role/row.ts';
-import type { ColdClearance } from '../../sys/cold-record.ts';
-import { clearanceMs } from '../../sys/limits.ts';
+import type { RestartCheckWaiver } from '../../sys/cold-record.ts';
+import { restartCheckWaiverMs } from '../../sys/limits.ts';
 import type { PeerRoute } from '../../sys/peer-route.ts';
 import type { KnownFollower, StoredTenant, TenantStartState } from '../../sys/sys-store.ts';
 import { lackOfRoom } from '../disk-room.ts';
@@ -58,7 +58,7 @@ export abstract class LeaderServices {
   readonly retries: RetryTimer;
   readonly standbyCall: StandbyCall;
   readonly excused: ExcusedWitnesses;
-  readonly #thawed: { readonly clearance: ColdClearance; readonly moment: Moment } | null;
+  readonly #waived: { readonly waiver: RestartCheckWaiver; readonly moment: Moment } | null;
   readonly coldRun: number | undefined;
   readonly #options: TenantLeaderOptions;
   readonly #stored: TenantStartState;
@@ -74,9 +74,9 @@ export abstract class LeaderServices {
     this.#options = options;
     this.#stored = stored;
     this.coldRun = stored.thaw?.run;
-    const clearance = stored.thaw?.clearance ?? null;
-    const isCaughtUp = clearance !== null && samePosition(clearance.end, replica.log.state().end);
-    this.#thawed = isCaughtUp ? { clearance, moment: momentOf(host.clock) } : null;
+    const waiver = stored.thaw?.clearance ?? null;
+    const isCaughtUp = waiver !== null && samePosition(waiver.end, replica.log.state().end);
+    this.#waived = isCaughtUp ? { waiver, moment: momentOf(host.clock) } : null;
     // A member applies nothing until its row has been read.
     replica.apply.limit.set(stored.isMember === true ? { scn: scn(0), members: [] } : null);
     this.#link = new PeerLink({
@@ -143,10 +143,10 @@ export abstract class LeaderServices {
   }
 
   /** Null unless the tenant was cold until just now, and its log still ended where the record said. */
-  get clearance(): ColdClearance | null {
-    const thawed = this.#thawed;
-    return thawed !== null && ageMs(this.#options.host.clock, thawed.moment) <= clearanceMs
-      ? thawed.clearance
+  get restartCheckWaiver(): RestartCheckWaiver | null {
+    const waived = this.#waived;
+    return waived !== null && ageMs(this.#options.host.clock, waived.moment) <= restartCheckWaiverMs
+      ? waived.waiver
       : null;
   }
 
@@ -307,9 +307,9 @@ export abstract class LeaderServices {
 /** The getters follow a reload of the configuration. */
 const roleSettings = (host: TenantHost, replica: TenantReplica, services: LeaderServices): RoleSettings => ({
   get confirmedBy() {
-    return services.clearance?.confirmedBy ?? null;
+    return services.restartCheckWaiver?.confirmedBy ?? null;
   },
-  isUnclaimed: services.clearance?.isUnclaimed === true,
+  isUnclaimed: services.restartCheckWaiver?.isUnclaimed === true,
   coldRun: services.coldRun,
   get usesArchivePromise() {
     return hasDefaults(host.settings.defaults, '0.6');
@@ -342,7 +342,7 @@ const roleSettings = (host: TenantHost, replica: TenantReplica, services: Leader
   recoverMs: host.settings.recoverMs,
   /** A leader that served a moment ago had passed the restart check. */
   get restartFencing() {
-    return replica.wasServedRecently || services.clearance?.hasServed === true
+    return replica.wasServedRecently || services.restartCheckWaiver?.hasServed === true
       ? 'off'
       : host.settings.restartFencing;
   },

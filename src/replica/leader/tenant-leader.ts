@@ -88,7 +88,7 @@ export class TenantLeader extends LeaderServices implements Leadership {
     await leader.startRole(view => leader.follow(view));
     const { role, releases } = leader;
     // The role manager reads its row again before it promotes the engine, so no commit can miss this hold.
-    const coldStandby = leader.clearance === null ? undefined : stored.thaw?.standby;
+    const coldStandby = leader.restartCheckWaiver === null ? undefined : stored.thaw?.standby;
     const protection = new PrimaryProtection({ host, log, releases, role, coldStandby });
     leader.#protection = protection;
     leader.#hold = new LeaseHold({
@@ -112,7 +112,7 @@ export class TenantLeader extends LeaderServices implements Leadership {
         onChange: () => replica.policyMayChange(),
       });
     leader.archive.awaitServe();
-    leader.standbyCall.start(leader.clearance !== null);
+    leader.standbyCall.start(leader.restartCheckWaiver !== null);
     leader.follow(role.view());
     return leader;
   }

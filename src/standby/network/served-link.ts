@@ -1,8 +1,8 @@
 /**
  * The source's end of a link. It answers each ping with one link heartbeat for all quiet subscriptions.
  *
- * A subscription that the link heartbeat cannot cover is woken first. Its heartbeat then precedes the link
- * heartbeat on the same connection, so the standby never applies a link heartbeat to it (D8).
+ * A subscription that the link heartbeat cannot cover is woken first. Its own heartbeat then precedes the
+ * link heartbeat on the same connection, so the standby never applies a link heartbeat to it (D8).
  */
 import { areOutliers } from '../../base/outliers.ts';
 import type { WallMicros } from '../../base/scalars.ts';

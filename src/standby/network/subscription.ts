@@ -9,8 +9,7 @@
  *
  * On a shared link, the subscription of an idle tenant goes quiet: it has no timer, and the link's heartbeats
  * replace its heartbeats. It wakes with a heartbeat as soon as they can no longer cover it (D8). A small
- * commit leaves it quiet if the log is sent at once, because the chunk then precedes the next link heartbeat
- * on the link.
+ * commit leaves it quiet if the log is sent at once, because the chunk then precedes the next link heartbeat.
  */
 import { compressIfSmaller } from '../../archive/compression.ts';
 import { ObError } from '../../base/errors.ts';

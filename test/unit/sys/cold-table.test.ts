@@ -1,5 +1,5 @@
 /**
- * Cold records in the sys tenant: late writes, clearances, earlier releases, and the site poll between two
+ * Cold records in the sys tenant: late writes, waivers, earlier releases, and the site poll between two
  * tables.
  */
 import { expect, onTestFinished, test, vi } from 'vitest';
@@ -10,7 +10,7 @@ import { nodeRandom } from '../../../src/platform/random.ts';
 import { ColdView } from '../../../src/replica/cold/view.ts';
 import { newPrimaryRow, type TenantRole } from '../../../src/role/row.ts';
 import { SecretBox } from '../../../src/rpc/secret-box.ts';
-import { clearanceMs } from '../../../src/sys/limits.ts';
+import { restartCheckWaiverMs } from '../../../src/sys/limits.ts';
 import { runSysCall } from '../../../src/sys/sys-calls.ts';
 import { coldVersion } from '../../../src/sys/sys-schema.ts';
 import { SysSession } from '../../../src/sys/sys-session.ts';
@@ -75,13 +75,13 @@ test('a review of protection begins a transaction only if it changes a row', asy
   expect(transactions).toHaveBeenCalledOnce();
 });
 
-test('a waking leader writes above all that was said for it, and its clearance expires', async () => {
+test('a waking leader writes above all that was said for it, and its waiver expires', async () => {
   const { store, clock, id, entry } = await site();
   await store.cold.confirm([entry]);
   const { head } = await store.cold.changes(0);
   const thaw = { floor: head?.scn, clearance: { hasServed: true, end } };
   expect([await store.cold.thaw(id), await store.cold.thaw(id)]).toMatchObject([thaw, thaw]);
-  clock.advance(clearanceMs + 1);
+  clock.advance(restartCheckWaiverMs + 1);
   expect(await store.cold.thaw(id)).toMatchObject({ clearance: null });
 });
 
@@ -139,12 +139,12 @@ test.for([
   ['has woken', null],
 ] as const)(
   'after a restart, the site poll answers the check only for a standby that is unchanged: it %s',
-  async ([state, clearance]) => {
+  async ([state, waiver]) => {
     const [primary, standby] = [await site(), await site('STANDBY')];
     for (const { store, entry } of [primary, standby]) await store.cold.confirm([entry]);
     if (state === 'has woken') await standby.store.cold.thaw(standby.id);
     const restarted = await primary.open();
     await sitePollOf(restarted, standby.store, primary.clock).round();
-    expect(await restarted.cold.thaw(primary.id)).toMatchObject({ clearance });
+    expect(await restarted.cold.thaw(primary.id)).toMatchObject({ clearance: waiver });
   },
 );
