@@ -187,7 +187,7 @@ export function restartCheckWaiverOf(
 }
 
 /** What a leader learns if its tenant has ever been cold. */
-export interface Thaw {
+export interface WakeInfo {
   /** Its entries must be above this SCN. */
   readonly floor: Scn;
   readonly run: number;

@@ -3,9 +3,9 @@
  * keeps an empty row, so readers follow the table with a cursor that outlasts a change of leader. Row 0 has
  * the `ColdSite`.
  *
- * Every leadership of a tenant begins with `thaw`. A record is first stored as pending, and confirmed only if
- * its leader still held the lease after that. Any later leader therefore finds it, however late a write
- * arrives (Z1).
+ * Every leadership of a tenant begins with `removeForLeader`. A record is first stored as pending, and
+ * confirmed only if its leader still held the lease after that. Any later leader therefore finds it, however
+ * late a write arrives (Z1).
  */
 import { closedScnMarginMs } from '../base/limits.ts';
 import { type Scn, scn, type TenantId, tenantId } from '../base/scalars.ts';
@@ -25,7 +25,7 @@ import {
   type ColdSite,
   restartCheckWaiverOf,
   coldRoleOf,
-  type Thaw,
+  type WakeInfo,
 } from './cold-record.ts';
 import { restartCheckWaiverMs } from './limits.ts';
 import { OpenDecisions } from './open-decisions.ts';
@@ -246,7 +246,7 @@ export class ColdTable {
   }
 
   /** Removes the tenant's record, if it has one. Null if it has never been cold. */
-  async thaw(id: TenantId): Promise<Thaw | null> {
+  async removeForLeader(id: TenantId): Promise<WakeInfo | null> {
     const [row] = await this.#session.rowsOf('__obs_cold', id);
     if (row === undefined) return null;
     const removed = row['record'] === null ? undefined : await this.#session.batched(this.#wake, id, id);
@@ -263,7 +263,7 @@ export class ColdTable {
   }
 
   /** Call once the removal is committed, so that no later site poll lists the record. */
-  #protectionOf({ record, row }: Stored): Pick<Thaw, 'standby' | 'lease'> {
+  #protectionOf({ record, row }: Stored): Pick<WakeInfo, 'standby' | 'lease'> {
     const { peer: site, end, isPending, owes } = record;
     if (site === null || isPending === true || owes?.standby) return {};
     if (row.role !== 'PRIMARY') return { lease: this.leases.get(site)?.(row, record) ?? null };

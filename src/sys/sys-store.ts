@@ -15,7 +15,7 @@ import type { SourceEnd } from '../standby/sync-status.ts';
 import type { ArchiveDest } from './archive-dest.ts';
 import type { ArchiveUsers, StoredArchiveId } from './archive-id-table.ts';
 import type { StoreFailure } from './failed-store-table.ts';
-import type { Thaw } from './cold-record.ts';
+import type { WakeInfo } from './cold-record.ts';
 import type { HistoryQuery, NewHistoryEvent, StoredHistoryEvent } from './history-table.ts';
 import type { TenantExcuses } from './open-decisions.ts';
 import type { PeerRoute } from './peer-route.ts';
@@ -91,7 +91,8 @@ export interface TenantStartState {
   /** The tenant belongs to a group. */
   readonly isMember?: true;
   readonly isCold?: true;
-  readonly thaw?: Thaw;
+  /** Servers exchange this field under its released name. */
+  readonly thaw?: WakeInfo;
   readonly excused?: TenantExcuses | undefined;
 }
 

@@ -271,7 +271,7 @@ export class SysTables implements SysStore {
   }
 
   async startState(id: TenantId, leads = false): Promise<TenantStartState> {
-    const thaw = leads ? await this.cold.thaw(id) : null;
+    const wakeInfo = leads ? await this.cold.removeForLeader(id) : null;
     const [row, [source], [end], archiveDest, isEnrolled] = await Promise.all([
       this.role(id),
       this.#session.rowsOf('__obs_restore_source', id),
@@ -282,7 +282,7 @@ export class SysTables implements SysStore {
     return {
       ...(isEnrolled ? { needsLease: true } : {}),
       ...(row.group === undefined ? {} : { isMember: true }),
-      ...(thaw && { thaw }),
+      ...(wakeInfo && { thaw: wakeInfo }),
       excused: excusedFor(this.cold.decisions.all, id),
       ...(!leads && (await this.cold.has(id)) && { isCold: true }),
       epoch: row.epoch,

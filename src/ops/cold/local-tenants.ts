@@ -27,7 +27,7 @@ export class LocalColdTenants implements ColdReports {
   #conditions = '';
   readonly #failures: FailureLog;
   readonly #archives: StandbyArchives;
-  readonly #thawing = new Set<TenantId>();
+  readonly #removingRecords = new Set<TenantId>();
 
   constructor(options: LocalColdTenantsOptions) {
     this.#options = options;
@@ -79,11 +79,11 @@ export class LocalColdTenants implements ColdReports {
    */
   noteProbe(id: TenantId): void {
     const { host, view } = this.#options;
-    if (view.entries.get(id)?.role !== 'PRIMARY' || this.#thawing.has(id)) return;
-    this.#thawing.add(id);
+    if (view.entries.get(id)?.role !== 'PRIMARY' || this.#removingRecords.has(id)) return;
+    this.#removingRecords.add(id);
     this.#failures
       .attempt('end the record of a tenant that another site asks for', host.store.startState(id, true))
-      .then(() => this.#thawing.delete(id), host.onFatal);
+      .then(() => this.#removingRecords.delete(id), host.onFatal);
   }
 
   /**

@@ -173,10 +173,10 @@ export const siteRoleMutants: readonly Mutant[] = [
     patches: [
       wrap(
         ColdTable.prototype,
-        it => it.thaw,
+        it => it.removeForLeader,
         async (real, id) => {
-          const thaw = await real(id);
-          return thaw?.clearance ? { ...thaw, clearance: { ...thaw.clearance, isUnclaimed: true } } : thaw;
+          const info = await real(id);
+          return info?.clearance ? { ...info, clearance: { ...info.clearance, isUnclaimed: true } } : info;
         },
       ),
     ],

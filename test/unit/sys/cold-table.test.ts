@@ -79,10 +79,13 @@ test('a waking leader writes above all that was said for it, and its waiver expi
   const { store, clock, id, entry } = await site();
   await store.cold.confirm([entry]);
   const { head } = await store.cold.changes(0);
-  const thaw = { floor: head?.scn, clearance: { hasServed: true, end } };
-  expect([await store.cold.thaw(id), await store.cold.thaw(id)]).toMatchObject([thaw, thaw]);
+  const info = { floor: head?.scn, clearance: { hasServed: true, end } };
+  expect([await store.cold.removeForLeader(id), await store.cold.removeForLeader(id)]).toMatchObject([
+    info,
+    info,
+  ]);
   clock.advance(restartCheckWaiverMs + 1);
-  expect(await store.cold.thaw(id)).toMatchObject({ clearance: null });
+  expect(await store.cold.removeForLeader(id)).toMatchObject({ clearance: null });
 });
 
 test.for([
@@ -97,14 +100,14 @@ test.for([
   await cold.flag([entry], flags);
   await cold.noteChecked('key');
   await cold.load(!restarts);
-  expect(await cold.thaw(id)).toMatchObject({ clearance: { isUnclaimed } });
+  expect(await cold.removeForLeader(id)).toMatchObject({ clearance: { isUnclaimed } });
 });
 
 test('of the requests that share a transaction, one removes a record and one stores the next', async () => {
   const { store, id, intent, entry, entries } = await site();
   await store.cold.confirm([entry]);
-  const thaws = await Promise.all([store.cold.thaw(id), store.cold.thaw(id)]);
-  expect(thaws.map(({ standby }) => standby?.site)).toEqual(['other', undefined]);
+  const infos = await Promise.all([store.cold.removeForLeader(id), store.cold.removeForLeader(id)]);
+  expect(infos.map(({ standby }) => standby?.site)).toEqual(['other', undefined]);
   const intents = [{ ...intent, revision: 9 }, intent, intent];
   const proposed = await Promise.all(intents.map(each => store.cold.propose(each)));
   expect(proposed).toEqual([null, ...(await entries()), null]);
@@ -127,7 +130,7 @@ test('Z5: a standby is covered only while the record of its primary stands, and 
   expect(await entries()).toMatchObject([{ isPending: true }]);
   await primary.store.cold.confirm([primary.entry]);
   await poll.round();
-  const covered = { wall: clock.wall(), scn: (await primary.store.cold.thaw(primary.id))?.floor };
+  const covered = { wall: clock.wall(), scn: (await primary.store.cold.removeForLeader(primary.id))?.floor };
   clock.advance(1_000);
   await poll.round();
   expect(await entries()).toEqual([]);
@@ -142,9 +145,9 @@ test.for([
   async ([state, waiver]) => {
     const [primary, standby] = [await site(), await site('STANDBY')];
     for (const { store, entry } of [primary, standby]) await store.cold.confirm([entry]);
-    if (state === 'has woken') await standby.store.cold.thaw(standby.id);
+    if (state === 'has woken') await standby.store.cold.removeForLeader(standby.id);
     const restarted = await primary.open();
     await sitePollOf(restarted, standby.store, primary.clock).round();
-    expect(await restarted.cold.thaw(primary.id)).toMatchObject({ clearance: waiver });
+    expect(await restarted.cold.removeForLeader(primary.id)).toMatchObject({ clearance: waiver });
   },
 );
