@@ -39,7 +39,7 @@ export interface SysTenantOptions {
   /** Resolves when this server has opened its other replicas. */
   readonly replicasOpened: Promise<void>;
   /** Whether this server has just read the cold records from the previous leader (`ColdTable.load`). */
-  readonly continuesRun?: () => boolean;
+  readonly continuesUptimePeriod?: () => boolean;
   /** Starts the root service. It is retried while the term lasts. */
   readonly work: (term: RootTerm) => Promise<SysWork>;
 }
@@ -103,7 +103,7 @@ class SysLeadership implements Leadership {
       engine,
       options.box,
       options.host.clock,
-      options.continuesRun?.(),
+      options.continuesUptimePeriod?.(),
       holdsLease,
     );
     return new SysLeadership(options, replica, term, store);

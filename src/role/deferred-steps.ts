@@ -157,7 +157,7 @@ function* carryOutOrder(context: RoleContext, row: RoleRow): Procedure<void> {
  * had given for the order. As after any failover, that site is asked but not waited for.
  */
 function* stillStands(context: RoleContext, order: FailoverOrder): Procedure<boolean> {
-  if (order.run === context.settings.coldRun) return true;
+  if (order.run === context.settings.uptimePeriod) return true;
   const { found } = yield* searchLeader(context, describeSource);
   if (found === null || found.description.epoch < order.epoch) return true;
   const { epoch, site, openings, switchoverStatus, fencedBy, end } = found.description;

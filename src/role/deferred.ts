@@ -34,7 +34,7 @@ export interface Handover {
   readonly epoch: RoleEpoch;
   readonly cut: LogPosition;
   readonly from: SiteAddress;
-  /** The run of this site in which it was made (`ColdSite`). */
+  /** This site's uptime period (`ColdSite`) in which it was made, under its stored name. */
   readonly run: number;
 }
 

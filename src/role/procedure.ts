@@ -89,8 +89,8 @@ export interface RoleSettings {
   readonly usesArchivePromise?: boolean;
   /** At its level of defaults, a former primary follows and reports through its archive without a command. */
   readonly talksThroughArchive?: boolean;
-  /** The site's current run (`ColdSite`), if the tenant has ever been cold. */
-  readonly coldRun?: number | undefined;
+  /** The site's current uptime period (`ColdSite`), if the tenant has ever been cold. */
+  readonly uptimePeriod?: number | undefined;
   /** The source may be dormant, and background requests should not wake it. `source-awake` ends this. */
   readonly awaitsSource?: boolean;
   /** The site is enrolled for automatic failover. */

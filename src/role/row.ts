@@ -327,7 +327,7 @@ export interface RoleRow {
   readonly order?: FailoverOrder | undefined;
   /** This standby has asked its cold primary for the tenant, and has not stored the response. */
   readonly handover?: Handover | undefined;
-  /** The site from which this primary took the cold tenant, and in which run, until its log is opened. */
+  /** The site from which this primary took the cold tenant, and the uptime period, until its log opens. */
   readonly unopened?: (SiteAddress & Pick<Handover, 'run'>) | undefined;
   /** The address of the site to which this standby gave the cold tenant, until it follows that site. */
   readonly unfollowed?: string | undefined;

@@ -76,7 +76,7 @@ interface ColdRole {
   readonly givenTo?: string | undefined;
   /** The address of the site from which this one has taken it. */
   readonly takenFrom?: string | undefined;
-  /** The run in which this site has taken it over. Until that run ends, it opens without its archive. */
+  /** The uptime period in which this site took it over. Until that ends, it opens without its archive. */
   readonly takenIn?: number | undefined;
   /** The times of the decided order, and of the last contact with the old primary. Absent before 0.7.0. */
   readonly failedOver?: { readonly time: WallMicros; readonly heardAt: WallMicros | undefined };
@@ -117,7 +117,7 @@ export interface ColdContact {
   readonly scn: Scn;
   /** When the poll began, on this site's clock. */
   readonly time: WallMicros;
-  /** The runs of this site and of the other at that time. */
+  /** The uptime periods of this site and of the other at that time, under their stored names. */
   readonly run: number;
   readonly peerRun: number;
   /** All its servers mark a wake in the archive and know `ColdDebts`. Releases before 0.5.0 do neither. */
@@ -134,11 +134,14 @@ export interface ColdArchive {
 }
 
 export interface ColdSite {
-  /** A run is a period of uninterrupted sys tenant service. This run's changes are above this number. */
+  /**
+   * The current uptime period, in which the sys tenant has served without interruption. Its changes are above
+   * this number. `run` is the stored and wire name of an uptime period.
+   */
   readonly run: number;
   /** By site id. */
   readonly contacts: Readonly<Record<string, ColdContact>>;
-  /** The archives, by `watermarkKeyOf`, whose notices of claims have been read in this run. */
+  /** The archives, by `watermarkKeyOf`, whose notices of claims have been read in this uptime period. */
   readonly checked?: readonly string[];
 }
 
@@ -163,11 +166,11 @@ export interface ColdPage {
 /** The part of the restart check that is already answered, provided that the log ends at `end`. */
 export interface RestartCheckWaiver {
   readonly end: LogPosition;
-  /** The tenant served in this run, so it owes no check at all. */
+  /** The tenant served in this uptime period, so it owes no check at all. */
   readonly hasServed: boolean;
-  /** The paired site, if it has confirmed the record in this run. */
+  /** The paired site, if it has confirmed the record in this uptime period. */
   readonly confirmedBy: string | null;
-  /** In this run, its archive has listed it, and had no notice of a claim. */
+  /** In this uptime period, its archive has listed it, and had no notice of a claim. */
   readonly isUnclaimed: boolean;
 }
 
@@ -190,6 +193,7 @@ export function restartCheckWaiverOf(
 export interface WakeInfo {
   /** Its entries must be above this SCN. */
   readonly floor: Scn;
+  /** The current uptime period (`ColdSite`). */
   readonly run: number;
   /** Servers exchange the waiver under this released name. */
   readonly clearance: RestartCheckWaiver | null;

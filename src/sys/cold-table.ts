@@ -91,14 +91,16 @@ export class ColdTable {
     this.#firstNumber = Math.floor(clock.wall() / 100);
   }
 
-  /** Call this first. Begins a new run, unless the previous leader is known to have served just now. */
-  async load(continuesRun: boolean): Promise<void> {
+  /**
+   * Call this first. Begins a new uptime period, unless the previous leader is known to have served just now.
+   */
+  async load(continuesUptimePeriod: boolean): Promise<void> {
     await this.decisions.load();
     await this.promises.load();
     const [first] = await this.#session.query('SELECT * FROM __obs_cold ORDER BY tenant_id LIMIT 1');
     if (first === undefined) return;
     if (Number(first['tenant_id']) === siteRow) this.#site = parsed<ColdSite>(first, 'note') ?? this.#site;
-    if (continuesRun) return;
+    if (continuesUptimePeriod) return;
     this.#site = await this.#session.change(async draft => {
       const site = { contacts: this.#site.contacts, run: await this.#nextNumber(draft) };
       saveSite(draft, site);

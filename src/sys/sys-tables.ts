@@ -117,7 +117,7 @@ export class SysTables implements SysStore {
     engine: TenantEngine,
     box: SecretBox,
     clock: Clock = nodeClock,
-    continuesRun = false,
+    continuesUptimePeriod = false,
     holdsLease: () => boolean = () => false,
   ): Promise<SysTables> {
     const session = new SysSession(engine);
@@ -145,7 +145,7 @@ export class SysTables implements SysStore {
     for (const sql of await session.withoutExisting(sysAdditions)) await session.run(sql);
     const polled = new PolledQueries({ session, engine, clock, holdsLease });
     const cold = new ColdTable(session, clock, polled);
-    await cold.load(continuesRun);
+    await cold.load(continuesUptimePeriod);
     const tables = new SysTables(session, engine, box, cold, polled, clock);
     await tables.#archiveIds.load();
     await tables.failedStores.load();

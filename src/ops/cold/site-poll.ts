@@ -89,7 +89,7 @@ export class SitePoll {
   /** As of the last comparison. */
   #byToken: ReadonlyMap<string, Remote> = new Map();
   #cursor = 0;
-  #run: number | undefined;
+  #peerPeriod: number | undefined;
   /** Both cursors as of the last comparison. */
   #compared = '';
 
@@ -117,7 +117,7 @@ export class SitePoll {
       this.#cursor = page.cursor;
       if (page.head === null) continue;
       // A restarted site may have been put back to an older state, which the changes would not show.
-      if (page.head.run !== (this.#run ??= page.head.run)) return this.#forget();
+      if (page.head.run !== (this.#peerPeriod ??= page.head.run)) return this.#forget();
       await this.compare(upTo);
       await this.#protector.update(view.entries.values(), this.#byToken, asked);
       const { run: peerRun, ...head } = page.head;
@@ -148,7 +148,7 @@ export class SitePoll {
   #forget(): void {
     this.#remotes.clear();
     this.#cursor = 0;
-    this.#run = undefined;
+    this.#peerPeriod = undefined;
     this.#compared = '';
   }
 }

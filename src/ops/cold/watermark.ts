@@ -237,8 +237,8 @@ export class ColdWatermark {
     const unlisted = members.filter(
       ({ archive, role, number }) => archive !== null && role === 'PRIMARY' && !isListed(number),
     );
-    const ofEarlierRuns = unlisted.filter(({ number }) => number < table.site.run);
-    await table.flag(ofEarlierRuns, { isUnlisted: true });
+    const ofEarlierPeriods = unlisted.filter(({ number }) => number < table.site.run);
+    await table.flag(ofEarlierPeriods, { isUnlisted: true });
     // These tenants cooled well after the stored watermark was written, under an earlier root service that
     // had the time to list them. The store has probably lost its last writes, so the tenants are woken.
     const newer = unlisted.filter(

@@ -59,7 +59,7 @@ export abstract class LeaderServices {
   readonly standbyCall: StandbyCall;
   readonly excused: ExcusedWitnesses;
   readonly #waived: { readonly waiver: RestartCheckWaiver; readonly moment: Moment } | null;
-  readonly coldRun: number | undefined;
+  readonly uptimePeriod: number | undefined;
   readonly #options: TenantLeaderOptions;
   readonly #stored: TenantStartState;
   readonly #link: PeerLink;
@@ -73,7 +73,7 @@ export abstract class LeaderServices {
     const { name, incarnation } = record;
     this.#options = options;
     this.#stored = stored;
-    this.coldRun = stored.thaw?.run;
+    this.uptimePeriod = stored.thaw?.run;
     const waiver = stored.thaw?.clearance ?? null;
     const isCaughtUp = waiver !== null && samePosition(waiver.end, replica.log.state().end);
     this.#waived = isCaughtUp ? { waiver, moment: momentOf(host.clock) } : null;
@@ -120,7 +120,7 @@ export abstract class LeaderServices {
       tenant: { name, incarnation, stream: userLogStream },
       log: replica.log,
       dest: stored.archiveDest,
-      hasBeenCold: this.coldRun !== undefined,
+      hasBeenCold: this.uptimePeriod !== undefined,
       // A primary keeps its old source, but only its own archive decides about its history.
       sourceLocation: () =>
         this.#row !== null && isOfOwnHistory(this.#row) ? null : (pull.source?.location ?? null),
@@ -310,7 +310,7 @@ const roleSettings = (host: TenantHost, replica: TenantReplica, services: Leader
     return services.restartCheckWaiver?.confirmedBy ?? null;
   },
   isUnclaimed: services.restartCheckWaiver?.isUnclaimed === true,
-  coldRun: services.coldRun,
+  uptimePeriod: services.uptimePeriod,
   get usesArchivePromise() {
     return hasDefaults(host.settings.defaults, '0.6');
   },

@@ -41,8 +41,8 @@ export interface ArchiveSurvey {
  */
 export function isArchiveOptional(context: RoleContext): boolean {
   const { order } = context.row();
-  const { coldRun, isUnclaimed = false, excused } = context.settings;
-  return order?.isLevel === true && (order.run === coldRun || isUnclaimed || excused?.archive === true);
+  const { uptimePeriod, isUnclaimed = false, excused } = context.settings;
+  return order?.isLevel === true && (order.run === uptimePeriod || isUnclaimed || excused?.archive === true);
 }
 
 /**
@@ -143,7 +143,7 @@ export function missedEpoch(row: RoleRow, head: ChainHead): ObError {
  */
 export function* isLaterClaim(context: RoleContext, head: ChainHead): Procedure<boolean> {
   const { site: own, openings } = context.row();
-  if (context.settings.coldRun === undefined || head.site === own) return false;
+  if (context.settings.uptimePeriod === undefined || head.site === own) return false;
   if (openings.some(({ epoch, site }) => epoch === head.epoch && site === head.site)) return false;
   const { end } = yield* call('local', 'observe');
   return head.epoch > (openings.findLast(({ cut }) => cut.lsn < end.lsn)?.epoch ?? head.epoch);

@@ -218,7 +218,8 @@ function* checkActivation(context: RoleContext, order: ActivateOrder): Procedure
   const site = found?.description.site ?? order.automatic?.peer ?? row.operation?.peer?.site ?? 'unknown';
   const source = address === null ? null : { site, address };
   const epoch = order.force ? context.row().epoch : (reopened?.epoch ?? pulled.epoch);
-  const isOfPair = isOrdered(context) || (context.settings.coldRun !== undefined && addresses.length > 0);
+  const isOfPair =
+    isOrdered(context) || (context.settings.uptimePeriod !== undefined && addresses.length > 0);
   return {
     source: successor ?? row.sealed?.target ?? knownPrimary(row) ?? source,
     isSourceFound,

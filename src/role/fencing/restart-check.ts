@@ -79,10 +79,11 @@ export function clearedWhileCold(context: RoleContext): {
   readonly sites: string[];
   readonly archive: boolean;
 } {
-  const { confirmedBy = null, isUnclaimed = false, coldRun } = context.settings;
+  const { confirmedBy = null, isUnclaimed = false, uptimePeriod } = context.settings;
   if (confirmedBy === null) return { sites: [], archive: isUnclaimed };
-  // The archive may have been lost with the giver. Before this run, a third site may have taken over.
-  return { sites: [confirmedBy], archive: isUnclaimed || context.row().unopened?.run === coldRun };
+  // The archive may have been lost with the giver. Before this uptime period, a third site may have taken
+  // over.
+  return { sites: [confirmedBy], archive: isUnclaimed || context.row().unopened?.run === uptimePeriod };
 }
 
 function* awaitAnswers(

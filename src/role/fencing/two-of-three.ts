@@ -62,7 +62,9 @@ function* archiveConfirms(context: RoleContext): Procedure<boolean> {
     if (!openings.some(each => each.epoch === head.epoch && each.site === head.site)) return false;
     if (!(yield* call('archives', 'hasLatestStamps'))) return false;
     // The root service acts on the notice, by handing the tenant over or fencing it (Z10).
-    return context.settings.coldRun === undefined || !(yield* call('archives', 'hasFailoverNotice', epoch));
+    return (
+      context.settings.uptimePeriod === undefined || !(yield* call('archives', 'hasFailoverNotice', epoch))
+    );
   } catch (error) {
     if (!isArchiveFailure(error)) throw error;
     // The next round reports the failure.

@@ -131,7 +131,7 @@ export class TenantComponents {
           box: this.box,
           createUsers: engine => createSysUsers(engine, sysPassword),
           replicasOpened: this.#opened.promise,
-          continuesRun: () => this.cold.view.head !== null,
+          continuesUptimePeriod: () => this.cold.view.head !== null,
           work: term => this.#leadRoot(term),
         }),
     });

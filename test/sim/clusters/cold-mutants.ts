@@ -57,7 +57,7 @@ export const coldMutants: readonly Mutant[] = [
   {
     level: '0.5',
     ...mutant(
-      'every leader of the sys tenant begins a new run',
+      'every leader of the sys tenant begins a new uptime period',
       /^Z7/,
       wrap(
         ColdTable.prototype,
@@ -68,7 +68,7 @@ export const coldMutants: readonly Mutant[] = [
     ),
   },
   mutant(
-    'a restarted site continues its run',
+    'a restarted site continues its uptime period',
     /^W1/,
     wrap(
       ColdTable.prototype,

@@ -195,7 +195,7 @@ export class ColdWorld extends ColdSites {
     if (cost !== undefined) throw new Violation(`Z8: an untouched tenant costs ${JSON.stringify(cost)}`);
   }
 
-  /** One tenant has cooled in this run, and the site poll has confirmed the other. */
+  /** One tenant has cooled in this uptime period, and the site poll has confirmed the other. */
   async #wakeWithoutStandby(): Promise<void> {
     await this.#commit('t0');
     await this.untilCold();

@@ -146,8 +146,8 @@ export const siteRoleMutants: readonly Mutant[] = [
         RoleDriver,
         it => it.start,
         async (real, options) => {
-          const coldRun = (await options.ports.store.load()).order?.run;
-          return real({ ...options, settings: Object.assign(options.settings, { coldRun }) });
+          const uptimePeriod = (await options.ports.store.load()).order?.run;
+          return real({ ...options, settings: Object.assign(options.settings, { uptimePeriod }) });
         },
       ),
     ],

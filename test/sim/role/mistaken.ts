@@ -63,7 +63,7 @@ function echo(random: () => number): Counts {
   const { epoch, oldEpoch, cut } = request;
   const undecided = ordered(a.row, { ...request, overrides: [] }, null);
   a.row = { ...undecided, order: { ...undecided.order, isDecided: true } };
-  a.settings.coldRun = request.run;
+  a.settings.uptimePeriod = request.run;
   const giver = must(given(b.row, oldEpoch, { epoch, site: 'A', cut }, a.address), 'a given tenant');
   Object.assign(b, { row: { ...giver, unfollowed: undefined }, mode: 'RAW_WRITE', restoreSource: a.address });
   for (const { name } of world.sites) world.start(name);

@@ -89,8 +89,8 @@ test('a waking leader writes above all that was said for it, and its waiver expi
 });
 
 test.for([
-  ['lasts for the run', {}, false, true],
-  ['ends with the run', {}, true, false],
+  ['lasts for the uptime period', {}, false, true],
+  ['ends with the uptime period', {}, true, false],
   ['covers no unlisted record', { isUnlisted: true }, false, false],
   ['covers no doubted record', { isDoubted: true }, false, false],
 ] as const)('the check of an archive %s', async ([, flags, restarts, isUnclaimed]) => {

@@ -8,7 +8,7 @@ const decision = { sites: ['B'], archives: [location], only: null, withheld: [] 
 
 test.each([
   ['no witness has responded', {}, {}, null, ['B', location]],
-  ['it cooled in this run', { number: 11 }, {}, null, [null, null]],
+  ['it cooled in this uptime period', { number: 11 }, {}, null, [null, null]],
   ['it is a standby', { role: 'STANDBY' }, {}, null, [null, null]],
   ['it has no standby', { peer: null }, {}, null, [null, location]],
   ['the archive was read before it failed', { peer: null }, { checked: ['key'] }, null, [null, null]],
@@ -19,7 +19,7 @@ test.each([
     null,
     [null, location],
   ],
-  ['it was taken over in this run', { isOrdered: true, takenIn: 10 }, {}, null, [null, null]],
+  ['it was taken over in this uptime period', { isOrdered: true, takenIn: 10 }, {}, null, [null, null]],
   ['the site holds an assured lease', {}, {}, { peer: 'B', isAssured: true }, [null, null]],
   ['the site has decided', {}, { decisions: [decision] }, null, [null, null]],
   [
