@@ -46,7 +46,10 @@ export interface FailoverOrder extends Handover {
   readonly heardAt?: WallMicros;
   /** This site has found the tenant in the archive that it continues, so the tenant may stay cold. */
   readonly isArchived?: true;
-  /** That archive had no more log than this standby, and has the notice of the failover (Z9, Z10). */
+  /**
+   * That archive had no more log than this standby, and has the notice of the failover (Z9, Z10). `isLevel`
+   * is the stored name for having caught up.
+   */
   readonly isLevel?: true | undefined;
   readonly overrides: readonly FailoverOverride[];
   readonly automatic?: AutomaticOrder;

@@ -11,7 +11,7 @@ import type { NodeId } from '../../base/scalars.ts';
 import { type Clock, sleep } from '../../platform/clock.ts';
 import { parseBody } from '../../rpc/node-body.ts';
 import type { NodeCalls } from '../../rpc/node-calls.ts';
-import { levelSampleMs, relayRetryMsMax, relayRetryMsMin, relayWaitMs, progressCallMs } from './limits.ts';
+import { caughtUpSampleMs, relayRetryMsMax, relayRetryMsMin, relayWaitMs, progressCallMs } from './limits.ts';
 import type { RouteFeed } from './route-feed.ts';
 
 /** Pairs of a tenant id and the SCN that its replica shows to readers. */
@@ -39,10 +39,10 @@ export class ClusterRelay {
   readonly #lagMs = new Map<string, Map<number, number>>();
   /**
    * By tenant, the SCN at which all replicas were last found to be equal. `measureLag` skips a tenant whose
-   * local replica is still at that SCN. The map is cleared at `#levelUntil`.
+   * local replica is still at that SCN. The map is cleared at `#caughtUpUntil`.
    */
-  readonly #level = new Map<number, number | undefined>();
-  #levelUntil = 0;
+  readonly #caughtUpScns = new Map<number, number | undefined>();
+  #caughtUpUntil = 0;
 
   constructor(options: ClusterRelayOptions) {
     const { calls, feed, progress } = options;
@@ -70,18 +70,20 @@ export class ClusterRelay {
   /** Measures the lag of the replicas of `led`, and forgets that of `others`. */
   async measureLag(led: readonly number[], others: readonly number[]): Promise<void> {
     for (const lags of this.#lagMs.values()) for (const id of others) lags.delete(id);
-    for (const id of others) this.#level.delete(id);
+    for (const id of others) this.#caughtUpScns.delete(id);
     if (this.#servers.size === 0) return;
     const { clock, progress } = this.#options;
-    if (clock.now() >= this.#levelUntil) {
-      this.#level.clear();
-      this.#levelUntil = clock.now() + levelSampleMs;
+    if (clock.now() >= this.#caughtUpUntil) {
+      this.#caughtUpScns.clear();
+      this.#caughtUpUntil = clock.now() + caughtUpSampleMs;
     }
     // Read the local progress first, so that log that arrives during the requests does not count as lag.
     const own = new Map(progress(led));
-    const tenants = led.filter(id => !this.#level.has(id) || this.#level.get(id) !== own.get(id));
+    const tenants = led.filter(
+      id => !this.#caughtUpScns.has(id) || this.#caughtUpScns.get(id) !== own.get(id),
+    );
     if (tenants.length === 0) return;
-    for (const id of tenants) this.#level.set(id, own.get(id));
+    for (const id of tenants) this.#caughtUpScns.set(id, own.get(id));
     const measure = async (server: NodeId): Promise<void> => {
       const theirs = new Map(
         await this.#ask(server, 'routes.progress', { tenants }, progressSchema, progressCallMs),
@@ -90,7 +92,7 @@ export class ClusterRelay {
       this.#lagMs.set(server, lags);
       for (const id of tenants) {
         const scn = theirs.get(id);
-        if (scn !== own.get(id)) this.#level.delete(id);
+        if (scn !== own.get(id)) this.#caughtUpScns.delete(id);
         if (scn === undefined) lags.delete(id);
         else lags.set(id, Math.max(0, (own.get(id) ?? scn) - scn) / 1_000);
       }
@@ -106,14 +108,14 @@ export class ClusterRelay {
   async #watch(server: NodeId): Promise<void> {
     const { feed, clock } = this.#options;
     this.#watched.add(server);
-    this.#level.clear();
+    this.#caughtUpScns.clear();
     let cursor: string | null = null;
     let failures = 0;
     while (this.#servers.has(server)) {
       const request: object = { cursor, waitMs: relayWaitMs, deltas: true };
       const response = await this.#ask(server, 'routes.watch', request, watchResponseSchema, 2 * relayWaitMs);
       if (response === null) {
-        this.#level.clear();
+        this.#caughtUpScns.clear();
         await sleep(clock, backoffMs(failures++, relayRetryMsMin, relayRetryMsMax));
         continue;
       }

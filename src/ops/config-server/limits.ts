@@ -11,7 +11,7 @@ export const progressCallMs = 1_000;
  * If a tenant's replicas had all caught up with the leader, and the leader has not advanced since, their lag
  * is measured again only at this interval.
  */
-export const levelSampleMs = 10_000;
+export const caughtUpSampleMs = 10_000;
 /** The pause after a round grows by this much for each sampled tenant, up to the maximum. */
 export const tenantSampleMsPerTenant = 1;
 export const tenantSampleMsMax = 5_000;

@@ -163,12 +163,12 @@ function primaryReport(last: LeaderReport, standing: ColdStanding): LeaderReport
     appliedScn: end.scn,
     ackedTime: head.contacts[site]?.time ?? null,
   });
-  const levelFollowers = peer === null || entry.isOrdered ? [] : [follower(peer)];
+  const caughtUpFollowers = peer === null || entry.isOrdered ? [] : [follower(peer)];
   return {
     ...last,
     syncScn: advanced(last.syncScn, entry, isUnconfirmed ? 0 : head.scn),
     standby: null,
-    followers: owes?.standby ? last.followers : levelFollowers,
+    followers: owes?.standby ? last.followers : caughtUpFollowers,
     archive: last.archive && {
       ...last.archive,
       checkpointScn: advanced(last.archive.checkpointScn, entry, isCovered ? watermark.scn : 0),

@@ -36,8 +36,8 @@ export interface ArchiveSurvey {
 }
 
 /**
- * The failover of this cold tenant's site has already found it level with the archive (Z9). After a restart,
- * the site must have read that archive once or have excused it, as for any restart check.
+ * The failover of this cold tenant's site has already found it caught up with the archive (Z9). After a
+ * restart, the site must have read that archive once or have excused it, as for any restart check.
  */
 export function isArchiveOptional(context: RoleContext): boolean {
   const { order } = context.row();

@@ -380,7 +380,7 @@ const archiveLostLater: Script = async world => {
   archive.failingKeys = null;
   await mustChange(world, b, { kind: 'failover' });
   const { cold } = await world.call<TenantInfo>(b, 'tenant-show', { name: 't1' });
-  check(cold === true, 'Z8: t1 has woken although it is level');
+  check(cold === true, 'Z8: t1 has woken although it has caught up');
   for (const [state, name] of [
     ['unmounted', 't1'],
     ['silent', 't2'],

@@ -17,7 +17,7 @@ function probeOf(change: object) {
 }
 
 test.each([
-  ['is level with its leader', 200, {}],
+  ['has caught up with its leader', 200, {}],
   ['lacks only the last commits', 200, { replicas: [leader, { ...own, endLsn: 1e9 - 9_000 }] }],
   ['is still being created', 200, { tenants: [{ ...tenant, status: 'CREATING' }], replicas: [] }],
   ['lags', 503, { replicas: [leader, { ...own, endLsn: 0 }] }],
