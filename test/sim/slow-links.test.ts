@@ -9,33 +9,33 @@ const answer = (value: unknown): ReturnType<Mutant> => ({ outcome: { kind: 'ok',
 
 const reporting =
   (change: (evidence: Evidence) => Evidence): Mutant =>
-  (site, effect, { witnesses }) =>
+  (site, effect, { channels }) =>
     effect.kind === 'life.evidence'
-      ? answer(change(witnesses.evidence(site, effect.parameters[0])))
+      ? answer(change(channels.evidence(site, effect.parameters[0])))
       : undefined;
 
 const sighting = (change: (each: Sighting) => Sighting | []): Mutant =>
   reporting(evidence => ({ ...evidence, sightings: evidence.sightings.flatMap(change) }));
 
 const mutants: Readonly<Record<string, Mutant>> = {
-  'the subscription is ignored': sighting(each => (each.witness === 'subscription' ? [] : each)),
-  'the pairing is ignored': sighting(each => (each.witness === 'pairing' ? [] : each)),
-  'the observer is ignored': sighting(each => (each.witness === 'observer' ? [] : each)),
-  'no witness is waited for': sighting(each => ({ ...each, dueAt: 0 })),
-  'every witness is waited for': reporting(evidence => ({ ...evidence, lastMessage: null })),
-  'a sign in flight counts as life': (_, effect, { witnesses }) =>
-    effect.kind === 'life.begin' ? answer({ since: witnesses.now - 1_000, announced: null }) : undefined,
-  'an archive is watched too briefly for an idle primary': (_, effect, { witnesses }) =>
+  'the subscription is ignored': sighting(each => (each.channel === 'subscription' ? [] : each)),
+  'the pairing is ignored': sighting(each => (each.channel === 'pairing' ? [] : each)),
+  'the observer is ignored': sighting(each => (each.channel === 'observer' ? [] : each)),
+  'no channel is waited for': sighting(each => ({ ...each, dueAt: 0 })),
+  'every channel is waited for': reporting(evidence => ({ ...evidence, lastMessage: null })),
+  'a sign in flight counts as life': (_, effect, { channels }) =>
+    effect.kind === 'life.begin' ? answer({ since: channels.now - 1_000, announced: null }) : undefined,
+  'an archive is watched too briefly for an idle primary': (_, effect, { channels }) =>
     effect.kind === 'life.archiveProgress'
-      ? answer({ ...witnesses.archiveProgress(), periodMs: 3_000 })
+      ? answer({ ...channels.archiveProgress(), periodMs: 3_000 })
       : undefined,
 };
 
-test('every witness stops a plain failover, and a dead primary does not', () => {
+test('every channel stops a plain failover, and a dead primary does not', () => {
   const reached = new Set(seeds.flatMap(seed => Object.keys(runSlowLink({ seed }))));
-  const witnesses = ['subscription', 'login', 'pairing', 'observer', 'archive'];
+  const channels = ['subscription', 'login', 'pairing', 'observer', 'archive'];
   expect(reached).toEqual(
-    new Set([...witnesses, 'overridden', 'killed', 'powered off', 'lost with only an archive']),
+    new Set([...channels, 'overridden', 'killed', 'powered off', 'lost with only an archive']),
   );
 });
 

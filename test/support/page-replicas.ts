@@ -69,10 +69,10 @@ export class OpenDatabase {
 
   /** Closes without SQLite's checkpoint at the end: what a crash leaves. */
   abandon(): void {
-    const witness = connect(this.path, { readonly: true });
+    const reader = connect(this.path, { readonly: true });
     this.writer.close();
     this.guard.close();
-    witness.close();
+    reader.close();
     this.files.close();
   }
 

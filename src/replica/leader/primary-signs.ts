@@ -60,13 +60,13 @@ export class PrimarySigns implements LifeSigns {
   #subscription(): Sighting[] {
     const { pull, sites } = this.#options;
     const { connection, serial } = pull.session;
-    const witness = 'subscription';
+    const channel = 'subscription';
     if (connection !== null) {
       const { heardAt } = connection.channel;
-      return [{ witness, heardAt, dueAt: heardAt + peerSilenceMs }];
+      return [{ channel, heardAt, dueAt: heardAt + peerSilenceMs }];
     }
     // A server that has just started may not have finished its first login over a slow link.
     const isConnecting = serial === 0 && pull.awaitsSource;
-    return isConnecting ? [{ witness, heardAt: null, dueAt: sites.startedAt + peerHandshakeTimeoutMs }] : [];
+    return isConnecting ? [{ channel, heardAt: null, dueAt: sites.startedAt + peerHandshakeTimeoutMs }] : [];
   }
 }

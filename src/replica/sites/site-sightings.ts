@@ -16,7 +16,10 @@ export const sightingsOp = 'failover.sightings';
 const redialMs = 1_000;
 
 const siteChannel = z.enum(['login', 'pairing', 'observer']);
-/** It has ages instead of times, because each server has its own monotonic clock. */
+/**
+ * It has ages instead of times, because each server has its own monotonic clock. `witness` is the wire name
+ * of the channel.
+ */
 const reportSchema = z.object({ signs: z.array(z.object({ witness: siteChannel, ageMs: z.number() })) });
 
 type SiteChannel = z.output<typeof siteChannel>;
@@ -45,8 +48,8 @@ export class SiteSightings {
     this.startedAt = clock.now();
   }
 
-  heard(site: string, witness: SiteChannel, at: number = this.#clock.now()): void {
-    keep(this.#sites, site, (this.#sites.get(site) ?? new Map<SiteChannel, number>()).set(witness, at));
+  heard(site: string, channel: SiteChannel, at: number = this.#clock.now()): void {
+    keep(this.#sites, site, (this.#sites.get(site) ?? new Map<SiteChannel, number>()).set(channel, at));
   }
 
   /**
@@ -55,8 +58,8 @@ export class SiteSightings {
    */
   fellSilent(site: string, at: number): void {
     const signs = this.#sites.get(site);
-    for (const [witness, heardAt] of signs ?? [])
-      if (witness !== 'observer' && heardAt <= at + signInFlightMs) signs?.delete(witness);
+    for (const [channel, heardAt] of signs ?? [])
+      if (channel !== 'observer' && heardAt <= at + signInFlightMs) signs?.delete(channel);
   }
 
   /**
@@ -107,7 +110,10 @@ export class SiteSightings {
   report(site: string): Report {
     const now = this.#clock.now();
     return {
-      signs: [...(this.#sites.get(site) ?? [])].map(([witness, at]) => ({ witness, ageMs: now - at })),
+      signs: [...(this.#sites.get(site) ?? [])].map(([channel, at]) => ({
+        witness: channel,
+        ageMs: now - at,
+      })),
     };
   }
 
@@ -122,9 +128,9 @@ export class SiteSightings {
       // The root service is electing, or runs an earlier release. In both cases it has no signs to report.
       if (!isSurvivable(error)) throw error;
     }
-    return signs.map(({ witness, ageMs }) => {
+    return signs.map(({ witness: channel, ageMs }) => {
       const heardAt = askedAt - ageMs;
-      return { witness, heardAt, dueAt: heardAt + siteSignPeriodMs };
+      return { channel, heardAt, dueAt: heardAt + siteSignPeriodMs };
     });
   }
 }

@@ -22,9 +22,9 @@ export function primarySiteOf(row: RoleRow): string | null {
   return site === row.site ? null : site;
 }
 
-export function stillAlive(row: RoleRow, address: string, witnesses: readonly SignChannel[]): ObError {
+export function stillAlive(row: RoleRow, address: string, channels: readonly SignChannel[]): ObError {
   const { tenant, epoch } = row;
-  const instead = witnesses.includes('archive')
+  const instead = channels.includes('archive')
     ? `To rehearse a recovery, run obstandby drill ${tenant}.`
     : `Use obstandby switchover ${tenant}, which loses no data.`;
   return new ObError('OBS_ROLE_PRIMARY_ALIVE', {
@@ -32,8 +32,9 @@ export function stillAlive(row: RoleRow, address: string, witnesses: readonly Si
     site: primarySiteOf(row) ?? 'unknown',
     role: 'PRIMARY',
     epoch,
-    witnesses: witnesses.join(' '),
-    evidence: `; ${witnesses.map(witness => signs[witness]).join(', and ')}`,
+    // The released name of this detail.
+    witnesses: channels.join(' '),
+    evidence: `; ${channels.map(channel => signs[channel]).join(', and ')}`,
     nextStep: `${instead} To fail over, stop the primary first, or add --primary-down to promote this standby anyway.`,
   });
 }
@@ -55,7 +56,7 @@ export function* watchNetwork(
     const evidence = yield* call('life', 'evidence', primarySiteOf(row));
     const verdict = judgeLife(evidence, since);
     firstAt ??= evidence.at;
-    if (verdict.kind === 'alive') throw stillAlive(row, address, verdict.witnesses);
+    if (verdict.kind === 'alive') throw stillAlive(row, address, verdict.channels);
     if (verdict.kind === 'silent') return evidence.at - firstAt;
     yield* call('timer', 'sleep', lifeWatchPollMs);
   }
@@ -85,17 +86,17 @@ function* watchArchive(row: RoleRow, name: string): Procedure<number> {
   let last = yield* call('life', 'archiveProgress', name);
   if (last === null) return 0;
   const since = last.at;
-  let sighting: Sighting = { witness: 'archive', heardAt: null, dueAt: last.unchangedSince + last.periodMs };
+  let sighting: Sighting = { channel: 'archive', heardAt: null, dueAt: last.unchangedSince + last.periodMs };
   for (let at = since; ; ) {
     const evidence = yield* call('life', 'evidence', null);
     const verdict = judgeLife({ at, sightings: [...evidence.sightings, sighting], lastMessage: null }, since);
-    if (verdict.kind === 'alive') throw stillAlive(row, name, verdict.witnesses);
+    if (verdict.kind === 'alive') throw stillAlive(row, name, verdict.channels);
     if (verdict.kind === 'silent') return at - since;
     yield* call('timer', 'sleep', archiveWatchPollMs);
     const next = yield* call('life', 'archiveProgress', name);
     at = next?.at ?? evidence.at;
     if (next === null || next.scn <= last.scn) continue;
-    sighting = { witness: 'archive', heardAt: at, dueAt: at + next.periodMs };
+    sighting = { channel: 'archive', heardAt: at, dueAt: at + next.periodMs };
     last = next;
   }
 }

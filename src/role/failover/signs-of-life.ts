@@ -12,8 +12,7 @@ export type SignChannel = 'subscription' | 'login' | 'pairing' | 'observer' | 'a
 
 /** What one channel knows about the primary. */
 export interface Sighting {
-  /** Servers exchange this field under its released name. */
-  readonly witness: SignChannel;
+  readonly channel: SignChannel;
   /** The time of its last sign of life, or null if it has had none. */
   readonly heardAt: number | null;
   /** A live primary gives this channel another sign by this time. */
@@ -39,18 +38,18 @@ export interface Evidence {
 }
 
 type Verdict =
-  | { readonly kind: 'alive'; readonly witnesses: readonly SignChannel[] }
+  | { readonly kind: 'alive'; readonly channels: readonly SignChannel[] }
   | { readonly kind: 'undecided' | 'silent' };
 
 /** `since` is the start of the watch. */
 export function judgeLife({ at, sightings, lastMessage }: Evidence, since: number): Verdict {
   const fresh = sightings.filter(({ heardAt }) => heardAt !== null && heardAt > since + signInFlightMs);
-  if (fresh.length > 0) return { kind: 'alive', witnesses: [...new Set(fresh.map(each => each.witness))] };
+  if (fresh.length > 0) return { kind: 'alive', channels: [...new Set(fresh.map(each => each.channel))] };
   // All signs of life stop when the primary dies. So do not wait for a sign that stopped together with the
   // log subscription.
   const lostAt = (lastMessage?.at ?? Number.NEGATIVE_INFINITY) + signInFlightMs;
-  const isAwaited = ({ witness, heardAt, dueAt }: Sighting): boolean =>
-    at < dueAt && (witness === 'subscription' || heardAt === null || heardAt > lostAt);
+  const isAwaited = ({ channel, heardAt, dueAt }: Sighting): boolean =>
+    at < dueAt && (channel === 'subscription' || heardAt === null || heardAt > lostAt);
   return { kind: sightings.some(isAwaited) ? 'undecided' : 'silent' };
 }
 

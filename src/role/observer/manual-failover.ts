@@ -48,7 +48,7 @@ export function* awaitRevocation(context: RoleContext, operation: RoleOperation)
   while (lease !== null) {
     const evidence = yield* call('life', 'evidence', request.site);
     const verdict = judgeLife(evidence, since);
-    if (verdict.kind === 'alive') return stillAlive(row, peer?.address ?? 'its site', verdict.witnesses);
+    if (verdict.kind === 'alive') return stillAlive(row, peer?.address ?? 'its site', verdict.channels);
     if (evidence.at > deadline) return notRevoked(row, lease.obstacle ?? 'it has not run out');
     yield* call('timer', 'sleep', revocationPollMs);
     try {

@@ -221,7 +221,7 @@ export class Tenant {
     const { roles } = this;
     this.#isKicked = false;
     roles.now = wallMicros(this.#wall);
-    roles.witnesses.now = sim.now;
+    roles.channels.now = sim.now;
     const performed = roles.sites.map(({ name }) => roles.performed.get(name));
     if (roles.event()) this.kick();
     this.#trace?.(roles);

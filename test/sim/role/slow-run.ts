@@ -1,6 +1,6 @@
 /**
  * One failover whose probe gets no answer, because the primary is slow, has moved, is known only by its
- * archive, or has just died. Checks W13: a witness that hears the primary stops a plain failover, and a dead
+ * archive, or has just died. Checks W13: a channel that hears the primary stops a plain failover, and a dead
  * site is not waited for.
  */
 import { must } from '../../../src/base/assert.ts';
@@ -9,7 +9,7 @@ import { peerSilenceMs } from '../../../src/standby/limits.ts';
 import { checkAll, InvariantBroken } from './invariants/all.ts';
 import type { OverrideRun } from './override-run.ts';
 import { integers } from './random-run.ts';
-import { archivePeriodMs } from './witnesses.ts';
+import { archivePeriodMs } from './sign-channels.ts';
 import { World } from './world.ts';
 
 const fates = ['slow', 'moved', 'archiving', 'killed', 'powered off', 'lost with only an archive'] as const;
@@ -22,24 +22,24 @@ const waitMsMax: Partial<Record<Fate, number>> = {
   'lost with only an archive': archivePeriodMs + 1_000,
 };
 
-/** Sets the scene, and returns the witness that still hears the primary, if it is alive. */
+/** Sets the scene, and returns the channel that still hears the primary, if it is alive. */
 function befall(world: World, fate: Fate, random: () => number): SignChannel | null {
-  const { witnesses } = world;
-  const { signals, now } = witnesses;
-  const signal = (witness: SignChannel, gapMsMax: number, endsAt: number): SignChannel => {
-    signals.set(witness, { gapMs: 50 + random() * gapMsMax, endsAt });
-    return witness;
+  const { channels } = world;
+  const { signals, now } = channels;
+  const signal = (channel: SignChannel, gapMsMax: number, endsAt: number): SignChannel => {
+    signals.set(channel, { gapMs: 50 + random() * gapMsMax, endsAt });
+    return channel;
   };
   const others = ['login', 'pairing', 'observer', 'archive'] as const;
-  witnesses.skewMs = (random() - 0.5) * 100_000;
+  channels.skewMs = (random() - 0.5) * 100_000;
   switch (fate) {
     case 'slow':
-      witnesses.slow.add('B>A').add('A>B');
+      channels.slow.add('B>A').add('A>B');
       return signal('subscription', 4_500, Infinity);
     case 'moved':
       world.cut.add('B>A');
       signal('subscription', 450, now - 10_000);
-      return signal(must(others[Math.floor(random() * others.length)], 'a witness'), 6_000, Infinity);
+      return signal(must(others[Math.floor(random() * others.length)], 'a channel'), 6_000, Infinity);
     case 'archiving':
       return signal('archive', 12_000, Infinity);
     case 'lost with only an archive':
@@ -47,10 +47,10 @@ function befall(world: World, fate: Fate, random: () => number): SignChannel | n
       break;
     case 'killed':
     case 'powered off': {
-      witnesses.isReset = fate === 'killed';
+      channels.isReset = fate === 'killed';
       // The last signs may still be in flight when the command is given.
       const endsAt = now + random() * 500;
-      for (const witness of ['subscription', ...others] as const) signal(witness, 450, endsAt);
+      for (const channel of ['subscription', ...others] as const) signal(channel, 450, endsAt);
     }
   }
   world.crash('A');
@@ -65,9 +65,9 @@ export function runSlowLink({ seed, mutant }: OverrideRun): Record<string, numbe
   const world = new World({ sites: 2, transport, random, check: checkAll, ...(mutant && { mutant }) });
   world.write();
   world.settle();
-  const witness = befall(world, fate, random);
-  const isOverridden = witness !== null && random() < 0.2;
-  const beganAt = world.witnesses.now;
+  const channel = befall(world, fate, random);
+  const isOverridden = channel !== null && random() < 0.2;
+  const beganAt = world.channels.now;
   const token = world.command('B', {
     kind: 'activate',
     operationId: world.newOperationId(),
@@ -82,7 +82,7 @@ export function runSlowLink({ seed, mutant }: OverrideRun): Record<string, numbe
   }
   const reply = world.replies.get(token);
   const outcome = reply?.kind === 'failed' ? reply.error.details['witnesses'] : reply?.kind;
-  const expected = isOverridden ? 'ok' : (witness ?? 'ok');
+  const expected = isOverridden ? 'ok' : (channel ?? 'ok');
   if (outcome !== expected)
     throw new InvariantBroken(
       `W13: the primary was ${fate}, and the outcome ${outcome} instead of ${expected}`,
@@ -90,8 +90,8 @@ export function runSlowLink({ seed, mutant }: OverrideRun): Record<string, numbe
   const { row, pulling } = world.site('B');
   if (outcome !== 'ok' && (row.operation !== null || !pulling))
     throw new InvariantBroken('W13: the standby does not follow after the refusal');
-  const waitedMs = world.witnesses.now - beganAt;
+  const waitedMs = world.channels.now - beganAt;
   if (waitedMs > (waitMsMax[fate] ?? waitedMs))
     throw new InvariantBroken(`W13: the failover waited ${waitedMs} ms for a primary that was ${fate}`);
-  return { [isOverridden ? 'overridden' : (witness ?? fate)]: 1 };
+  return { [isOverridden ? 'overridden' : (channel ?? fate)]: 1 };
 }

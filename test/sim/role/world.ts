@@ -19,7 +19,7 @@ import type { ChainHead, EpochClaim } from '../../../src/role/ports.ts';
 import type { EpochSign, RoleEffect } from '../../../src/role/procedure.ts';
 import { newPrimaryRow, newStandbyRow, type SealRecord, supersedes } from '../../../src/role/row.ts';
 import { archiveUnavailable, chainName, ModelChain } from './chain.ts';
-import { ModelWitnesses } from './witnesses.ts';
+import { ModelSignChannels } from './sign-channels.ts';
 import { endOf, ModelSite, type ModelEntry, type PendingEffect } from './site.ts';
 
 export interface Acknowledged {
@@ -82,7 +82,7 @@ export class World {
   readonly chain = new ModelChain({ epoch: roleEpoch(1), site: 'A', operationId: null, start: emptyLog });
   /** Pairs `a>b` that do not hear each other. */
   readonly cut = new Set<string>();
-  readonly witnesses = new ModelWitnesses();
+  readonly channels = new ModelSignChannels();
   /** Sites that reach their source and get no log from it. */
   readonly stalled = new Set<string>();
   /** Effects carried out so far, per site. */
@@ -287,7 +287,7 @@ export class World {
     }
   }
 
-  /** The witnesses answer at once, so that a run without slow links keeps its schedule. */
+  /** The channels answer at once, so that a run without slow links keeps its schedule. */
   #listen(site: ModelSite, pending: PendingEffect): void {
     const outcome = this.#carryOut(site, pending);
     if (outcome !== wouldWait) this.#finish(site, pending, outcome);
@@ -479,7 +479,7 @@ export class World {
         const [address, request = { op: 'describe' }] = effect.parameters;
         const target = this.at(this.misdirected.get(address) ?? address);
         if (target === undefined || !this.connected(site, target)) throw timedOut;
-        if (this.witnesses.missesProbe(site, target)) throw timedOut;
+        if (this.channels.missesProbe(site, target)) throw timedOut;
         const refusal = this.refusals.get(target.name);
         if (refusal !== undefined) throw refusal;
         const leaderless = this.elections.get(target.name) ?? 0;
@@ -563,11 +563,11 @@ export class World {
         throw new Error(`${effect.kind}: only the whole-site simulators turn talksThroughArchive on`);
 
       case 'life.begin':
-        return this.witnesses.begin();
+        return this.channels.begin();
       case 'life.evidence':
-        return this.witnesses.evidence(site, effect.parameters[0]);
+        return this.channels.evidence(site, effect.parameters[0]);
       case 'life.archiveProgress':
-        return this.witnesses.archiveProgress();
+        return this.channels.archiveProgress();
 
       case 'lease.confirm':
       case 'lease.revoke':
@@ -587,7 +587,7 @@ export class World {
     const { chain } = this;
     return {
       ...chain.head(),
-      ...this.witnesses.watermark(),
+      ...this.channels.watermark(),
       openings: chain.openings(),
       log: { begin: lsn(0), end: endOf(chain.log) },
     };

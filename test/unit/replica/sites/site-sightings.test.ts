@@ -8,7 +8,7 @@ test("the root service's signs are dated by the clock of the server that asks", 
   root.heard('a', 'observer', 899_700);
   root.heard('c', 'pairing');
   const server = new SiteSightings({ now: () => 5_000 }, async (_, { site }) => root.report(site));
-  expect(await server.of('a')).toMatchObject([{ witness: 'observer', heardAt: 4_700 }]);
+  expect(await server.of('a')).toMatchObject([{ channel: 'observer', heardAt: 4_700 }]);
 });
 
 test('a root service of an earlier release leaves the local signs', async () => {
@@ -16,7 +16,7 @@ test('a root service of an earlier release leaves the local signs', async () => 
     Promise.reject(new ObError('OBS_NODE_BAD_REQUEST')),
   );
   server.heard('a', 'login');
-  expect(await server.of('a')).toMatchObject([{ witness: 'login', heardAt: 7 }]);
+  expect(await server.of('a')).toMatchObject([{ channel: 'login', heardAt: 7 }]);
 });
 
 test('the tenants of a site share the watch of its archive until one shows a later SCN', () => {

@@ -19,7 +19,7 @@ const probeMs = 2_000;
 export const archivePeriodMs = 13_000;
 const lookMs = 100;
 
-export class ModelWitnesses {
+export class ModelSignChannels {
   now = 100_000;
   /** Links `a>b` that carry log, but on which a new login takes longer than the probe waits. */
   readonly slow = new Set<string>();
@@ -41,14 +41,14 @@ export class ModelWitnesses {
 
   evidence({ pulling }: ModelSite, site: string | null): Evidence {
     this.now += lookMs;
-    const sightings = [...this.signals].flatMap(([witness, signal]): Sighting[] => {
+    const sightings = [...this.signals].flatMap(([channel, signal]): Sighting[] => {
       const heardAt = this.#lastOf(signal);
-      if (witness !== 'subscription')
-        return witness === 'archive' || site !== 'A'
+      if (channel !== 'subscription')
+        return channel === 'archive' || site !== 'A'
           ? []
-          : [{ witness, heardAt, dueAt: heardAt + siteSignPeriodMs }];
+          : [{ channel, heardAt, dueAt: heardAt + siteSignPeriodMs }];
       const isOpen = pulling && !(this.isReset && this.now >= signal.endsAt);
-      return isOpen ? [{ witness, heardAt, dueAt: heardAt + peerSilenceMs }] : [];
+      return isOpen ? [{ channel, heardAt, dueAt: heardAt + peerSilenceMs }] : [];
     });
     const subscription = this.signals.get('subscription');
     const lastMessage = subscription && { at: this.#lastOf(subscription), scn: this.#scnOf(subscription) };

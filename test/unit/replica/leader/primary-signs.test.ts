@@ -1,4 +1,4 @@
-/** The watch of an archive, with the real witnesses of tenants that share a server. */
+/** The watch of an archive, with the real signs of life of tenants that share a server. */
 import { expect, test } from 'vitest';
 import { PrimarySigns } from '../../../../src/replica/leader/primary-signs.ts';
 import { SiteSightings } from '../../../../src/replica/sites/site-sightings.ts';
