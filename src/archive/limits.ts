@@ -3,7 +3,9 @@
 // --- archive ---
 /** A segment is uploaded once it has this many log bytes, without waiting for the lag target. */
 export const segmentTargetBytes = 8_388_608;
-/** Runs and objects of at least this size use pooled buffers, which hold a segment plus one group. */
+/**
+ * Chunks of log and objects of at least this size use pooled buffers, which hold a segment plus one group.
+ */
 export const pooledBytesMin = 2_097_152;
 export const pooledBufferBytes = segmentTargetBytes + 2_097_152;
 export const segmentsInFlightMax = 4;

@@ -23,7 +23,7 @@ import { TenantLayout } from './layout.ts';
 import { archivePollMs, callAwaitedMs, callPollMs, readerRecheckMs } from './limits.ts';
 import { emptyChain, ManifestChain } from './chain/manifest-chain.ts';
 import { QuietMarkers } from './watermark/quiet-markers.ts';
-import type { SegmentRun } from './segment-file.ts';
+import type { IndexedChunk } from './segment-file.ts';
 import { SegmentShelf } from './segment-shelf.ts';
 import { type ArchiveLife, lifeOf } from './watermark/beacon.ts';
 import { describesChain, type QuietEvidence } from './watermark/core.ts';
@@ -63,8 +63,8 @@ export class ArchiveReader {
   #recheckAt = 0;
   /** The newest epoch under which log was returned. */
   #readUnder: RoleEpoch = roleEpoch(0);
-  #current: { readonly key: string; readonly run: SegmentRun } | null = null;
-  #ahead: { readonly key: string; readonly run: Promise<SegmentRun> } | null = null;
+  #current: { readonly key: string; readonly indexed: IndexedChunk } | null = null;
+  #ahead: { readonly key: string; readonly indexed: Promise<IndexedChunk> } | null = null;
 
   constructor(options: ArchiveReaderOptions) {
     this.#store = options.store;
@@ -273,9 +273,9 @@ export class ArchiveReader {
         throw new ObError('OBS_ARCHIVE_GAP', { dest: this.#store.name, from: at, next: place.next });
       case 'segment': {
         // A read of one byte only checks a position, so nothing is fetched ahead for it.
-        const run = await this.#fetch(shelf, place.segment, bytesMax > 1 ? place.next : null);
-        if (run === undefined) return undefined;
-        const chunk = run.cut(at, bytesMax);
+        const indexed = await this.#fetch(shelf, place.segment, bytesMax > 1 ? place.next : null);
+        if (indexed === undefined) return undefined;
+        const chunk = indexed.cut(at, bytesMax);
         if (chunk === undefined) throw this.#diverged(at);
         return chunk;
       }
@@ -289,12 +289,12 @@ export class ArchiveReader {
     shelf: SegmentShelf,
     segment: SegmentRecord,
     next: SegmentRecord | null,
-  ): Promise<SegmentRun | undefined> {
-    const key = runKey(segment);
+  ): Promise<IndexedChunk | undefined> {
+    const key = chunkKey(segment);
     if (this.#current?.key !== key) {
       try {
-        const run = this.#ahead?.key === key ? await this.#ahead.run : await shelf.fetch(segment);
-        this.#current = { key, run };
+        const indexed = this.#ahead?.key === key ? await this.#ahead.indexed : await shelf.fetch(segment);
+        this.#current = { key, indexed };
       } catch (error) {
         this.#ahead = null;
         const before = this.#head.state.number;
@@ -304,13 +304,13 @@ export class ArchiveReader {
         return undefined;
       }
     }
-    if (next !== null && this.#ahead?.key !== runKey(next)) {
-      const run = shelf.fetch(next);
+    if (next !== null && this.#ahead?.key !== chunkKey(next)) {
+      const indexed = shelf.fetch(next);
       // The error is reported when a read reaches that segment.
-      run.catch(() => {});
-      this.#ahead = { key: runKey(next), run };
+      indexed.catch(() => {});
+      this.#ahead = { key: chunkKey(next), indexed };
     }
-    return this.#current?.run;
+    return this.#current?.indexed;
   }
 
   async #open(): Promise<OpenArchive> {
@@ -355,7 +355,7 @@ export class ArchiveReader {
 }
 
 /** The usable end is part of it: a claim may cut a segment that was read before. */
-const runKey = (segment: SegmentRecord): string => `${segment.key}@${segment.end.lsn}`;
+const chunkKey = (segment: SegmentRecord): string => `${segment.key}@${segment.end.lsn}`;
 
 class Bell {
   readonly #clock: Clock;

@@ -34,26 +34,26 @@ export interface PackedSegment {
   readonly sha256: string;
 }
 
-/** Overwrites `into`, if given, which may already hold the run after the space for a header. */
+/** Overwrites `into`, if given, which may already hold the chunk after the space for a header. */
 export async function packSegment(
   log: ArchivedLog,
   epoch: RoleEpoch,
-  run: LogChunk,
+  chunk: LogChunk,
   into?: Uint8Array,
 ): Promise<PackedSegment> {
-  const packed = isCompressible(run.bytes) ? await compress(run.bytes) : run.bytes;
-  const helps = packed.length < run.bytes.length;
+  const packed = isCompressible(chunk.bytes) ? await compress(chunk.bytes) : chunk.bytes;
+  const helps = packed.length < chunk.bytes.length;
   const header = {
     stream: log.stream,
     incarnation: log.incarnation,
     epoch,
-    start: run.start,
-    end: run.end,
+    start: chunk.start,
+    end: chunk.end,
     compression: helps ? ('zstd' as const) : ('none' as const),
-    rawBytes: run.bytes.length,
+    rawBytes: chunk.bytes.length,
   };
-  const bytes = encodeSegment(header, helps ? packed : run.bytes, into);
-  if (packed !== run.bytes) freeBuffer(packed);
+  const bytes = encodeSegment(header, helps ? packed : chunk.bytes, into);
+  if (packed !== chunk.bytes) freeBuffer(packed);
   return { bytes, sha256: await sha256InThread(bytes) };
 }
 
@@ -66,7 +66,7 @@ export async function unpackSegment(
   log: ArchivedLog,
   record: SegmentRecord,
   bytes: Uint8Array,
-): Promise<SegmentRun> {
+): Promise<IndexedChunk> {
   const corrupt = (why: string) => new ObError('OBS_ARCHIVE_CORRUPT', { dest, key: record.key, why });
   if ((await sha256InThread(bytes)) !== record.sha256)
     throw corrupt(`hash mismatch (${bytes.length} of ${record.storedBytes} bytes)`);
@@ -86,15 +86,15 @@ export async function unpackSegment(
     throw corrupt('its LSN range does not match its name');
   const raw = header.compression === 'zstd' ? await decompress(body, header.rawBytes, corrupt) : body;
   if (raw.length !== header.rawBytes) throw corrupt('its length does not match its header');
-  const run = indexRun(record.start, raw, record.end.lsn);
-  if (run.kind === 'problem') throw corrupt(run.why);
-  if (!samePosition(run.run.end, record.end))
+  const indexing = indexChunk(record.start, raw, record.end.lsn);
+  if (indexing.kind === 'problem') throw corrupt(indexing.why);
+  if (!samePosition(indexing.chunk.end, record.end))
     throw corrupt('its last group does not end at the recorded position');
-  return run.run;
+  return indexing.chunk;
 }
 
 /** Checked groups with their boundaries, so that a part can be cut out without decoding again. */
-export class SegmentRun {
+export class IndexedChunk {
   readonly bytes: Uint8Array;
   readonly start: LogPosition;
   readonly end: LogPosition;
@@ -154,20 +154,20 @@ export class SegmentRun {
   }
 }
 
-export type RunIndexing =
-  | { readonly kind: 'run'; readonly run: SegmentRun }
+export type ChunkIndexing =
+  | { readonly kind: 'chunk'; readonly chunk: IndexedChunk }
   | { readonly kind: 'problem'; readonly why: string };
 
 /**
  * Verifies groups and records their boundaries. Stops at `until`, at the end of the bytes, or before the
  * first group that matches `stopBefore`.
  */
-export function indexRun(
+export function indexChunk(
   start: LogPosition,
   bytes: Uint8Array,
   until: Lsn | null,
   stopBefore?: (groupScn: number) => boolean,
-): RunIndexing {
+): ChunkIndexing {
   const length = until === null ? bytes.length : until - start.lsn;
   const ends: number[] = [];
   const scns: number[] = [];
@@ -185,5 +185,8 @@ export function indexRun(
     checksums.push(at.checksum);
   }
   if (offset > length) return { kind: 'problem', why: `no group ends at LSN ${until}` };
-  return { kind: 'run', run: new SegmentRun(start, bytes.subarray(0, offset), { ends, scns, checksums }) };
+  return {
+    kind: 'chunk',
+    chunk: new IndexedChunk(start, bytes.subarray(0, offset), { ends, scns, checksums }),
+  };
 }

@@ -12,10 +12,10 @@ import {
   splitManifest,
 } from '../codec/manifest.ts';
 import type { ObjectStore } from '../platform/object-store.ts';
-import { type LogRun, runBuffers } from './archiver/log-run.ts';
+import { type PooledChunk, chunkBuffers } from './archiver/log-chunk.ts';
 import type { TenantLayout } from './layout.ts';
 import { inlineBytesMax } from './limits.ts';
-import { type ArchivedLog, packSegment, type SegmentRun, sha256, unpackSegment } from './segment-file.ts';
+import { type ArchivedLog, packSegment, type IndexedChunk, sha256, unpackSegment } from './segment-file.ts';
 import { unlessCold } from './store/cold-storage.ts';
 
 const parallelReads = 8;
@@ -36,16 +36,16 @@ export class SegmentShelf {
   }
 
   /**
-   * Uses up a pooled run: its bytes are overwritten, and its buffer is reused. With `inManifest`, a small
+   * Uses up a pooled chunk: its bytes are overwritten, and its buffer is reused. With `inManifest`, a small
    * segment is only kept for `takeInline`.
    */
   async store(
-    run: LogRun,
+    chunk: PooledChunk,
     where: { readonly roundId: number; readonly pieceId: number; readonly epoch: RoleEpoch },
     inManifest: number | null = null,
   ): Promise<SegmentRecord> {
-    const packed = await packSegment(this.#log, where.epoch, run, run.pooled);
-    const { start, end } = run;
+    const packed = await packSegment(this.#log, where.epoch, chunk, chunk.pooled);
+    const { start, end } = chunk;
     const key = this.#layout.segment({
       ...where,
       stream: this.#log.stream,
@@ -58,7 +58,7 @@ export class SegmentShelf {
     const record = isInline ? { ...stored, inManifest } : stored;
     if (isInline) this.#unwritten.set(record, new Uint8Array(packed.bytes));
     else await this.#store.put(key, packed.bytes, packed.sha256);
-    if (run.pooled !== undefined) runBuffers.give(run.pooled);
+    if (chunk.pooled !== undefined) chunkBuffers.give(chunk.pooled);
     return record;
   }
 
@@ -101,7 +101,7 @@ export class SegmentShelf {
    * Returns the verified groups of a segment. Throws OBS_ARCHIVE_OBJECT_MISSING, OBS_ARCHIVE_CORRUPT,
    * OBS_ARCHIVE_FOREIGN.
    */
-  async fetch(record: SegmentRecord): Promise<SegmentRun> {
+  async fetch(record: SegmentRecord): Promise<IndexedChunk> {
     const inline = await this.#readInline(record);
     const bytes = isIntact(record, inline) ? inline : ((await this.#store.get(record.key)) ?? inline);
     const dest = this.#store.name;
@@ -113,12 +113,12 @@ export class SegmentShelf {
     const [first, last] = [must(segments[0], 'a first segment'), must(segments.at(-1), 'a last segment')];
     const parts: Uint8Array[] = [];
     for (let at = 0; at < segments.length; at += parallelReads) {
-      const runs = await Promise.all(
+      const chunks = await Promise.all(
         segments.slice(at, at + parallelReads).map(segment => this.fetch(segment)),
       );
-      parts.push(...runs.map(({ bytes }) => bytes));
+      parts.push(...chunks.map(({ bytes }) => bytes));
     }
-    const run = { start: first.start, end: last.end, bytes: new Uint8Array(Buffer.concat(parts)) };
-    return this.store(run, { roundId: first.roundId, pieceId: first.pieceId, epoch });
+    const chunk = { start: first.start, end: last.end, bytes: new Uint8Array(Buffer.concat(parts)) };
+    return this.store(chunk, { roundId: first.roundId, pieceId: first.pieceId, epoch });
   }
 }

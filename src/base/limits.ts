@@ -23,7 +23,7 @@ export const answerStallMsMax = 60_000;
 
 // --- archive ---
 /** Log bytes held in memory by the archivers of all tenants together. */
-export const archiveRunBytesMax = 268_435_456;
+export const archiveChunksBytesMax = 268_435_456;
 /** Timeouts, per request and per operation, for testing an archive location while an operator waits. */
 export const storePreflightRequestMs = 5_000;
 export const storePreflightMs = 10_000;

@@ -27,7 +27,7 @@ const comment = z.string().max(4096);
 const epoch = branded<RoleEpoch>();
 const wall = branded<WallMicros>();
 
-/** A run of log. `end` is below the object's own end if a later epoch has truncated it. */
+/** A range of log. `end` is below the object's own end if a later epoch has truncated it. */
 const segment = z.strictObject({
   key,
   sha256: hash,

@@ -1,5 +1,5 @@
 /**
- * A batch: runs of log that are read sequentially, uploaded in parallel and listed in one manifest, which
+ * A batch: chunks of log that are read sequentially, uploaded in parallel and listed in one manifest, which
  * also records where rounds end and start. Pure.
  *
  * A continuing round resumes exactly at the archived end (H2). A gap can occur only between rounds, and is
@@ -10,7 +10,7 @@ import { must } from '../../base/assert.ts';
 import type { LogPosition } from '../../base/log-access.ts';
 import { type Lsn, lsn, type MonoMs, type Scn } from '../../base/scalars.ts';
 import type { ArchiveState, ManifestRecord, RoundRecord, SegmentRecord } from '../../codec/manifest.ts';
-import type { PieceCut, ReadRun } from './language.ts';
+import type { PieceCut, ReadChunk } from './language.ts';
 import { openRoundOf, pieceOf } from '../chain/chain-core.ts';
 import { batchRefillMs, batchSegmentsMax, segmentTargetBytes } from '../limits.ts';
 
@@ -21,10 +21,10 @@ export interface Batch {
   readonly opening: readonly ManifestRecord[];
   readonly roundId: number;
   readonly pieces: PieceCut;
-  /** The start of the first run, and the position that the log must have there (null after a gap). */
+  /** The start of the first chunk, and the position that the log must have there (null after a gap). */
   readonly from: Lsn;
   readonly continues: LogPosition | null;
-  readonly runs: readonly ReadRun[];
+  readonly chunks: readonly ReadChunk[];
   readonly stored: ReadonlyMap<number, SegmentRecord>;
   readonly reading: boolean;
 }
@@ -67,39 +67,39 @@ export function openBatch(state: ArchiveState, plan: BatchPlan): Batch {
       : piecesOf(must(open, 'an open round')),
     from: plan.gapTo ?? end,
     continues: plan.gapTo === null ? state.end : null,
-    runs: [],
+    chunks: [],
     stored: new Map(),
     reading: false,
   };
 }
 
 export const nextRead = (batch: Batch): { readonly from: Lsn; readonly continues: LogPosition | null } => {
-  const last = batch.runs.at(-1);
+  const last = batch.chunks.at(-1);
   return last === undefined
     ? { from: batch.from, continues: batch.continues }
     : { from: last.end.lsn, continues: last.end };
 };
 
 /**
- * Whether to read another run now. Refilling keeps a fast store busy, and is limited in time so that the
+ * Whether to read another chunk now. Refilling keeps a fast store busy, and is limited in time so that the
  * manifest is not delayed.
  */
-export function takesRun(batch: Batch, committed: Lsn, flightBytesMax: number, now: MonoMs): boolean {
+export function takesChunk(batch: Batch, committed: Lsn, flightBytesMax: number, now: MonoMs): boolean {
   if (batch.reading || committed - nextRead(batch).from < segmentTargetBytes) return false;
-  const isRefilled = now < batch.since + batchRefillMs && batch.runs.length < batchSegmentsMax;
-  return (batch.runs.length - (isRefilled ? batch.stored.size : 0)) * segmentTargetBytes < flightBytesMax;
+  const isRefilled = now < batch.since + batchRefillMs && batch.chunks.length < batchSegmentsMax;
+  return (batch.chunks.length - (isRefilled ? batch.stored.size : 0)) * segmentTargetBytes < flightBytesMax;
 }
 
-export const withRun = (batch: Batch, run: ReadRun): Batch => ({
+export const withChunk = (batch: Batch, chunk: ReadChunk): Batch => ({
   ...batch,
-  runs: [...batch.runs, run],
+  chunks: [...batch.chunks, chunk],
   reading: false,
-  pieces: { ...batch.pieces, startScn: batch.pieces.startScn ?? run.firstScn },
+  pieces: { ...batch.pieces, startScn: batch.pieces.startScn ?? chunk.firstScn },
 });
 
 export function batchRecords(batch: Batch): readonly ManifestRecord[] {
-  const first = must(batch.runs[0], 'a run');
-  const segments = batch.runs.map(({ runId }) => must(batch.stored.get(runId), 'a stored segment'));
+  const first = must(batch.chunks[0], 'a chunk');
+  const segments = batch.chunks.map(({ chunkId }) => must(batch.stored.get(chunkId), 'a stored segment'));
   const start = batch.startsRound ? [roundStarted(batch, first.start, first.firstScn)] : [];
   return [...batch.opening, ...start, { kind: 'segmentsAdded', segments }];
 }

@@ -12,7 +12,7 @@ import type { WatermarkWriter } from '../watermark/writer.ts';
 import type { ArchiveFault, ArchiverView, Outcome, RoundState } from './language.ts';
 import type { LongLagTerms } from './long-lag.ts';
 import type { OpenedEpoch } from './missed-epochs.ts';
-import type { RunBudget } from './run-budget.ts';
+import type { ChunkBudget } from './chunk-budget.ts';
 
 export interface ArchiverOptions extends ArchiveAccess {
   readonly log: ReplicatedLog;
@@ -42,7 +42,7 @@ export interface ArchiverOptions extends ArchiveAccess {
   /** Shared with the role manager's readers of the chain. */
   readonly recent?: RecentHead;
   /** The budget shared with other tenants' archivers. By default the archiver has its own. */
-  readonly budget?: RunBudget;
+  readonly budget?: ChunkBudget;
   readonly logger: Logger;
   /** Called when a higher epoch owns the archive, which means that this site is no longer the primary. */
   readonly onFenced: (error: ObError) => void;

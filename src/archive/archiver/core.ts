@@ -28,7 +28,7 @@ import type {
   ArchiverTime,
   ArchiverView,
   Outcome,
-  ReadRun,
+  ReadChunk,
   Waiter,
 } from './language.ts';
 import {
@@ -38,8 +38,8 @@ import {
   emptyRoundRecords,
   nextRead,
   openBatch,
-  takesRun,
-  withRun,
+  takesChunk,
+  withChunk,
 } from './batch-core.ts';
 import { type ChainHead, hasLostManifests, headEpochOf, openRoundOf, ownerOf } from '../chain/chain-core.ts';
 import { Compaction, type Merge } from './compaction-core.ts';
@@ -264,21 +264,21 @@ export class ArchiveCore {
       case 'rebuilt':
         this.#onRebuilt(result.by);
         return;
-      case 'runRead':
-        this.#onRun(result.run, now);
+      case 'chunkRead':
+        this.#onChunk(result.chunk, now);
         return;
-      case 'runEmpty':
+      case 'chunkEmpty':
         this.#patchBatch({ reading: false });
         this.#finishBatch(now);
         return;
-      case 'runRecycled':
+      case 'chunkRecycled':
         this.#abandon();
         assert(result.begin > this.#archivedEnd() || this.#head?.state.end === null, 'recycled log is a gap');
         this.#gapTo = result.begin;
         return;
       case 'segmentStored': {
         const batch = this.#batch();
-        this.#patchBatch({ stored: new Map([...batch.stored, [result.runId, result.record]]) });
+        this.#patchBatch({ stored: new Map([...batch.stored, [result.chunkId, result.record]]) });
         if (this.#mode.kind === 'running') this.#readMore(now);
         this.#finishBatch(now);
         return;
@@ -577,22 +577,22 @@ export class ArchiveCore {
     this.#activity = { kind: 'batch', batch: { ...batch, reading: true } };
     const { from, continues } = nextRead(batch);
     this.#effects.push({
-      kind: 'readRun',
+      kind: 'readChunk',
       generation: this.#generation,
       from,
       continues,
-      bytesMax: this.#flight.runBytesMax,
+      bytesMax: this.#flight.chunkBytesMax,
       pieces: batch.pieces,
     });
   }
 
-  #onRun(run: ReadRun, now: ArchiverTime): void {
+  #onChunk(chunk: ReadChunk, now: ArchiverTime): void {
     let batch = this.#batch();
-    assert(batch.reading, 'a run was asked for');
+    assert(batch.reading, 'a chunk was asked for');
     const waited = now.mono - must(this.#pendingSince, 'a time since log is pending');
     if (
-      batch.runs.length === 0 &&
-      !run.substantial &&
+      batch.chunks.length === 0 &&
+      !chunk.substantial &&
       this.#gapTo === null &&
       !this.#waiters.isPressing(this.#archivedEnd()) &&
       !this.#quiet.hasStoodStill(now.mono) &&
@@ -602,16 +602,16 @@ export class ArchiveCore {
       this.#lookAgainAt = after(now.mono, Math.max(1, this.#collectMs(null)));
       return;
     }
-    batch = withRun(batch, run);
+    batch = withChunk(batch, chunk);
     this.#activity = { kind: 'batch', batch };
     const number = must(this.#head, 'a chain').state.number + 1;
     // A milestone is never deleted.
     const mayInline =
-      this.#settings.inlinesLog === true && batch.runs.length === 1 && number % manifestMilestone !== 0;
+      this.#settings.inlinesLog === true && batch.chunks.length === 1 && number % manifestMilestone !== 0;
     this.#effects.push({
-      kind: 'storeRun',
+      kind: 'storeChunk',
       generation: this.#generation,
-      run,
+      chunk,
       inManifest: mayInline ? number : null,
       roundId: batch.roundId,
       epoch: this.#settings.epoch,
@@ -621,13 +621,13 @@ export class ArchiveCore {
 
   #readMore(now: ArchiverTime): void {
     const [batch, committed] = [this.#batch(), must(this.#committed, 'a committed end')];
-    if (takesRun(batch, committed.lsn, this.#flight.bytesMax, now.mono)) this.#readNext(batch);
+    if (takesChunk(batch, committed.lsn, this.#flight.bytesMax, now.mono)) this.#readNext(batch);
   }
 
   #finishBatch(now: ArchiverTime): void {
     const batch = this.#batch();
-    if (batch.reading || batch.stored.size < batch.runs.length) return;
-    if (batch.runs.length === 0) {
+    if (batch.reading || batch.stored.size < batch.chunks.length) return;
+    if (batch.chunks.length === 0) {
       this.#abandon();
       this.#lookAgainAt = after(now.mono, Math.max(1, this.#collectMs(null)));
       return;
@@ -635,11 +635,11 @@ export class ArchiveCore {
     this.#flight.arrived(nextRead(batch).from - batch.from, now.mono - batch.since);
     // Log committed during the batch has waited at most since its start. Log that did not fit is older.
     const left = must(this.#committed, 'a committed end').lsn - nextRead(batch).from;
-    if (left < this.#flight.runBytesMax) this.#pendingSince = batch.since;
-    this.#effects.push({ kind: 'forgetRuns' });
+    if (left < this.#flight.chunkBytesMax) this.#pendingSince = batch.since;
+    this.#effects.push({ kind: 'forgetChunks' });
     this.#integrity.batchArchived();
     if (batch.startsRound && batch.from > 0) this.#integrity.want('full');
-    const { end } = must(batch.runs.at(-1), 'a run');
+    const { end } = must(batch.chunks.at(-1), 'a chunk');
     const seal = this.#waiters.sealAt(end.lsn);
     const isSealed = seal?.epoch === this.#settings.epoch && samePosition(seal, end);
     this.#write(
@@ -708,7 +708,7 @@ export class ArchiveCore {
 
   /** Late answers of what was going on count nothing any more. */
   #abandon(): void {
-    if (this.#activity.kind === 'batch') this.#effects.push({ kind: 'forgetRuns' });
+    if (this.#activity.kind === 'batch') this.#effects.push({ kind: 'forgetChunks' });
     if (this.#activity.kind === 'manifest') this.#headIsStale = true;
     if (this.#activity.kind === 'inspect') this.#integrity.want(this.#activity.scope);
     this.#activity = { kind: 'none' };

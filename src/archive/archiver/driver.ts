@@ -5,7 +5,7 @@
  */
 import { AssertionError, assert, must, unreachable } from '../../base/assert.ts';
 import { isSurvivable, ObError } from '../../base/errors.ts';
-import { archiveRunBytesMax, optionalHoldBytesDefault } from '../../base/limits.ts';
+import { archiveChunksBytesMax, optionalHoldBytesDefault } from '../../base/limits.ts';
 import type { LogHold } from '../../base/log-access.ts';
 import { type Lsn, lsn, type Scn, scn } from '../../base/scalars.ts';
 import type { SealRecord, SegmentRecord } from '../../codec/manifest.ts';
@@ -31,13 +31,13 @@ import {
   inlineHintBatches,
   manifestDeletionsMax,
 } from '../limits.ts';
-import { type LogRun, readLogRange, readLogRun } from './log-run.ts';
+import { type PooledChunk, readLogRange, readNextChunk } from './log-chunk.ts';
 import { LongLag } from './long-lag.ts';
 import { ManifestChain } from '../chain/manifest-chain.ts';
 import { compareHistory } from './missed-epochs.ts';
 import { QuietMarkers } from '../watermark/quiet-markers.ts';
 import { QuietPeriod } from './quiet-period.ts';
-import { RunBudget, type RunClaim } from './run-budget.ts';
+import { ChunkBudget, type ChunkClaim } from './chunk-budget.ts';
 import { SegmentShelf } from '../segment-shelf.ts';
 import { RequestMeter } from '../store/request-meter.ts';
 
@@ -60,12 +60,12 @@ export class Archiver {
   #inlinesLog = false;
   #isInterrupted = false;
   readonly #nonce: string;
-  readonly #runs = new Map<number, { readonly chunk: LogRun; readonly claim: RunClaim }>();
-  readonly #budget: RunBudget;
-  /** The claims for the batch's runs, including the run being read. */
-  readonly #claims: RunClaim[] = [];
+  readonly #chunks = new Map<number, { readonly chunk: PooledChunk; readonly claim: ChunkClaim }>();
+  readonly #budget: ChunkBudget;
+  /** The claims for the batch's chunks, including the chunk being read. */
+  readonly #claims: ChunkClaim[] = [];
   readonly #callers = new Map<number, Caller>();
-  #nextRunId = 1;
+  #nextChunkId = 1;
   #nextToken = 1;
   #isOpen = false;
   #formatIsChecked = false;
@@ -91,7 +91,7 @@ export class Archiver {
     this.#longLag = longLag;
     const inlines = (): boolean => this.#inlinesLog;
     this.#nonce = options.random.uuid();
-    this.#budget = options.budget ?? new RunBudget(archiveRunBytesMax);
+    this.#budget = options.budget ?? new ChunkBudget(archiveChunksBytesMax);
     const layout = new TenantLayout(options.tenant.incarnation);
     this.#chain = new ManifestChain(options.store, layout, options.tenant);
     this.#shelf = new SegmentShelf(options.store, layout, options.tenant);
@@ -253,7 +253,7 @@ export class Archiver {
     this.#notice?.cancel();
     this.#longLag?.end();
     this.#endQuiet();
-    this.#forgetRuns();
+    this.#forgetChunks();
     for (const token of this.#callers.keys()) this.#answer(token, { kind: 'stopped', state: 'STOP' });
   }
 
@@ -327,20 +327,17 @@ export class Archiver {
         this.#hold = this.#options.log.hold('archive', lsn(0));
         this.#options.onPutBack?.();
         return;
-      case 'readRun':
-        return this.#work(effect.generation, () => this.#readRun(effect));
-      case 'storeRun':
+      case 'readChunk':
+        return this.#work(effect.generation, () => this.#readChunk(effect));
+      case 'storeChunk':
         return this.#work(effect.generation, async () => {
-          const { chunk, claim } = must(this.#runs.get(effect.run.runId), 'a run in hand');
-          const { roundId, epoch, run } = effect;
-          const record = await this.#shelf.store(
-            chunk,
-            { roundId, pieceId: run.pieceId, epoch },
-            effect.inManifest,
-          );
-          this.#runs.delete(run.runId);
+          const { chunk, claim } = must(this.#chunks.get(effect.chunk.chunkId), 'a chunk in hand');
+          const { roundId, epoch } = effect;
+          const { chunkId, pieceId } = effect.chunk;
+          const record = await this.#shelf.store(chunk, { roundId, pieceId, epoch }, effect.inManifest);
+          this.#chunks.delete(chunkId);
           claim.release();
-          return { kind: 'segmentStored', runId: run.runId, record };
+          return { kind: 'segmentStored', chunkId, record };
         });
       case 'writeManifest':
         return this.#work(effect.generation, () => this.#writeManifest(effect));
@@ -374,8 +371,8 @@ export class Archiver {
       case 'endQuiet':
         this.#endQuiet();
         return;
-      case 'forgetRuns':
-        this.#forgetRuns();
+      case 'forgetChunks':
+        this.#forgetChunks();
         return;
       case 'holdFrom':
         this.#hold?.advance(effect.lsn);
@@ -485,7 +482,7 @@ export class Archiver {
     return chunk === undefined ? null : this.#shelf.store(chunk, { roundId, pieceId, epoch });
   }
 
-  async #readRun(effect: Extract<ArchiverEffect, { kind: 'readRun' }>): Promise<ActivityResult> {
+  async #readChunk(effect: Extract<ArchiverEffect, { kind: 'readChunk' }>): Promise<ActivityResult> {
     const { log, store } = this.#options;
     const bytes = Math.max(0, Math.min(effect.bytesMax, log.state().end.lsn - effect.from));
     const claim = this.#budget.claim(bytes);
@@ -494,26 +491,26 @@ export class Archiver {
       // Everybody could wait for what the others have: a batch that has begun goes with what it has.
       if (this.#claims.length > 1) {
         claim.release();
-        return { kind: 'runEmpty' };
+        return { kind: 'chunkEmpty' };
       }
       await claim.granted;
     }
-    if (claim.isReleased) return { kind: 'runEmpty' };
-    const reading = await readLogRun(log, store.name, effect);
-    // The batch was abandoned in the meantime, so this run would never be released.
-    if (claim.isReleased) return { kind: 'runEmpty' };
+    if (claim.isReleased) return { kind: 'chunkEmpty' };
+    const reading = await readNextChunk(log, store.name, effect);
+    // The batch was abandoned in the meantime, so this chunk would never be released.
+    if (claim.isReleased) return { kind: 'chunkEmpty' };
     switch (reading.kind) {
       case 'empty':
-        return { kind: 'runEmpty' };
+        return { kind: 'chunkEmpty' };
       case 'recycled':
-        return { kind: 'runRecycled', begin: reading.begin };
-      case 'run': {
+        return { kind: 'chunkRecycled', begin: reading.begin };
+      case 'chunk': {
         const { chunk, firstScn, pieceId, substantial } = reading;
-        const runId = this.#nextRunId++;
-        this.#runs.set(runId, { chunk, claim });
+        const chunkId = this.#nextChunkId++;
+        this.#chunks.set(chunkId, { chunk, claim });
         return {
-          kind: 'runRead',
-          run: { runId, start: chunk.start, end: chunk.end, firstScn, pieceId, substantial },
+          kind: 'chunkRead',
+          chunk: { chunkId, start: chunk.start, end: chunk.end, firstScn, pieceId, substantial },
         };
       }
       default:
@@ -521,8 +518,8 @@ export class Archiver {
     }
   }
 
-  #forgetRuns(): void {
-    this.#runs.clear();
+  #forgetChunks(): void {
+    this.#chunks.clear();
     for (const claim of this.#claims.splice(0)) claim.release();
   }
 

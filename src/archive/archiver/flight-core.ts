@@ -13,7 +13,7 @@ export class Flight {
     return this.#bytesMax;
   }
 
-  get runBytesMax(): number {
+  get chunkBytesMax(): number {
     return Math.min(segmentTargetBytes, this.#bytesMax);
   }
 

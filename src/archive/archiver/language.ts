@@ -68,8 +68,8 @@ export interface ArchiverTime {
 }
 
 /** Committed groups in the driver's hands, of one piece. */
-export interface ReadRun {
-  readonly runId: number;
+export interface ReadChunk {
+  readonly chunkId: number;
   readonly start: LogPosition;
   readonly end: LogPosition;
   readonly firstScn: Scn;
@@ -86,10 +86,10 @@ export interface ActivityFailure {
 
 export type ActivityResult =
   | { readonly kind: 'chainLoaded'; readonly head: ChainHead }
-  | { readonly kind: 'runRead'; readonly run: ReadRun }
-  | { readonly kind: 'runEmpty' }
-  | { readonly kind: 'runRecycled'; readonly begin: Lsn }
-  | { readonly kind: 'segmentStored'; readonly runId: number; readonly record: SegmentRecord }
+  | { readonly kind: 'chunkRead'; readonly chunk: ReadChunk }
+  | { readonly kind: 'chunkEmpty' }
+  | { readonly kind: 'chunkRecycled'; readonly begin: Lsn }
+  | { readonly kind: 'segmentStored'; readonly chunkId: number; readonly record: SegmentRecord }
   | { readonly kind: 'manifestWritten'; readonly head: ChainHead }
   /** The chain does not end with the head that the effect named. */
   | { readonly kind: 'manifestLost' }
@@ -133,22 +133,24 @@ export type ArchiverEffect =
   /** The results of effects from an older generation are dropped. */
   | { readonly kind: 'loadChain'; readonly generation: number; readonly known: ChainHead | null }
   | {
-      readonly kind: 'readRun';
+      readonly kind: 'readChunk';
       readonly generation: number;
       readonly from: Lsn;
       /** The position that the log must have at `from`. Null if a gap is skipped. */
       readonly continues: LogPosition | null;
       readonly bytesMax: number;
-      /** How the run is split into pieces. Without `startScn`, the run starts a round at its first SCN. */
+      /**
+       * How the chunk is split into pieces. Without `startScn`, the chunk starts a round at its first SCN.
+       */
       readonly pieces: PieceCut;
     }
   | {
-      readonly kind: 'storeRun';
+      readonly kind: 'storeChunk';
       readonly generation: number;
-      readonly run: ReadRun;
+      readonly chunk: ReadChunk;
       readonly roundId: number;
       readonly epoch: RoleEpoch;
-      /** The manifest that stores the run inline if the run is small. */
+      /** The manifest that stores the chunk inline if the chunk is small. */
       readonly inManifest: number | null;
     }
   | {
@@ -179,8 +181,8 @@ export type ArchiverEffect =
   /** Joins the watermark, stores a marker, and checks that the chain still ends with `head`. */
   | { readonly kind: 'goQuiet'; readonly generation: number; readonly head: ChainHead }
   | { readonly kind: 'endQuiet' }
-  /** The runs that the driver holds are no longer needed. */
-  | { readonly kind: 'forgetRuns' }
+  /** The chunks that the driver holds are no longer needed. */
+  | { readonly kind: 'forgetChunks' }
   /** The log from this LSN on must be retained. */
   | { readonly kind: 'holdFrom'; readonly lsn: Lsn }
   | { readonly kind: 'wakeAt'; readonly at: MonoMs | null }

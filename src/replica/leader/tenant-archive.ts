@@ -16,13 +16,13 @@ import { RecentHead } from '../../archive/chain/recent-head.ts';
 import { archiverRetryMsMax, archiverStopMs, checkKeptMs } from '../../archive/limits.ts';
 import { isCold } from '../../archive/store/cold-storage.ts';
 import { probeWrite } from '../../archive/store/probe.ts';
-import { RunBudget } from '../../archive/archiver/run-budget.ts';
+import { ChunkBudget } from '../../archive/archiver/chunk-budget.ts';
 import { publicLocation } from '../../archive/store/location.ts';
 import { QuietMarkers } from '../../archive/watermark/quiet-markers.ts';
 import { must } from '../../base/assert.ts';
 import { isObError, isSurvivable, ObError, unlessFailed } from '../../base/errors.ts';
 import {
-  archiveRunBytesMax,
+  archiveChunksBytesMax,
   archiveSealMs,
   optionalHoldBytesDefault,
   storePreflightMs,
@@ -43,7 +43,7 @@ import { ArchiveMedia } from './archive-media.ts';
 import { OptionalArchive } from './optional-archive.ts';
 
 /** All tenants in this process share this budget. */
-const budget = new RunBudget(archiveRunBytesMax);
+const budget = new ChunkBudget(archiveChunksBytesMax);
 
 /** The promotion under which the archiver writes. */
 export interface ArchiverOpening {

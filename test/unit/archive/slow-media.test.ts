@@ -30,7 +30,7 @@ const author = {
   state: null,
 };
 
-type Sent = Extract<ArchiverEffect, { kind: 'storeRun' | 'merge' }>;
+type Sent = Extract<ArchiverEffect, { kind: 'storeChunk' | 'merge' }>;
 
 /** The archiver and its media: what is on its way there arrives at their speed, or is given up. */
 class SlowMedia {
@@ -53,7 +53,7 @@ class SlowMedia {
   #sent: Sent[] = [];
   #nowMs = 0;
   #wakeAt: number | null = null;
-  #runs = 0;
+  #chunks = 0;
   bytesPerSecond: number;
   /** Counts requests that ended before their bytes had arrived. */
   timeouts = 0;
@@ -107,16 +107,16 @@ class SlowMedia {
           found: { history: 'same', hasManifestHole: false, missing: [], base: { from: at(0).lsn } },
         });
         return;
-      case 'readRun': {
+      case 'readChunk': {
         const end = Math.min(this.#logBytes, effect.from + effect.bytesMax);
-        const run = { runId: this.#runs++, start: at(effect.from), end: at(end), pieceId: 1 };
+        const chunk = { chunkId: this.#chunks++, start: at(effect.from), end: at(end), pieceId: 1 };
         this.#answer(effect, {
-          kind: 'runRead',
-          run: { ...run, firstScn: scn(effect.from), substantial: true },
+          kind: 'chunkRead',
+          chunk: { ...chunk, firstScn: scn(effect.from), substantial: true },
         });
         return;
       }
-      case 'storeRun':
+      case 'storeChunk':
       case 'merge':
         this.sentMax = Math.max(this.sentMax, this.#sent.push(effect));
         return;
@@ -152,21 +152,21 @@ const timeout = { kind: 'unavailable', message: 'no answer in time' } as const;
 const bytesOf = (effect: Sent): number =>
   effect.kind === 'merge'
     ? effect.merge.segments.reduce((sum, { start, end }) => sum + end.lsn - start.lsn, 0)
-    : effect.run.end.lsn - effect.run.start.lsn;
+    : effect.chunk.end.lsn - effect.chunk.start.lsn;
 
 function arrived(effect: Sent): ActivityResult {
   const stored = { sha256: noHash, storedBytes: bytesOf(effect), epoch };
-  if (effect.kind === 'storeRun') {
-    const { runId, start, end, pieceId } = effect.run;
+  if (effect.kind === 'storeChunk') {
+    const { chunkId, start, end, pieceId } = effect.chunk;
     const record: SegmentRecord = {
       ...stored,
-      key: `run-${runId}`,
+      key: `chunk-${chunkId}`,
       roundId: effect.roundId,
       pieceId,
       start,
       end,
     };
-    return { kind: 'segmentStored', runId, record };
+    return { kind: 'segmentStored', chunkId, record };
   }
   const { segments } = effect.merge;
   const [first, last] = [segments[0], segments.at(-1)];

@@ -1,13 +1,13 @@
 /** Many tenants whose archives come back at once: how much of their log is in hand together. */
 import { expect, test } from 'vitest';
 import { segmentTargetBytes } from '../../../../src/archive/limits.ts';
-import { RunBudget } from '../../../../src/archive/archiver/run-budget.ts';
+import { ChunkBudget } from '../../../../src/archive/archiver/chunk-budget.ts';
 import { ArchiveWorld, tenant } from '../../../sim/archive-scenario.ts';
 import { MemoryClog } from '../../../support/memory-clog.ts';
 
 test('archivers with much to send take turns, and all of them get theirs', async () => {
   const world = new ArchiveWorld(71);
-  const budget = new RunBudget(segmentTargetBytes);
+  const budget = new ChunkBudget(segmentTargetBytes);
   const read = new Set<MemoryClog>();
   const stored = () => world.medium.history.filter(key => key.includes('/round-')).length;
   let most = 0;
@@ -30,7 +30,7 @@ test('archivers with much to send take turns, and all of them get theirs', async
     return { archiver, end: log.state().end.lsn };
   });
   const isDone = () => archivers.every(({ archiver, end }) => archiver.archivedLsn === end);
-  // Large runs are compressed by other threads, outside of virtual time.
+  // Large chunks are compressed by other threads, outside of virtual time.
   while (!isDone()) {
     await world.time.run(1);
     await new Promise(setImmediate);
@@ -41,7 +41,7 @@ test('archivers with much to send take turns, and all of them get theirs', async
 });
 
 test('who gives up waiting is passed over', async () => {
-  const budget = new RunBudget(10);
+  const budget = new ChunkBudget(10);
   const first = budget.claim(8);
   const [second, third] = [budget.claim(5), budget.claim(2)];
   expect([first.granted, second.granted, third.granted].map(granted => granted === null)).toEqual([

@@ -4,7 +4,7 @@
  */
 import { assert } from '../../base/assert.ts';
 
-export interface RunClaim {
+export interface ChunkClaim {
   /** Resolves when the bytes may be read; null if they may be read at once. */
   readonly granted: Promise<void> | null;
   readonly isReleased: boolean;
@@ -17,7 +17,7 @@ interface Waiting {
   readonly grant: () => void;
 }
 
-export class RunBudget {
+export class ChunkBudget {
   #free: number;
   readonly #bytesMax: number;
   readonly #waiting = new Set<Waiting>();
@@ -27,8 +27,8 @@ export class RunBudget {
     this.#free = bytesMax;
   }
 
-  claim(bytes: number): RunClaim {
-    assert(bytes <= this.#bytesMax, 'a run fits into what all have together');
+  claim(bytes: number): ChunkClaim {
+    assert(bytes <= this.#bytesMax, 'a chunk fits into what all have together');
     const { promise, resolve } = Promise.withResolvers<void>();
     const waiting = { bytes, grant: resolve };
     this.#waiting.add(waiting);

@@ -1,7 +1,7 @@
 /**
- * Reads the next run of committed groups for the archiver, from the local log or, if this replica was rebuilt
- * without that range, from other replicas. Verifies the run, ends it at a piece boundary, and detects whether
- * it has only keep-alives. Must never read past the committed end (H1).
+ * Reads the next chunk of committed groups for the archiver, from the local log or, if this replica was
+ * rebuilt without that range, from other replicas. Verifies the chunk, ends it at a piece boundary, and
+ * detects whether it has only keep-alives. Must never read past the committed end (H1).
  */
 import { assert, must } from '../../base/assert.ts';
 import { BufferPool } from '../../base/buffer-pool.ts';
@@ -16,22 +16,22 @@ import type { PieceCut } from './language.ts';
 import { pieceOf } from '../chain/chain-core.ts';
 import { pooledBufferBytes, pooledBytesMin } from '../limits.ts';
 import { joinBytes } from '../store/object-key.ts';
-import { indexRun } from '../segment-file.ts';
+import { indexChunk } from '../segment-file.ts';
 
-/** Runs above this are not searched for changes: keep-alives are small. */
-const keepAliveRunBytesMax = 65_536;
+/** Chunks above this are not searched for changes: keep-alives are small. */
+const keepAliveChunkBytesMax = 65_536;
 
-export const runBuffers = new BufferPool(pooledBufferBytes);
+export const chunkBuffers = new BufferPool(pooledBufferBytes);
 
-export interface LogRun extends LogChunk {
-  /** The buffer from `runBuffers` that holds the bytes, after the space for a segment header. */
+export interface PooledChunk extends LogChunk {
+  /** The buffer from `chunkBuffers` that holds the bytes, after the space for a segment header. */
   readonly pooled?: Uint8Array<ArrayBuffer> | undefined;
 }
 
-export type RunReading =
+export type ChunkReading =
   | {
-      readonly kind: 'run';
-      readonly chunk: LogRun;
+      readonly kind: 'chunk';
+      readonly chunk: PooledChunk;
       readonly firstScn: Scn;
       readonly pieceId: number;
       readonly substantial: boolean;
@@ -40,13 +40,13 @@ export type RunReading =
   | { readonly kind: 'recycled'; readonly begin: Lsn };
 
 /** Throws OBS_ARCHIVE_DIVERGED if the log and the archive disagree about the position `continues`. */
-export async function readLogRun(
+export async function readNextChunk(
   log: ReplicatedLog,
   dest: string,
   wanted: { from: Lsn; continues: LogPosition | null; bytesMax: number; pieces: PieceCut },
-): Promise<RunReading> {
+): Promise<ChunkReading> {
   const size = Math.min(wanted.bytesMax, log.state().end.lsn - wanted.from);
-  const pooled = size >= pooledBytesMin ? runBuffers.take() : undefined;
+  const pooled = size >= pooledBytesMin ? chunkBuffers.take() : undefined;
   const chunk = await readOn(log, wanted, pooled?.subarray(segmentHeaderBytes));
   if (chunk === 'recycled') return { kind: 'recycled', begin: log.state().beginLsn };
   const { stream } = log.state();
@@ -59,16 +59,21 @@ export async function readLogRun(
   if (isProblem(first)) throw corrupt(first.lsn, first.what);
   const pieces = { ...wanted.pieces, startScn: wanted.pieces.startScn ?? first.maxScn };
   const pieceId = pieceOf(pieces, first.maxScn);
-  const indexed = indexRun(chunk.start, chunk.bytes, null, groupScn => pieceOf(pieces, groupScn) !== pieceId);
+  const indexed = indexChunk(
+    chunk.start,
+    chunk.bytes,
+    null,
+    groupScn => pieceOf(pieces, groupScn) !== pieceId,
+  );
   if (indexed.kind === 'problem') throw corrupt(chunk.start.lsn, indexed.why);
-  const { bytes, start, end } = indexed.run;
-  assert(end.lsn === lsn(start.lsn + bytes.length), 'a run is as long as its LSN range');
+  const { bytes, start, end } = indexed.chunk;
+  assert(end.lsn === lsn(start.lsn + bytes.length), 'a chunk is as long as its LSN range');
   return {
-    kind: 'run',
+    kind: 'chunk',
     chunk: { start, end, bytes, pooled },
     firstScn: first.maxScn,
     pieceId,
-    substantial: bytes.length > keepAliveRunBytesMax || holdsChanges(start, bytes),
+    substantial: bytes.length > keepAliveChunkBytesMax || holdsChanges(start, bytes),
   };
 }
 
@@ -87,8 +92,10 @@ export async function readLogRange(
     at = chunk.end;
   }
   const bytes = new Uint8Array(Buffer.concat(parts, end.lsn - start.lsn));
-  const indexed = indexRun(start, bytes, null);
-  return indexed.kind !== 'problem' && samePosition(indexed.run.end, end) ? { start, end, bytes } : undefined;
+  const indexed = indexChunk(start, bytes, null);
+  return indexed.kind !== 'problem' && samePosition(indexed.chunk.end, end)
+    ? { start, end, bytes }
+    : undefined;
 }
 
 /** Joins reads, which end at block boundaries, up to about the requested size. */
@@ -110,7 +117,7 @@ async function readOn(
       into?.subarray(size),
     );
     if (parts.length > 0) {
-      // A group that exceeds the remaining space is left for the next run.
+      // A group that exceeds the remaining space is left for the next chunk.
       if (chunk === undefined || chunk.bytes.length === 0 || size + chunk.bytes.length > bytesMax) break;
       assert(
         samePosition(chunk.start, must(parts.at(-1), 'a chunk').end),
