@@ -25,7 +25,8 @@ function installedVersion(directory: string): string | undefined {
 
 /** Installs DuckDB beside the package, where an upgrade of the package leaves it in place. */
 function installCommand(packageRoot: string): string {
-  if (existsSync(join(packageRoot, 'src'))) return `npm ci --include=dev --prefix ${shellWord(packageRoot)}`;
+  const isCheckout = existsSync(join(packageRoot, 'src/columnstore'));
+  if (isCheckout) return `npm ci --include=dev --prefix ${shellWord(packageRoot)}`;
   const parent = dirname(packageRoot);
   const project = basename(parent) === 'node_modules' ? dirname(parent) : parent;
   const isGlobal = basename(project) === 'lib' && !existsSync(join(project, 'package.json'));

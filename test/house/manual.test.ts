@@ -13,6 +13,7 @@ const pages = [
   'README.md',
   'CHANGELOG.md',
   'CONTRIBUTING.md',
+  'SECURITY.md',
   ...['docs', 'src', 'test', 'deploy'].flatMap(folder => filesBelow(folder, '.md')),
 ];
 const exists = (path: string): boolean => existsSync(new URL(`../../${path}`, import.meta.url));
@@ -39,6 +40,17 @@ test('relative links and their anchors resolve', () => {
   const broken = pages.flatMap(page =>
     captures(proseOf(page), /\]\((?!\w+:)([^)]+)\)/g)
       .filter(link => !resolves(page, link))
+      .map(link => `${page}: ${link}`),
+  );
+  expect(broken).toEqual([]);
+});
+
+test('the npm package has every file that its pages link to', () => {
+  const { files } = JSON.parse(readSource('package.json'));
+  const isPacked = (path: string): boolean => files.some(entry => `${path}/`.startsWith(`${entry}/`));
+  const broken = pages.filter(isPacked).flatMap(page =>
+    captures(proseOf(page), /\]\((?!\w+:)([^)#]+)/g)
+      .filter(link => !isPacked(join(dirname(page), link)))
       .map(link => `${page}: ${link}`),
   );
   expect(broken).toEqual([]);

@@ -19,6 +19,8 @@ test.each([
   ['local', "it's/node_modules/obstandby", `--save-exact --prefix '${top}/it'\\''s'`, "it's"],
   ['container', 'opt/obstandby', `--save-exact --prefix ${top}/opt`, 'opt'],
 ])('a %s install names its command, and finds DuckDB where that puts it', (_, root, flags, project) => {
+  // The package has a page of the manual here, which does not make it a checkout.
+  mkdirSync(join(top, root, 'src/lab/bench'), { recursive: true });
   const check = () => requireDuckdb('here', join(top, root));
   const command = `npm install ${flags} ${duckdbPackage}@${duckdbVersion}`;
   expect(check).toThrow(expect.objectContaining({ details: { server: 'here', command } }));
@@ -28,4 +30,10 @@ test.each([
   expect(check).toThrow(expect.objectContaining({ details: { server: 'here', command } }));
   writeFileSync(join(installed, 'package.json'), JSON.stringify({ version: duckdbVersion }));
   expect(check).not.toThrow();
+});
+
+test('a checkout is told to install its development dependencies', () => {
+  mkdirSync(join(top, 'src/columnstore'), { recursive: true });
+  const details = { server: 'here', command: `npm ci --include=dev --prefix ${top}` };
+  expect(() => requireDuckdb('here', top)).toThrow(expect.objectContaining({ details }));
 });
