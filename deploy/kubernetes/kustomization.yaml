@@ -1,4 +1,4 @@
-# A cluster of three servers. docs/operate/deployment.md has the commands that create its secret and bootstrap it.
+# A cluster of three servers. README.md has the commands that create its secret and bootstrap it.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:

@@ -169,7 +169,8 @@ test.runIf(has('kustomize'))(
       selector: { matchLabels: metadata.labels },
     });
 
-    const [, namespace, bootstrap] = /^kubectl -n (\w+) exec obstandby-0 -- (.*)$/m.exec(manual);
+    const steps = readFileSync(join(root, 'deploy/kubernetes/README.md'), 'utf8');
+    const [, namespace, bootstrap] = /^kubectl -n (\w+) exec obstandby-0 -- (.*)$/m.exec(steps);
     const names = Array.from({ length: set.spec.replicas }, (_, index) => `${set.metadata.name}-${index}`);
     const hostOf = name => `${name}.${service.metadata.name}.${namespace}.svc`;
     const containers = containersFor(names.map(hostOf));

@@ -1,6 +1,6 @@
 /**
  * The story whose commands and output the manual shows. The site rome has three servers and an archive, and
- * oslo is its standby site. Both have the settings of `init` and `join`, except that tenants cool sooner.
+ * oslo is its standby site. Both have the settings of `init` and `join`.
  */
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
@@ -22,9 +22,6 @@ export interface Example {
   readonly output: string;
 }
 
-/** Longer than the pauses of the story, so that tenants become cold only where it waits for that. */
-const coolAfterMs = 30_000;
-
 export class Story extends ColdSites {
   readonly examples = new Map<string, Example>();
   readonly #rome = this.a;
@@ -44,7 +41,6 @@ export class Story extends ColdSites {
     await this.#switchovers();
     await this.#disaster();
     await this.#runbook();
-    await this.#coldTenants();
     await this.#automaticFailover();
     await this.#customers();
     await this.#romeReturns();
@@ -124,9 +120,8 @@ export class Story extends ColdSites {
     await this.#serveClients(rome);
     await this.scheduler.sleep(15_000);
     await this.#show('reinstate', rome, 'reinstate orders');
-    await this.#show('certificate', oslo, 'failover orders --certificate');
     await this.scheduler.sleep(10_000);
-    await this.#show('switchover-all', rome, 'switchover --all');
+    await this.#run(rome, 'switchover --all');
   }
 
   /** The five steps of the runbook for a lost site, which handles all tenants with each command. */
@@ -143,11 +138,6 @@ export class Story extends ColdSites {
     await this.#show('runbook-certificate', oslo, 'failover orders --certificate');
     await this.scheduler.sleep(10_000);
     await this.#show('switch-back', rome, 'switchover --all');
-  }
-
-  async #coldTenants(): Promise<void> {
-    await this.untilCold();
-    await this.#show('cold-tenant', this.#rome, 'status orders');
   }
 
   async #automaticFailover(): Promise<void> {
@@ -228,15 +218,7 @@ export class Story extends ColdSites {
         ports: portsFrom('2881'),
       });
       const { defaults, archive, jobs, log, role, tenant } = parseConfig(text, this.directory);
-      Object.assign(config, {
-        clusterName,
-        defaults,
-        archive,
-        jobs,
-        log,
-        role,
-        tenant: { ...tenant, coolAfterMs, warmMax: 0 },
-      });
+      Object.assign(config, { clusterName, defaults, archive, jobs, log, role, tenant });
     }
   }
 
