@@ -1,7 +1,7 @@
 /**
  * The encoding of messages between the main thread and a worker. Structured clone has a cost for each object,
  * property name and buffer, on both sides, and a statement pays it twice. The messages of every statement (a
- * read, a run of writes, small results and redo bodies) are therefore flattened into plain values in one
+ * read, a repeated write, small results and redo bodies) are therefore flattened into plain values in one
  * array. Any other message is an unchanged element of that array.
  *
  * Preserves the order of requests and of replies. Decoding returns what was encoded, except that a small body
@@ -12,7 +12,13 @@ import type { Cell, Column } from '../base/cell.ts';
 import type { TenantUsage } from '../base/tenant-usage.ts';
 import type { StatementResult } from './engine.ts';
 import { columnListsKeptMax, columnListTextMax, fastRowsMax } from './limits.ts';
-import type { Statement, WorkerMessage, WorkerReply, WorkerRequest, WriteRun } from './worker-messages.ts';
+import type {
+  Statement,
+  WorkerMessage,
+  WorkerReply,
+  WorkerRequest,
+  RepeatedWrite,
+} from './worker-messages.ts';
 
 export type FlatMessage = readonly unknown[];
 
@@ -92,14 +98,21 @@ export function unflattenReplies(flat: FlatMessage): WorkerMessage {
 /** The last part of a large body may be small and share its buffer, in which case it must be copied. */
 const ownsItsMemory = (part: Uint8Array): boolean => part.length === part.buffer.byteLength;
 
-function pushWrites(flat: unknown[], run: WriteRun): void {
-  flat.push(mark.writes, run.tenant, run.bytes, run.sql);
-  flat.push(run.rowsMax, run.internal, run.foreignKeys, run.pragmas, run.plannedFor, run.requestIds);
-  pushList(flat, run.ids);
-  pushList(flat, run.parameters);
+function pushWrites(flat: unknown[], write: RepeatedWrite): void {
+  flat.push(mark.writes, write.tenant, write.bytes, write.sql);
+  flat.push(
+    write.rowsMax,
+    write.internal,
+    write.foreignKeys,
+    write.pragmas,
+    write.plannedFor,
+    write.requestIds,
+  );
+  pushList(flat, write.ids);
+  pushList(flat, write.parameters);
 }
 
-const readWrites = (values: Values): WriteRun => ({
+const readWrites = (values: Values): RepeatedWrite => ({
   kind: 'writes',
   tenant: values.number(),
   bytes: values.number(),
@@ -107,9 +120,9 @@ const readWrites = (values: Values): WriteRun => ({
   rowsMax: values.number(),
   internal: values.next() as boolean,
   foreignKeys: values.next() as boolean,
-  pragmas: values.next() as WriteRun['pragmas'],
-  plannedFor: values.next() as WriteRun['plannedFor'],
-  requestIds: values.next() as WriteRun['requestIds'],
+  pragmas: values.next() as RepeatedWrite['pragmas'],
+  plannedFor: values.next() as RepeatedWrite['plannedFor'],
+  requestIds: values.next() as RepeatedWrite['requestIds'],
   ids: values.list() as number[],
   parameters: values.list() as Cell[],
 });
@@ -233,7 +246,7 @@ const readWritten = (values: Values): Reply<'written'> => ({
   rowids: values.list() as (number | bigint)[],
 });
 
-/** Avoids a spread, because a run may have more parameters than a call accepts. */
+/** Avoids a spread, because a repeated write may have more parameters than a call accepts. */
 function pushList(flat: unknown[], list: readonly unknown[]): void {
   flat.push(list.length);
   for (const value of list) flat.push(value);

@@ -298,7 +298,7 @@ export type SuspendRefusal = 'in-use' | 'unsaved';
 export type OperationName = keyof WorkerOperations;
 
 /** Writes that follow each other and differ in their parameters alone. */
-export interface WriteRun {
+export interface RepeatedWrite {
   readonly kind: 'writes';
   readonly tenant: TenantHandle;
   /** The total size of the texts and parameters. */
@@ -318,7 +318,7 @@ export interface WriteRun {
 }
 
 export type WorkerRequest =
-  | WriteRun
+  | RepeatedWrite
   | {
       [Name in Exclude<OperationName, 'write'>]: WorkerOperations[Name]['request'] & {
         readonly kind: Name;

@@ -41,7 +41,7 @@ import type {
   WorkerReply,
   WorkerRequest,
   WorkerStart,
-  WriteRun,
+  RepeatedWrite,
 } from '../worker-messages.ts';
 
 export interface WorkerPoolOptions {
@@ -424,7 +424,7 @@ function sendOvertaking(line: Line, from: number): void {
 
 type WriteRequest = WorkerOperations['write']['request'];
 
-/** Adds a write to the run before it, if it differs in its parameters alone. */
+/** Adds a write to the repeated write before it, if it differs in its parameters alone. */
 function addWrite(outgoing: WorkerRequest[], tenant: TenantHandle, id: number, request: WriteRequest): void {
   const { statement, foreignKeys } = request;
   const { sql, parameters, rowsMax, internal, requestId, pragmas, plannedFor } = statement;
@@ -440,19 +440,19 @@ function addWrite(outgoing: WorkerRequest[], tenant: TenantHandle, id: number, r
     for (const value of parameters) last.parameters.push(value);
     return;
   }
-  const run = { bytes, sql, rowsMax, internal, foreignKeys, pragmas, ids: [id], parameters: [...parameters] };
-  outgoing.push({ kind: 'writes', tenant, ...run, plannedFor, requestIds: requestId && [requestId] });
+  const own = { bytes, sql, rowsMax, internal, foreignKeys, pragmas, ids: [id], parameters: [...parameters] };
+  outgoing.push({ kind: 'writes', tenant, ...own, plannedFor, requestIds: requestId && [requestId] });
 }
 
-/** A run must fit in one batch. */
-const continues = (run: WriteRun, { statement, foreignKeys }: WriteRequest, bytes: number): boolean =>
-  run.sql === statement.sql &&
-  run.rowsMax === statement.rowsMax &&
-  run.internal === statement.internal &&
-  run.foreignKeys === foreignKeys &&
-  run.pragmas === statement.pragmas &&
-  run.plannedFor === statement.plannedFor &&
-  (run.requestIds === undefined) === (statement.requestId === undefined) &&
-  run.parameters.length === run.ids.length * statement.parameters.length &&
-  run.ids.length < batchStatementsMax &&
-  run.bytes + bytes <= batchBytesMax;
+/** A repeated write must fit in one batch. */
+const continues = (last: RepeatedWrite, { statement, foreignKeys }: WriteRequest, bytes: number): boolean =>
+  last.sql === statement.sql &&
+  last.rowsMax === statement.rowsMax &&
+  last.internal === statement.internal &&
+  last.foreignKeys === foreignKeys &&
+  last.pragmas === statement.pragmas &&
+  last.plannedFor === statement.plannedFor &&
+  (last.requestIds === undefined) === (statement.requestId === undefined) &&
+  last.parameters.length === last.ids.length * statement.parameters.length &&
+  last.ids.length < batchStatementsMax &&
+  last.bytes + bytes <= batchBytesMax;

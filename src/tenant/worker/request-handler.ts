@@ -27,7 +27,7 @@ import {
   type WorkerOperations,
   type WorkerReply,
   type WorkerRequest,
-  type WriteRun,
+  type RepeatedWrite,
 } from '../worker-messages.ts';
 import type { BatchMember } from './write-batch.ts';
 
@@ -37,7 +37,7 @@ export class TenantRequestHandler {
   #core: TenantCore | undefined;
   #cacheKibibytes = writerCacheKibibytesMin;
   /** The writes of the current message that have not run yet. */
-  #runs: Gathered[] = [];
+  #gathered: Gathered[] = [];
   #writes = 0;
   #writesBytes = 0;
 
@@ -87,48 +87,48 @@ export class TenantRequestHandler {
 
   /** Runs the writes that are waiting. Call at the end of each message. */
   flush(): void {
-    const runs = this.#runs;
-    if (runs.length === 0) return;
-    this.#runs = [];
+    const waiting = this.#gathered;
+    if (waiting.length === 0) return;
+    this.#gathered = [];
     this.#writes = 0;
     this.#writesBytes = 0;
-    for (let from = 0; from < runs.length; ) {
-      const { foreignKeys } = must(runs[from], 'a waiting write');
+    for (let from = 0; from < waiting.length; ) {
+      const { foreignKeys } = must(waiting[from], 'a waiting write');
       let to = from + 1;
-      while (runs[to]?.foreignKeys === foreignKeys) to += 1;
-      this.#runWrites(runs.slice(from, to), foreignKeys);
+      while (waiting[to]?.foreignKeys === foreignKeys) to += 1;
+      this.#runWrites(waiting.slice(from, to), foreignKeys);
       from = to;
     }
   }
 
-  #gather(run: Gathered): void {
+  #gather(item: Gathered): void {
     const count =
-      run.kind === 'writes' ? run.ids.length : (run.whole?.statements.length ?? optimisticWritesMax);
-    const bytes = run.kind === 'writes' ? run.bytes : (run.whole?.bytesMax ?? optimisticBytesMax);
+      item.kind === 'writes' ? item.ids.length : (item.whole?.statements.length ?? optimisticWritesMax);
+    const bytes = item.kind === 'writes' ? item.bytes : (item.whole?.bytesMax ?? optimisticBytesMax);
     const fits = this.#writes + count <= batchStatementsMax && this.#writesBytes + bytes <= batchBytesMax;
     if (!fits) this.flush();
-    this.#runs.push(run);
+    this.#gathered.push(item);
     this.#writes += count;
     this.#writesBytes += bytes;
   }
 
-  #runWrites(runs: readonly Gathered[], foreignKeys: boolean): void {
+  #runWrites(waiting: readonly Gathered[], foreignKeys: boolean): void {
     const core = must(this.#core, 'an open tenant');
     const batch: BatchMember[] = [];
     const owners: number[] = [];
     const ending: TransactionRequest[] = [];
-    for (const run of runs) {
-      if (run.kind === 'writes') this.#guard(run, batch, owners);
+    for (const item of waiting) {
+      if (item.kind === 'writes') this.#guard(item, batch, owners);
       else {
         const isFirst = batch.length === 0;
         const runInBatch = () => {
           core.refuseIfDamaged();
           // A member that is run again alone must see that the rest of its batch has committed meanwhile.
-          return core.runner.runInBatch(run, isFirst ? core.visibleSequence : undefined);
+          return core.runner.runInBatch(item, isFirst ? core.visibleSequence : undefined);
         };
         batch.push({ kind: 'transaction', run: runInBatch });
-        owners.push(run.id);
-        if (run.whole === undefined) ending.push(run);
+        owners.push(item.id);
+        if (item.whole === undefined) ending.push(item);
       }
     }
     if (batch.length === 0) return;
@@ -183,9 +183,9 @@ export class TenantRequestHandler {
     for (const index of crowdedOut) runAlone(index);
   }
 
-  /** Adds a run's statements and their requests to a batch, and responds to those that the guard refuses. */
-  #guard(run: WriteRun, batch: BatchMember[], owners: number[]): void {
-    const { sql, rowsMax, internal, pragmas, plannedFor, ids, parameters } = run;
+  /** Adds the statements and their requests to a batch, and responds to those that the guard refuses. */
+  #guard(write: RepeatedWrite, batch: BatchMember[], owners: number[]): void {
+    const { sql, rowsMax, internal, pragmas, plannedFor, ids, parameters } = write;
     const core = must(this.#core, 'an open tenant');
     try {
       core.refuseIfDamaged();
@@ -193,7 +193,7 @@ export class TenantRequestHandler {
       const count = parameters.length / ids.length;
       for (let index = 0; index < ids.length; index++) {
         const own = parameters.slice(index * count, (index + 1) * count);
-        const requestId = run.requestIds?.[index];
+        const requestId = write.requestIds?.[index];
         const id = must(ids[index], 'a request');
         const statement = { sql, parameters: own, rowsMax, internal, requestId, pragmas, plannedFor };
         batch.push({ statement, kind, id: internal ? undefined : id });
@@ -403,6 +403,6 @@ function copy(core: TenantCore, { end, readersWaitMs }: WorkerOperations['copy']
 
 type TransactionRequest = Extract<WorkerRequest, { readonly kind: 'transaction' }>;
 /** The requests that share commits. */
-type Gathered = WriteRun | TransactionRequest;
+type Gathered = RepeatedWrite | TransactionRequest;
 type SingleRequest = Exclude<WorkerRequest, Gathered>;
 type Answer = WorkerOperations[OperationName]['answer'];
