@@ -266,7 +266,7 @@ function cutLink(
   alive: readonly TenantInfo[],
   since: number | undefined,
 ): Pick<Outage, 'cause' | 'problem' | 'since' | 'risks' | 'nextStep'> {
-  const waiting = standbys.filter(({ standby }) => standby?.primaryLife === undefined).length;
+  const waiting = standbys.length - alive.length;
   const seconds = alive.reduce((most, info) => Math.max(most, lagsOf(info).flush?.seconds ?? 0), 0);
   return {
     cause: 'link',

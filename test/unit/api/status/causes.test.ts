@@ -240,6 +240,13 @@ test.each([
   ]);
 });
 
+test.each(['silent', 'unreadable'])('a cut link does not count a tenant that is %s as followed', state => {
+  const source = 'SERVICE=b2:2882 LOCATION=s3://bucket/rome';
+  expect(linesOf([reading('t0', 'alive', 299e6, source), reading('t1', state, 100e6, source)])).toEqual([
+    expect.stringMatching(/^WARNING: oslo is alive .* no news of 1 tenant /),
+  ]);
+});
+
 test.each([
   [
     { dest: 'none', state: 'INTERRUPTED' },
