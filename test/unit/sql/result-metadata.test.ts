@@ -116,3 +116,22 @@ test.each(['mysql', 'sqlite'])(
     }
   },
 );
+
+test.each(['mysql', 'sqlite'])('a row id adds no column to the schema in the dialect %s', async dialect => {
+  const client = await connect();
+  await client.query(`SET ob_sql_dialect = '${dialect}'`);
+  const answerTo = async (sql: string): Promise<unknown[]> => {
+    const [rows, fields] = await client.query({ sql, rowsAsArray: true });
+    return [sql, fields.map(({ name }) => name), rows];
+  };
+  const [, ...plain] = await answerTo('SELECT * FROM sqlite_master');
+  for (const sql of [
+    'SELECT * FROM sqlite_master ORDER BY rowid',
+    'SELECT * FROM sqlite_schema s ORDER BY `rowid`',
+    'SELECT * FROM main.sqlite_master AS s WHERE s._rowid_ > 0 ORDER BY oid',
+    "SELECT * FROM sqlite_master WHERE name <> 'without rowid'",
+    'SELECT s.* FROM sqlite_master s LEFT JOIN (SELECT 1 AS one) AS t ON s.rowid = one ORDER BY s.rowid',
+    'SELECT s.type, s.name, tbl_name, rootpage, s.sql FROM (SELECT 1) AS t, sqlite_master s ORDER BY s.oid',
+  ])
+    expect(await answerTo(sql)).toEqual([sql, ...plain]);
+});

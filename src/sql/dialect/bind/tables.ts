@@ -2,7 +2,7 @@
 import { allWeights } from '../../../base/collations.ts';
 import { ObError } from '../../../base/errors.ts';
 import { joinedTablesMax } from '../../limits.ts';
-import { visibleRowsOf } from '../../native/hidden-objects.ts';
+import { listsSchema, visibleRowsOf } from '../../native/hidden-objects.ts';
 import { call } from '../parse/expressions.ts';
 import { tableReferences } from '../lex/table-references.ts';
 import { notSupported, type StatementText } from '../lex/statement-text.ts';
@@ -86,10 +86,10 @@ function bindTable(binder: Binder, table: syntax.TableName, scope: Scope): Singl
       alias ?? { kind: 'quoted', text: name.text },
     );
   const source = storedSource(binder, table);
-  const mentionsRowid = (): boolean => /\browid\b/i.test(binder.statement.text);
-  const rows = args === null || args.length === 0 ? visibleRowsOf(lower(name), mentionsRowid) : undefined;
-  if (rows === undefined) return bound([nameSql(name)], source);
-  return { kind: 'table', source, sql: [rows], args: null, suffix: ` AS ${nameSql(alias ?? name)}` };
+  if ((args !== null && args.length > 0) || !listsSchema(lower(name))) return bound([nameSql(name)], source);
+  const isFirst = scope.sources.length === 0;
+  const rows = visibleRowsOf(lower(name), nameSql(alias ?? name), binder.statement.text, isFirst);
+  return { kind: 'table', source, sql: [rows], args: null, suffix: '' };
 }
 
 /** Throws TableNeeded. */
