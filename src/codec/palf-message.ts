@@ -12,7 +12,7 @@ export interface Standing {
   readonly version: ConfigVersion;
   readonly accepted: ProposalId;
   readonly end: Lsn;
-  /** A replica with a lower value is preferred as leader. */
+  /** A replica with a lower value is preferred as leader. It may include a tie-break (`palf/standing.ts`). */
   readonly priority: number;
 }
 

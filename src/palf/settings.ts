@@ -19,6 +19,8 @@ export interface PalfSettings {
   readonly canvassMs: number;
   /** The rank in the primary zone list. Lower is preferred. */
   readonly priority: number;
+  /** Among equal candidates, the successor of a leader differs from stream to stream (`standing.ts`). */
+  readonly spreadsSuccessors: boolean;
   /** A transfer to a better member is left to the layer above, which first lets its transactions finish. */
   readonly drainsBeforeTransfer: boolean;
   /**
@@ -37,6 +39,7 @@ export const palfSettingsDefault: PalfSettings = {
   renewalParts: 2,
   canvassMs: 40,
   priority: 0,
+  spreadsSuccessors: false,
   drainsBeforeTransfer: false,
   quiesceAfterMs: null,
   arbitrationTimeoutMs: 5_000,

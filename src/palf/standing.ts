@@ -1,17 +1,46 @@
 /**
  * Ranks replicas as candidates: by record version, then log completeness, then position in the primary zone
- * list, and finally name, so that the order is total.
+ * list, then tie-break, and finally name, so that the order is total.
+ *
+ * By name alone, one survivor would take over every stream of a dead server. So with `spreadsSuccessors`, a
+ * replica has another tie-break in each term (N13). Until it has known a leader it has the best one, so the
+ * first election of a new or cold stream goes by name, as the root service and the routes expect.
+ *
+ * The tie-break travels in the low digits of the pre-vote's priority. Every voter compares the same numbers,
+ * also one of a release up to 0.6.0, which sends its plain priority. Such a voter may win although its zone
+ * ranks later. It then transfers the leadership, because renewals carry the plain priority.
  */
 import type { NodeId } from '../base/scalars.ts';
 import { compareVersions } from '../codec/config-record.ts';
+import type { MetaImage } from '../codec/meta-image.ts';
 import type { Standing } from '../codec/palf-message.ts';
 import type { Replica } from './replica.ts';
+import { unfitPriority } from './settings.ts';
+
+const tieBreaks = 16;
+
+/** A hash below `tieBreaks` that differs by stream, node and term. Lower is preferred. */
+function tieBreakOf({ incarnation, self, accepted }: MetaImage): number {
+  let hash = 0;
+  for (const character of `${accepted} ${self} ${incarnation}`) {
+    hash = Math.imul(hash ^ character.charCodeAt(0), 0x9e3779b1);
+    hash ^= hash >>> 15;
+  }
+  return (hash >>> 0) % tieBreaks;
+}
+
+/** An unfit replica keeps its plain priority, and ranks after the fit ones of every release. */
+function priorityOf({ settings, meta, hasTieBreak }: Replica): number {
+  const { priority, spreadsSuccessors } = settings;
+  if (!spreadsSuccessors || priority >= unfitPriority) return priority;
+  return Math.min(priority * tieBreaks + (hasTieBreak ? tieBreakOf(meta.wanted) : 0), unfitPriority - 1);
+}
 
 export const standingOf = (replica: Replica): Standing => ({
   version: replica.config.version,
   accepted: replica.meta.wanted.accepted,
   end: replica.log.flushed.lsn,
-  priority: replica.settings.priority,
+  priority: priorityOf(replica),
 });
 
 export interface Candidate {

@@ -160,15 +160,12 @@ export class PalfRig {
   // --- processes ---
 
   /** Starts a node's process on what is durable; `lose` groups of its log are gone, or rotten. */
-  boot(
-    node: RigNode,
-    changes: { readonly priority?: number; readonly lose?: number; readonly leaseMs?: number } = {},
-  ): void {
+  boot(node: RigNode, changes: Partial<PalfSettings> & { readonly lose?: number } = {}): void {
     assert(node.core === undefined, 'a node runs once');
-    const { lose = 0, priority = 0, leaseMs = this.settings.leaseMs } = changes;
+    const { lose = 0, priority = 0, leaseMs = this.settings.leaseMs, ...settings } = changes;
     if (node.meta.truncateTo !== null) this.#truncate(node, node.meta.truncateTo);
     if (lose > 0) node.groups.splice(node.groups.length - lose);
-    node.core = new PalfCore({ ...this.settings, priority, leaseMs });
+    node.core = new PalfCore({ ...this.settings, ...settings, priority, leaseMs });
     node.life += 1;
     node.wakeAt = undefined;
     let history: readonly ProposalEra[] = node.meta.history.filter(era => era.startLsn < node.meta.base.lsn);

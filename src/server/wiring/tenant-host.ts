@@ -96,7 +96,8 @@ function clusterPorts(
 ): ClusterPorts {
   const { leaseMs, renewMs, canvassMs, quiescence } = config.palf;
   const { clock, logger, random } = host;
-  const timing = { leaseMs, renewMs, canvassMs, quiesceAfterMs: quiescence === 'on' ? leaseMs : null };
+  const quiesceAfterMs = quiescence === 'on' ? leaseMs : null;
+  const timing = { leaseMs, renewMs, canvassMs, quiesceAfterMs, spreadsSuccessors: true };
   const isConnected = (node: NodeId): boolean => links.connected(node);
   return {
     links,

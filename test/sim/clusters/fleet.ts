@@ -19,6 +19,7 @@ import './world.ts';
 
 export class SimFleet {
   readonly scheduler = new Scheduler();
+  readonly network = new Network(this.scheduler);
   readonly cluster: Site;
   readonly standby: Site;
   readonly logLines: string[] = [];
@@ -30,7 +31,7 @@ export class SimFleet {
     const surroundings = {
       directory: this.#directory,
       scheduler: this.scheduler,
-      network: new Network(this.scheduler),
+      network: this.network,
       workers: this.#workers,
       random: new SimRandom(1),
       hasRoutes: true,
