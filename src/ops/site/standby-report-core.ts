@@ -132,6 +132,26 @@ export function takerAmong(
     .toSorted((one, other) => other.time - one.time)[0];
 }
 
+/**
+ * The primaries here whose loss is not counted, and whose old primary has reported a copy since the failover.
+ * That site stores the count when it is fenced, or else by the time the copy is ready, so `stage` names both.
+ */
+export function countableAmong(
+  local: readonly TenantInfo[],
+  reports: readonly StandbyReport[],
+): { readonly name: string; readonly stage: string }[] {
+  const uncounted = local.filter(({ failover }) => failover?.lostTransactions === null);
+  if (uncounted.length === 0) return [];
+  return reports.flatMap(report => {
+    const [ready, unready] = [new Set(report.ready), new Set(report.unready)];
+    return uncounted.flatMap(({ name, incarnation, roleEpoch, failover }) =>
+      report.time > (failover?.time ?? 0) && (ready.has(incarnation) || unready.has(incarnation))
+        ? { name, stage: `${incarnation} ${roleEpoch} ${report.site} ${ready.has(incarnation)}` }
+        : [],
+    );
+  });
+}
+
 /** The state after the operator has ended a pairing. */
 export function unpaired(state: SiteState, { site, from, archive }: Pairing): Partial<SiteState> {
   const pairings = state.pairings.filter(each => each.site !== site);

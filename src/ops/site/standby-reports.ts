@@ -1,18 +1,22 @@
 /**
  * Drives `standby-report-core.ts` on the root service's leader. A site writes one report for all its
  * standbys. It reads the other sites' reports only for `status`, and while a tenant here has been replaced.
+ * A report that shows an old primary back makes the tenants here read their counts of lost transactions.
  */
+import type { ServerOperations } from '../../api/operations.ts';
 import type { ArchiveStandbyInfo } from '../../api/site/site-types.ts';
 import { readStandbyReports, type StandbyReport, writeStandbyReport } from '../../archive/site-reports.ts';
+import { must } from '../../base/assert.ts';
 import { BackgroundWork } from '../../platform/background-work.ts';
 import { within } from '../../platform/clock.ts';
 import type { ObjectStore } from '../../platform/object-store.ts';
 import type { ServicePorts } from '../../platform/service-ports.ts';
-import { reconcileRefreshMs, standbyReportReadMs, standbyReportRetry } from './limits.ts';
+import { lossLookups, reconcileRefreshMs, standbyReportReadMs, standbyReportRetry } from './limits.ts';
 import type { Observation } from './reconcile-core.ts';
 import type { SiteStore } from './site-store.ts';
 import {
   archivePairings,
+  countableAmong,
   isDue,
   mayPairBack,
   pairedBack,
@@ -26,6 +30,7 @@ export interface StandbyReportsOptions extends ServicePorts {
   readonly siteId: string;
   readonly siteName: string;
   readonly store: SiteStore;
+  readonly operations: Pick<ServerOperations, 'lossCertificate'>;
   /** Whether the site's level of defaults includes the reports. */
   readonly isEnabled: () => boolean;
   readonly openArchive: (location: string) => Promise<ObjectStore>;
@@ -40,6 +45,10 @@ export class StandbyReports {
   readonly #options: StandbyReportsOptions;
   readonly #writes: BackgroundWork;
   readonly #reads: BackgroundWork;
+  readonly #lookups: BackgroundWork;
+  /** The lookups of a loss count that remain, by the stage that `countableAmong` names. */
+  #attemptsLeft = new Map<string, number>();
+  #local: Observation['local'] = [];
   /** By location. */
   readonly #written = new Map<string, StandbyReport>();
   readonly #read = new Map<string, { readonly reports: readonly StandbyReport[]; readonly at: number }>();
@@ -52,6 +61,7 @@ export class StandbyReports {
     const subject = 'standby reports';
     this.#writes = new BackgroundWork(options, { subject, what: 'write one', pause: standbyReportRetry });
     this.#reads = new BackgroundWork(options, { subject, what: 'read them' });
+    this.#lookups = new BackgroundWork(options, { subject, what: 'look up the loss of a failover' });
   }
 
   stop(): void {
@@ -64,6 +74,7 @@ export class StandbyReports {
     const pairings = archivePairings(observation.state);
     if (pairings.length > 0) this.#publishNames();
     if (!isEnabled()) return;
+    this.#local = observation.local;
     for (const pairing of pairings) {
       const { archive } = pairing;
       if (!observation.remote.has(pairing.site) || !this.#writes.isDue(archive)) continue;
@@ -120,7 +131,30 @@ export class StandbyReports {
     const reports = (await this.#using(location, readStandbyReports)).filter(({ site }) => site !== siteId);
     this.#read.set(location, { reports, at: clock.now() });
     if (reports.length > 0) this.#publishNames();
+    this.#countLosses();
     return reports;
+  }
+
+  /** One tenant at a time, because asking for its certificate wakes a cold one. */
+  #countLosses(): void {
+    if (this.#lookups.running.size > 0) return;
+    const { operations, onFatal } = this.#options;
+    const reports = [...this.#read.values()].flatMap(each => each.reports);
+    const names = new Map(countableAmong(this.#local, reports).map(({ name, stage }) => [stage, name]));
+    const left = new Map(
+      [...names.keys()].map(stage => [stage, this.#attemptsLeft.get(stage) ?? lossLookups.attemptsMax]),
+    );
+    this.#attemptsLeft = left;
+    this.#lookups.retain(stage => names.has(stage));
+    const due = [...left.keys()].filter(stage => left.get(stage) !== 0).slice(0, lossLookups.perRead);
+    const lookUp = async (stage: string): Promise<void> => {
+      left.set(stage, (left.get(stage) ?? 1) - 1);
+      const certificate = await operations.lossCertificate(must(names.get(stage), 'a tenant to look up'));
+      if (certificate?.lostTransactions !== null) left.set(stage, 0);
+    };
+    this.#lookups
+      .runDue(due.values(), 1, stage => (this.#isStopped ? null : () => lookUp(stage)))
+      .catch(onFatal);
   }
 
   async #pairBack(location: string, replaced: Observation['local']): Promise<void> {

@@ -92,7 +92,8 @@ async function continuityIn(reader: ArchiveReader, end: LogPosition, row: RoleRo
 
 /**
  * Completes the loss certificate with a count that the old primary has left in an archive. It is read when
- * the certificate is asked for, so that waiting for a site that may never return costs no requests.
+ * the certificate is asked for, so that waiting for a site that may never return costs no requests. The root
+ * service asks once that site reports its copy.
  */
 export async function completeFromArchive(host: TenantHost, tenant: UserTenant): Promise<void> {
   const { role, record, pull } = tenant;
