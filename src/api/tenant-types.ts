@@ -156,6 +156,11 @@ export interface TenantInfo {
     readonly pairedArchive?: string;
     /** Present while it reads the archive. Absent before release 0.7.0. */
     readonly primaryLife?: ArchivedLife;
+    /**
+     * Its only source is an archive, which says that the tenant was dropped. It then has no primary to lag
+     * behind. Absent before release 0.7.0.
+     */
+    readonly closed?: true;
     /** Present while it could not take over by a plain failover, even if the primary were lost. */
     readonly obstacle?: Obstacle;
   } | null;

@@ -10,8 +10,9 @@ import type { TenantInfo } from '../api/tenant-types.ts';
 import { isSynchronous } from '../role/protection/record.ts';
 import { isBackupCurrent } from './jobs/idle-tenants.ts';
 
+/** The closed copy of a dropped tenant has no primary to follow. */
 const isStandby = (info: TenantInfo): boolean =>
-  info.standby !== null || (knowsRole(info) && info.role === 'STANDBY');
+  info.standby === null ? knowsRole(info) && info.role === 'STANDBY' : info.standby.closed !== true;
 
 /** Unknown lag is +Inf, so that it exceeds any alert threshold. */
 const lagSeconds = (info: TenantInfo, stage: 'transport' | 'flush' | 'apply'): number | undefined =>
@@ -119,7 +120,10 @@ const tenantGauges: readonly TenantGauge[] = [
   {
     name: 'obstandby_tenant_data_at_risk_seconds',
     help: 'Writes that losing the primary site now would cost, as on the dashboard; +Inf if unknown or if there is no copy.',
-    value: info => ofRole(info, lagsOf(info).atRisk?.seconds ?? Number.POSITIVE_INFINITY),
+    value: info =>
+      info.standby?.closed
+        ? undefined
+        : ofRole(info, lagsOf(info).atRisk?.seconds ?? Number.POSITIVE_INFINITY),
   },
   {
     name: 'obstandby_standby_transport_lag_seconds',

@@ -10,7 +10,7 @@ const sameMomentMicros = 15_000_000;
 
 export function archiveSources({ tenants, siteNames }: OutageFacts): Outage[] {
   const byArchive = Map.groupBy(tenants, ({ standby }) =>
-    !standby || sourceAddresses(standby) !== undefined ? undefined : sourceArchive(standby),
+    !standby || standby.closed || sourceAddresses(standby) !== undefined ? undefined : sourceArchive(standby),
   );
   return [...byArchive].flatMap(([archive, standbys]) =>
     archive === undefined ? [] : [...unreadable(archive, standbys), ...silent(archive, standbys, siteNames)],

@@ -21,7 +21,7 @@ import type { SiteInfo } from '../site/site-types.ts';
 import { observesPeer, sourceSiteOf } from './source-site.ts';
 import { commandsIn, type StepCommand } from './step-commands.ts';
 import type { JobReport } from './survival.ts';
-import { attention } from './tenant-attention.ts';
+import { attention, closedCopyText } from './tenant-attention.ts';
 import { isSealed } from './tenant-state.ts';
 import type { TenantInfo } from '../tenant-types.ts';
 import { decisionProblem, unansweredProblem, unsharedArchives } from './witnesses.ts';
@@ -200,6 +200,8 @@ function tenantFinding(
   };
   if (info.waking) return found('advice', 'it was cold, and is waking');
   const problem = attention(info);
+  // The site's catalogue raises the warning.
+  if (problem === closedCopyText) return found('advice', problem);
   if (problem !== '') return found(info.dormant === undefined ? 'critical' : 'warning', problem);
   if (info.aheadSeconds !== undefined) {
     const bound =

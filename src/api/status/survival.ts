@@ -283,6 +283,7 @@ export function siteAnswerAtStandby(info: TenantInfo): Answer {
   const see = `See why with obstandby status ${name}.`;
   if (standby === null) return unknown('A role change is unfinished.', see);
   if (fenced === true || standby.source === null) return no('This copy follows no primary.', see);
+  if (standby.closed) return no('Its primary was dropped, so this may be the only copy.', see);
   if (obstacle?.kind === 'stopped') return obstacleAnswer(obstacle, see);
   if (standby.syncStatus !== 'NORMAL')
     return no(

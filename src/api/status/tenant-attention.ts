@@ -6,6 +6,8 @@ const dormantText = {
   unelected: 'dormant: it elects a leader on its first request, or in its turn',
 } as const;
 
+export const closedCopyText = 'its primary was dropped, so this copy is closed';
+
 /** The condition that needs an operator's attention, or an empty string. */
 export function attention(info: TenantInfo): string {
   if (info.failure !== null) return `failed to open: ${info.failure.message}`;
@@ -14,6 +16,7 @@ export function attention(info: TenantInfo): string {
   if (info.writesRefused !== null) return info.writesRefused;
   if (info.settling) return 'no leader is known';
   if (info.switchoverStatus !== 'NORMAL') return 'a role change is unfinished';
+  if (info.standby?.closed) return closedCopyText;
   if (info.standby !== null && info.standby.syncStatus !== 'NORMAL')
     return `${info.standby.syncStatus}: ${info.standby.comment}`;
   if (info.standby?.primaryLife?.state === 'silent') return 'the primary has stopped writing to the archive';

@@ -153,6 +153,11 @@ function overridesOf({ primaryDown, skipArchive, discardUnapplied }: FailoverFla
   return overrides.length === 0 ? {} : { overrides };
 }
 
+function nullIfDropped(error: unknown): null {
+  if (isObError(error, 'OBS_SITE_TENANT_DROPPED')) return null;
+  throw error;
+}
+
 export function addRoleChanges(program: CliCommand): void {
   withSelection(withTarget(program.command('switchover')))
     .option('--plan', 'run the checks and list the steps without changing anything')
@@ -204,7 +209,14 @@ export function addRoleChanges(program: CliCommand): void {
               const steps =
                 group?.members.every(member => matchesGlob(selection.pattern, member)) === true
                   ? await withGroup(group.name, name)
-                  : await changeRole(api, operation, { name, verify: planOnly }, () => {});
+                  : await changeRole(api, operation, { name, verify: planOnly }, () => {}).catch(
+                      nullIfDropped,
+                    );
+              if (steps === null)
+                return {
+                  state: 'skipped',
+                  detail: 'it was dropped at its primary site; see obstandby status',
+                };
               const failed = failedSteps(steps).map(stepText);
               return {
                 state: planOnly ? 'planned' : failed.length > 0 ? 'incomplete' : 'done',

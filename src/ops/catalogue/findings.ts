@@ -1,5 +1,6 @@
 /** What an operator must decide because of what was found in an archive. Pure. */
 import type { SiteFinding } from '../../api/site/site-types.ts';
+import { closedCopyStep } from '../../api/status/advice.ts';
 import { type CatalogueRecord, keyOf, type TenantRecord } from '../../archive/catalogue/records.ts';
 import { placeOf } from '../../base/location.ts';
 import { keptFailure } from '../../replica/sites/failed-stores.ts';
@@ -39,7 +40,7 @@ export function unconfirmedFindings(entry: Entry, copies: readonly Copy[], siteI
 const closedStandby = (name: string, record: CatalogueRecord): SiteFinding => ({
   subject: name,
   problem: `its archive says that it was ${endingOf(record)}, and no paired site has confirmed that; the copy here is closed, and may be the last`,
-  nextStep: `To keep it, if no other site serves it: obstandby failover ${name} --force. To delete it: obstandby tenant drop ${name} --force`,
+  nextStep: closedCopyStep(name),
 });
 
 /** A primary of a recovered cluster, which the lost servers had dropped or erased. */

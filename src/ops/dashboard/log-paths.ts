@@ -16,7 +16,9 @@ export function logPathsOf(
   siteNames: Overview['siteNames'],
   now: number,
 ): LogPath[] {
-  const standbys = tenants.flatMap(info => (info.standby?.source ? { ...info.standby, info } : []));
+  const standbys = tenants.flatMap(info =>
+    info.standby?.source && !info.standby.closed ? { ...info.standby, info } : [],
+  );
   const siteOf = (standby: Standby): string | null => {
     const addresses = sourceAddresses(standby);
     if (addresses === undefined) return null;

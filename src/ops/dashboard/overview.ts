@@ -216,7 +216,7 @@ function remoteSitesOf(
       connected: follower.connected,
       lags: info.standby === null && isLagging({ ...info, followers: [follower] }),
     })),
-    ...(info.standby === null || info.standby.source === null
+    ...(info.standby === null || info.standby.source === null || info.standby.closed
       ? []
       : [{ ...sourceLink(info.standby, siteNames), lags: isLagging(info) }]),
   ]);

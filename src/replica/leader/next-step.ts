@@ -5,7 +5,7 @@
  * Must never print a placeholder for a known value, or omit part of the current source: `standby source`
  * replaces all of it.
  */
-import type { Advice, AdviceCode } from '../../api/status/advice.ts';
+import { type Advice, type AdviceCode, closedCopyStep } from '../../api/status/advice.ts';
 import type { ArchivedLife } from '../../api/tenant-types.ts';
 import { catalogue, type ErrorCode } from '../../base/catalogue.ts';
 import { leaseWaitStep } from '../../base/catalogue/failover.ts';
@@ -34,6 +34,8 @@ export interface TenantSituation {
   readonly destination?: string | undefined;
   /** This site finds a new primary in its archive, and follows it without a command. */
   readonly followsArchive?: boolean;
+  /** The source is only an archive, which says that the tenant was dropped. */
+  readonly isClosed?: boolean;
   /** The log before this LSN has been recycled. */
   readonly beginLsn?: Lsn;
   /** The sites that pull from here, or recently did. */
@@ -216,6 +218,7 @@ function standbyAdvice(situation: TenantSituation): Advice | null {
   const { name, view, source, hasHeard } = situation;
   const { row } = view;
   if (row.sealed !== null) return { code: 'role-change-unfinished', text: sealedStep(situation) };
+  if (situation.isClosed) return { code: 'source-failing', text: closedCopyStep(name) };
   if (source !== null)
     return (
       advise('source-failing', pullStep(situation, source)) ??

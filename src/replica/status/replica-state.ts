@@ -20,7 +20,7 @@ import { signInFlightMs } from '../../role/limits.ts';
 import { primarySiteOf } from '../../role/failover/primary-watch.ts';
 import { forGroup } from '../../role/group/membership.ts';
 import { archiveToFence } from '../../role/fencing/late-fence.ts';
-import { isUnfinished, type RoleRow } from '../../role/row.ts';
+import { isDropped, isUnfinished, type RoleRow } from '../../role/row.ts';
 import { restoreSourceText } from '../../standby/restore-source.ts';
 import { unknownLag } from '../../standby/sync-status.ts';
 import type { StoredRestoreSource, StoredTenant } from '../../sys/sys-store.ts';
@@ -156,8 +156,9 @@ function roleState(host: TenantHost, userTenant: UserTenant, leadership: TenantL
   const status = pull.status();
   const isStandby = row.role !== 'PRIMARY';
   const obstacle = isStandby ? failoverObstacle(host, userTenant, leadership) : null;
+  const isClosed = isStandby && row.fenced === null && isDropped(row) && pull.source?.service === null;
   const primaryLife =
-    status === null || row.fenced !== null
+    status === null || row.fenced !== null || isClosed
       ? undefined
       : archivedLife(status, pull.lastMessage, host.settings.archiveLagTargetMs, host.clock.wall());
   const pairedArchive = pull.source?.location === null ? pull.pairedArchive : null;
@@ -175,6 +176,7 @@ function roleState(host: TenantHost, userTenant: UserTenant, leadership: TenantL
       view: role.view(),
       source: pull.source === null ? null : sourceSituation(host, leadership, primaryLife),
       destination: archive.dest === null ? undefined : locationToRepeat(archive.dest.location),
+      isClosed,
       followsArchive: hasDefaults(host.settings.defaults, '0.7'),
       beginLsn: state.beginLsn,
       hasHeard: pull.contact().time !== null || row.primary !== null,
@@ -221,10 +223,11 @@ function roleState(host: TenantHost, userTenant: UserTenant, leadership: TenantL
             comment:
               pull.source === null ? 'no log restore source is set' : (status?.comment ?? 'not pulling'),
             // A fenced tenant's lag from its last time as a standby says nothing about the current primary.
-            lag: row.fenced === null ? (status?.lag ?? unknownLag) : unknownLag,
+            lag: row.fenced === null && !isClosed ? (status?.lag ?? unknownLag) : unknownLag,
             ...(pairedArchive !== null && { pairedArchive: pairedArchive.replace(/\?.*$/, '') }),
             ...(primaryLife && { primaryLife: { ...primaryLife, site: primarySiteOf(row) ?? undefined } }),
             ...(obstacle && { obstacle }),
+            ...(isClosed && { closed: true }),
           }
         : null,
     archive: archiveInfo(leadership),

@@ -10,7 +10,7 @@ import { tellsMore } from '../../base/silence.ts';
 import type { SiteDescription } from '../protocol/control-ops.ts';
 import { roleProbesMax } from '../limits.ts';
 import { call, type Procedure, type RoleContext } from '../procedure.ts';
-import type { RoleRow, SealRecord, SiteAddress } from '../row.ts';
+import { isDropped, type RoleRow, type SealRecord, type SiteAddress } from '../row.ts';
 import { searchLeader } from '../protocol/site-request.ts';
 
 export interface FoundSource {
@@ -124,8 +124,14 @@ export function* findSeal(
     }
   }
   if (failure !== null && archive === null) throw failure;
-  throw new ObError('OBS_ROLE_SOURCE_NOT_SEALED', { tenant: row.tenant });
+  throw notSealed(row);
 }
+
+/** No first half will come for a tenant that was dropped. */
+const notSealed = (row: RoleRow): ObError =>
+  new ObError(isDropped(row) ? 'OBS_SITE_TENANT_DROPPED' : 'OBS_ROLE_SOURCE_NOT_SEALED', {
+    tenant: row.tenant,
+  });
 
 /** Throws the refusal for an unsealed source, unless the seal may be in the archive. */
 function refuseUnsealed(description: SiteDescription): void {
@@ -141,7 +147,7 @@ function refuseForeignSeal(row: RoleRow, seal: SealRecord): void {
   if (row.cancelled.includes(seal.operationId)) {
     throw new ObError('OBS_ROLE_OPERATION_CANCELLED', { operation: seal.operationId, site: row.site });
   }
-  if (seal.epoch < row.epoch) throw new ObError('OBS_ROLE_SOURCE_NOT_SEALED', { tenant: row.tenant });
+  if (seal.epoch < row.epoch) throw notSealed(row);
   if (seal.arbiter === 'network' && seal.target !== null && seal.target.site !== row.site) {
     throw new ObError('OBS_ROLE_NOT_GRANTED', { operation: seal.operationId, site: seal.target.site });
   }
