@@ -41,10 +41,6 @@ export interface Advice {
   readonly text: string;
 }
 
-/** For a standby that has read the drop of its tenant only in an archive. */
-export const closedCopyStep = (name: string): string =>
-  `To keep it, if no other site serves it: obstandby failover ${name} --force. To delete it: obstandby tenant drop ${name} --force`;
-
 /** Servers before release 0.6.0 send no code. Their wording can no longer change, so it stands in for one. */
 type ReportedAdvice = Pick<TenantInfo, 'nextStep' | 'nextStepCode'>;
 

@@ -76,3 +76,7 @@ export const siteErrors = {
     hint: 'List the pairings with obstandby status.',
   },
 } as const satisfies Record<string, CatalogueRow>;
+
+/** For a standby that has read the drop of its tenant only in an archive. */
+export const closedCopyStep = (name: string): string =>
+  `To keep it, if no other site serves it: obstandby failover ${name} --force. To delete it: obstandby tenant drop ${name} --force`;

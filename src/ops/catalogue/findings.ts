@@ -1,6 +1,6 @@
 /** What an operator must decide because of what was found in an archive. Pure. */
 import type { SiteFinding } from '../../api/site/site-types.ts';
-import { closedCopyStep } from '../../api/status/advice.ts';
+import { closedCopyStep } from '../../base/catalogue/site.ts';
 import { type CatalogueRecord, keyOf, type TenantRecord } from '../../archive/catalogue/records.ts';
 import { placeOf } from '../../base/location.ts';
 import { keptFailure } from '../../replica/sites/failed-stores.ts';

@@ -15,7 +15,7 @@ export const reconcileRefreshMs = 1_000;
  */
 export const standbyReportMs = 15_000;
 export const standbyReportReadMs = 10_000;
-/** How many tenants look for their count of lost transactions after one read of the reports, and how often. */
+/** How many tenants look for their count of lost transactions per read of the reports, and how often. */
 export const lossLookups = { perRead: 100, attemptsMax: 3 };
 export const standbyReportRetry = { firstMs: 5_000, maxMs: 120_000 };
 /** A tenant that is a standby at both sites for this long is reported. */

@@ -5,10 +5,11 @@
  * Must never print a placeholder for a known value, or omit part of the current source: `standby source`
  * replaces all of it.
  */
-import { type Advice, type AdviceCode, closedCopyStep } from '../../api/status/advice.ts';
+import type { Advice, AdviceCode } from '../../api/status/advice.ts';
 import type { ArchivedLife } from '../../api/tenant-types.ts';
 import { catalogue, type ErrorCode } from '../../base/catalogue.ts';
 import { leaseWaitStep } from '../../base/catalogue/failover.ts';
+import { closedCopyStep } from '../../base/catalogue/site.ts';
 import { countText } from '../../base/quantities.ts';
 import { type Lsn, scnUnlimited } from '../../base/scalars.ts';
 import { shellWord } from '../../base/shell-word.ts';
