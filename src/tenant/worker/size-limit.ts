@@ -21,6 +21,7 @@ import { type CredentialUsage, readCredentialUsage } from './credential-usage.ts
 import type { TransactionLimit } from './transaction-limit.ts';
 
 const sqlitePagesMax = 0xff_ff_ff_fe;
+const liftedPagesMax = 256;
 
 type Limit = Pick<TenantUsage, 'limitBytes' | 'isDefaultLimit'>;
 
@@ -32,6 +33,8 @@ export class SizeLimit {
   #limit: Limit | undefined;
   #credentials: CredentialUsage | undefined;
   #enforced: number | undefined;
+  /** `#enforced` in pages. */
+  #pagesMax = 0;
   /** The last statement was limited by the size of its transaction, and not by that of the tenant. */
   #limitsTransaction = false;
   #deleteRoom: { readonly limitBytes: number; readonly bytes: number } | undefined;
@@ -67,10 +70,14 @@ export class SizeLimit {
     this.#setLimit(bytes);
   }
 
-  /** Runs the server's own `work` without the limit, inside a client's transaction. */
+  /**
+   * Runs the server's own `work` without the tenant's limit, inside a client's transaction. It must add fewer
+   * than `liftedPagesMax` pages. Changing the limit takes longer than a small write, so one that is out of
+   * reach stays.
+   */
   lifted<Result>(work: () => Result): Result {
     const bytes = this.#enforced;
-    if (bytes === Number.POSITIVE_INFINITY) return work();
+    if (bytes !== undefined && (this.#limitsTransaction || this.#hasRoom())) return work();
     // A full-text index would otherwise write the client's pending changes without the limit.
     this.#flushFullText();
     this.#setLimit(Number.POSITIVE_INFINITY);
@@ -81,9 +88,14 @@ export class SizeLimit {
     }
   }
 
+  #hasRoom(): boolean {
+    return this.#pragma('page_count') + liftedPagesMax <= this.#pagesMax;
+  }
+
   #setLimit(bytes: number): void {
     const pages = Math.ceil(bytes / this.#pragma('page_size'));
-    this.#writer.pragma(`max_page_count = ${Math.min(pages, sqlitePagesMax)}`);
+    this.#pagesMax = Math.min(pages, sqlitePagesMax);
+    this.#writer.pragma(`max_page_count = ${this.#pagesMax}`);
     this.#enforced = bytes;
   }
 
