@@ -9,6 +9,7 @@ import { captureBench } from './capture.ts';
 import { clientBench } from './client.ts';
 import { columnstoreBench } from './columnstore.ts';
 import { commitBench } from './commit.ts';
+import { continuityBench } from './continuity.ts';
 import { dayBench } from './day.ts';
 import { fleetBench } from './fleet.ts';
 import { flushBench } from './flush.ts';
@@ -46,6 +47,7 @@ export const benches: readonly Bench[] = [
   arbitrationBench,
   observeBench,
   proxyBench,
+  continuityBench,
   clientBench,
   adoptBench,
   archiveBench,
