@@ -43,6 +43,11 @@ export function withoutHiddenObjects(text: string): string {
     if (token.text === "'" || !listsSchema(name)) continue;
     const first = word(at - 1) === '.' ? at - 2 : at;
     if (first < at && tokenName(text, tokens[first]) !== 'main') continue;
+    // What replaces the table belongs to no database, so the name of a column loses its `main`.
+    if (first < at && word(at + 1) === '.') {
+      sql += text.slice(from, tokens[first]?.start);
+      from = token.start;
+    }
     const last = word(at + 1) === '(' && word(at + 2) === ')' ? at + 2 : at;
     const isRead = /^(from|join|,)$/.test(word(first - 1)) && word(first - 2) !== 'delete';
     // With an argument, `pragma_table_list` describes only that table.

@@ -130,6 +130,7 @@ test.each(['mysql', 'sqlite'])('a row id adds no column to the schema in the dia
     'SELECT * FROM sqlite_schema s ORDER BY `rowid`',
     'SELECT * FROM main.sqlite_master AS s WHERE s._rowid_ > 0 ORDER BY oid',
     "SELECT * FROM sqlite_master WHERE name <> 'without rowid'",
+    'SELECT type, main.sqlite_master.name, tbl_name, rootpage, sqlite_master.sql FROM main.sqlite_master',
     'SELECT s.* FROM sqlite_master s LEFT JOIN (SELECT 1 AS one) AS t ON s.rowid = one ORDER BY s.rowid',
     'SELECT s.type, s.name, tbl_name, rootpage, s.sql FROM (SELECT 1) AS t, sqlite_master s ORDER BY s.oid',
   ])
