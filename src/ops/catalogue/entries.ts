@@ -371,14 +371,16 @@ export function keepMsOf(
 
 /**
  * Whether this site keeps standbys of a paired site's tenants. The site that issued the pairing's credential
- * keeps none at first. It does once a tenant has changed roles between the two, also if that one is gone.
+ * keeps none at first, unless the pairing is mutual. It does once a tenant has changed roles between the two,
+ * also if that one is gone.
  */
 export const followsSite = (
-  { site, isFollower }: Pairing,
+  { site, isFollower, isMutual }: Pairing,
   entries: readonly Entry[],
   isHere: (incarnation: string) => boolean,
 ): boolean =>
   isFollower ||
+  isMutual === true ||
   entries.some(entry => {
     if (entry.previous?.origin === site) return true;
     const record = entry.origin === site ? tenantOf(entry) : undefined;

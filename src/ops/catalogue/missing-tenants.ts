@@ -3,7 +3,7 @@
  * (W22, W28), and the primaries here that a paired site has replaced (W29).
  */
 import { type MissingTenant, missingOutcome } from '../../api/site/catalogue-types.ts';
-import type { RoleChangeOutcome, SiteRoleChange } from '../../api/site/site-types.ts';
+import type { RoleChangeOutcome, SiteFinding, SiteRoleChange } from '../../api/site/site-types.ts';
 import type { ActionResult } from '../../api/tenant-batch.ts';
 import type { TenantRecord } from '../../archive/catalogue/records.ts';
 import { shellWord } from '../../base/shell-word.ts';
@@ -67,6 +67,30 @@ export async function recoverMissing(
   const detail = `primary here, epoch ${certificate?.newEpoch}; taken from ${archive}`;
   if (unfencedArchive === undefined) return { state: 'done', detail, certificate };
   return { state: 'incomplete', detail: `${detail}, which is not fenced`, certificate };
+}
+
+/** For a missing tenant whose site does not respond. */
+export function missingFinding(store: CataloguePorts['store'], { name, site, record }: Missing): SiteFinding {
+  const isArchived = record.archives.length > 0;
+  const take = store.copies.some(copy => copy.name === name)
+    ? `another tenant has its name here. If that is not needed, run obstandby tenant drop ${name} --force, and then obstandby failover --all`
+    : 'obstandby failover --all';
+  return {
+    subject: name,
+    problem: `this tenant of ${site} has no copy here${isArchived ? '' : ' and no archive'}`,
+    nextStep: `Start ${site} again. If it is lost: ${isArchived ? take : `obstandby standby unfollow ${site}`}`,
+  };
+}
+
+/** One row for a tenant here and a missing tenant of the same name, which could not be recovered. */
+export function jointOutcome(here: RoleChangeOutcome, missing: RoleChangeOutcome): RoleChangeOutcome {
+  const { tenant, error } = here;
+  const detail = `${here.detail}; ${missing.detail}`;
+  if (error === undefined) return { ...here, ...missing, detail };
+  if (error.code !== 'OBS_SITE_TENANT_DROPPED') return { ...missing, ...here, detail };
+  // The usual hint offers to open the dropped tenant, which would serve its rows to another customer.
+  const hint = `To delete this copy: obstandby tenant drop ${tenant} --force. Then repeat the command, which takes any later tenant of that name from the archive.`;
+  return { ...missing, ...here, detail, error: { ...error, hint } };
 }
 
 export const unreadProblem = (site: string, why: string): string =>

@@ -39,7 +39,14 @@ import { Erasure } from './erasure.ts';
 import { failedStoreFindings, unconfirmedFindings } from './findings.ts';
 import { continuedArchive, offeredArchive } from './handovers.ts';
 import { publishWaitMs, refreshWaitMs } from './limits.ts';
-import { type Missing, recoverMissing, unreadCatalogues, withReplaced } from './missing-tenants.ts';
+import {
+  jointOutcome,
+  type Missing,
+  missingFinding,
+  recoverMissing,
+  unreadCatalogues,
+  withReplaced,
+} from './missing-tenants.ts';
 import { wasDisplaced } from './name-core.ts';
 import { Names } from './names.ts';
 import { type ChangeSome, withNewcomers } from './newcomers.ts';
@@ -182,11 +189,7 @@ export class SiteCatalogue {
     const silent = this.#silent.names;
     const missing = silent.size === 0 ? [] : this.#missing().filter(({ site }) => silent.has(site));
     return [
-      ...missing.map(({ name, site, record }) => ({
-        subject: name,
-        problem: `this tenant of ${site} has no copy here${record.archives.length === 0 ? ' and no archive' : ''}`,
-        nextStep: `Start ${site} again. If it is lost: obstandby ${record.archives.length === 0 ? `standby unfollow ${site}` : 'failover --all'}`,
-      })),
+      ...missing.map(each => missingFinding(store, each)),
       ...failedStoreFindings(this.#ports.storeFailures(), () => this.#locationsInUse()),
       ...this.archives.findings,
       ...this.#silent.findings,
@@ -415,13 +418,7 @@ export class SiteCatalogue {
     for (const outcome of added) {
       const other = byName.get(outcome.tenant);
       const isBoth = other !== undefined && (outcome.state === 'incomplete' || outcome.state === 'failed');
-      const both = {
-        ...other,
-        ...outcome,
-        ...(other?.error && other),
-        detail: `${other?.detail}; ${outcome.detail}`,
-      };
-      byName.set(outcome.tenant, isBoth ? both : outcome);
+      byName.set(outcome.tenant, isBoth ? jointOutcome(other, outcome) : outcome);
     }
     return [...byName.values(), ...unread];
   }

@@ -26,7 +26,7 @@ import type {
 import type { ServerOperations } from '../../api/operations.ts';
 import { prunesManifests } from '../../archive/conversions.ts';
 import { isLocalHost, parseAddress } from '../../base/address.ts';
-import type { DefaultsLevel } from '../../base/defaults-level.ts';
+import { type DefaultsLevel, hasDefaults } from '../../base/defaults-level.ts';
 import { isSurvivable, ObError } from '../../base/errors.ts';
 import { deriveScramKeys, scramIterationsMin, scramVerifierOf } from '../../codec/scram.ts';
 import type { Clock } from '../../platform/clock.ts';
@@ -206,7 +206,8 @@ export class Invitations implements InvitationOperations {
       if (request.kind !== 'site') return { invitations };
       this.#mustBeNewSite(state, invitee);
       const secret = newCredential(random, { id, pins: [ports.pin, request.pin] });
-      return { invitations, pairings: withPairing(state.pairings, issuedPairing(invitee, secret)) };
+      const pairing = { ...issuedPairing(invitee, secret), isMutual: hasDefaults(ports.defaults, '0.7') };
+      return { invitations, pairings: withPairing(state.pairings, pairing) };
     });
     if (request.kind === 'proxy') return { sites: await this.#sitesFor(`proxy-${id.slice(0, 8)}`) };
     if (request.kind === 'observer') {

@@ -99,12 +99,13 @@ function pairingPlan(
   const shared = new Set(
     listed.flatMap(({ incarnation }) => (incarnations.has(incarnation) ? incarnation : [])),
   );
-  // Whether this site creates standbys of the other site's primaries. At first only the site that used the
-  // credential does. The site that issued it starts once a role change makes the other site primary of a
-  // shared tenant. It continues after the roles have returned, because a customer may have just signed up at
-  // the other site, and that tenant needs a standby too.
+  // Whether this site creates standbys of the other site's primaries. Unless the pairing is mutual, only the
+  // site that used the credential does at first. The site that issued it starts once a role change makes the
+  // other site primary of a shared tenant. It continues after the roles have returned, because a customer may
+  // have just signed up at the other site, and that tenant needs a standby too.
   const follows =
     pairing.isFollower ||
+    pairing.isMutual ||
     handovers?.tenantsFrom.has(pairing.site) ||
     handovers?.tenantsTo.has(pairing.site) ||
     listed.some(({ role, incarnation }) => role === 'PRIMARY' && shared.has(incarnation));
@@ -292,9 +293,12 @@ function tenantsToArchive(
   if (!stillFollows && handovers?.archiveFrom.has(pairing.site)) return matching;
   // A site that is lost lists no tenants, so `taken` is empty after a failover from it. A promoted tenant
   // then counts as taken over if it reports an archive, or if no standby here still follows that site.
-  return taken.length > 0 || promoted.some(({ archive }) => archive !== null || !stillFollows)
-    ? matching
-    : [];
+  if (taken.length > 0 || promoted.some(({ archive }) => archive !== null || !stillFollows)) return matching;
+  // Only the other site's list shows that it has no rival of the same name in that archive.
+  const theirs = pairing.isMutual ? remote.get(pairing.site) : undefined;
+  if (theirs === undefined) return [];
+  const owners = new Map(theirs.map(({ name, incarnation }) => [name, incarnation]));
+  return matching.filter(({ name, incarnation }) => (owners.get(name) ?? incarnation) === incarnation);
 }
 
 /** Only primaries archive. A site without a default continues the archive of a site that it took over. */

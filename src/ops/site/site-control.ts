@@ -20,6 +20,7 @@ import { batchParallelDefault, runBatch, selectTenants } from '../../api/tenant-
 import type { Progress, TenantInfo } from '../../api/tenant-types.ts';
 import { publicLocation } from '../../archive/store/location.ts';
 import { splitAddresses } from '../../base/address.ts';
+import { hasDefaults } from '../../base/defaults-level.ts';
 import { isSurvivable, ObError } from '../../base/errors.ts';
 import { standbyReturnMs } from '../../cluster/limits.ts';
 import type { NodeId } from '../../base/scalars.ts';
@@ -274,9 +275,10 @@ export class SiteControl extends Invitations implements Omit<SiteOperations, 'si
     const matching = tenants.length === 0 && pattern === '*' ? [] : selectTenants(tenants, pattern);
     await this.#options.archives.learn({ site, archive }, archiveIds);
     const replaced = this.pairings.find(each => each.site === site && each.secret !== draft.secret);
+    const isMutual = isPinned(draft.secret) && hasDefaults(ports.defaults, '0.7');
     const kept = replaced && (await this.#archiveToKeep(replaced));
     await store.update(({ pairings }) => ({
-      pairings: withPairing(pairings, { ...draft, site, reportedArchive, isFollower: true }),
+      pairings: withPairing(pairings, { ...draft, site, reportedArchive, isFollower: true, isMutual }),
       ...kept,
     }));
     this.#announced.delete(site);

@@ -34,6 +34,11 @@ export interface Pairing {
   readonly reportedArchive: string | null;
   /** False at the site that issued the credential. */
   readonly isFollower: boolean;
+  /**
+   * It works in both directions before any role change. An invitation sets this from the level 0.7. A site
+   * that follows with a credential may be a rehearsal, whose own tenants must stay out of the other site.
+   */
+  readonly isMutual?: boolean;
   /** The pin that the other site last announced for its TLS key. */
   readonly pin?: string | undefined;
   /** The other site's id, which it reports from release 0.4.0 on. */

@@ -1,9 +1,10 @@
 /** It does not matter which site of a pair ran `init`. */
 // @module-tag shard1
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { SiteStore } from '../../../src/ops/site/site-store.ts';
 import { joinSites, untilBackedUp } from '../clusters/equal-sites-runs.ts';
 import { signUp } from '../clusters/name-runs.ts';
-import { show, succeed } from '../clusters/site-commands.ts';
+import { findings, run, show, succeed } from '../clusters/site-commands.ts';
 import { SiteRoles } from '../clusters/site-roles.ts';
 import { longSeeds } from '../seeds.ts';
 import { runSeeds } from '../simulators.ts';
@@ -86,3 +87,50 @@ test('a failover reads the archive of cold tenants that cooled while it was stop
     scheduler.block(world.archive.become('unmounted'));
     for (const name of world.names) expect(await world.missing(b, name), name).toEqual([]);
   }).run());
+
+test('a tenant that is created at an invited site before any role change is protected', () => {
+  // The simulator has no TLS, so its sites pair by a credential. This stores what an invitation would.
+  const { update } = SiteStore.prototype;
+  const invited = vi.spyOn(SiteStore.prototype, 'update').mockImplementation(function (change, ...rest) {
+    const marked = state => {
+      const next = change(state);
+      return next.pairings
+        ? { ...next, pairings: next.pairings.map(each => ({ ...each, isMutual: true })) }
+        : next;
+    };
+    return update.call(this, marked, ...rest);
+  });
+  onTestFinished(() => invited.mockRestore());
+  return new SiteRoles({ tenants: 1, hasArchive: false }, async world => {
+    const { a, b, archive, scheduler } = world;
+    await joinSites(world, a);
+    await succeed(b, 'tenant create acme');
+    await scheduler.sleep(20_000);
+    expect(await show(world, a, 'acme')).toMatchObject({ role: 'STANDBY' });
+    expect((await show(world, b, 'acme')).archive?.dest).toBe(archive.location);
+    world.kill(b);
+    await succeed(a, 'failover --all');
+    expect(await show(world, a, 'acme')).toMatchObject({ role: 'PRIMARY' });
+  }).run();
+});
+
+test('when a name was dropped and signed up again, the advice leads to the new customer', () =>
+  afterSwitchover(async world => {
+    const { a, b, scheduler } = world;
+    world.kill(a);
+    await succeed(b, 'tenant drop t0 --yes');
+    await succeed(b, 'tenant create t0');
+    const { incarnation } = await show(world, b, 't0');
+    await untilBackedUp(world, b, 't0');
+    world.kill(b);
+    await world.start(a);
+    await scheduler.sleep(60_000);
+    const missing = (await findings(world, a)).find(({ problem }) => problem.includes('has no copy here'));
+    expect.soft(missing?.nextStep).toMatch(/tenant drop t0 --force.*failover --all/);
+    const { output } = await run(a, 'failover --all');
+    expect.soft(output).not.toContain('failover t0 --force');
+    expect(output).toContain('tenant drop t0 --force');
+    await succeed(a, 'tenant drop t0 --force');
+    await succeed(a, 'failover --all');
+    expect(await show(world, a, 't0')).toMatchObject({ incarnation, role: 'PRIMARY' });
+  }));

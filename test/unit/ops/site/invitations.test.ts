@@ -63,6 +63,15 @@ test('of two racing uses one wins, and only the winner can repeat it, also after
   expect(await codeOf(a.redeem(invitation, asSite('1')))).toBe('OBS_INVITATION_UNKNOWN');
 });
 
+test.for([
+  ['0.6', false],
+  ['0.7', true],
+])('at the level %s, an invited site is paired in both directions: %s', async ([defaults, isMutual]) => {
+  const a = await site({ defaults });
+  await a.redeem(await a.invite(), asSite('1'));
+  expect(a.store.state.pairings).toMatchObject([{ isMutual }]);
+});
+
 test('the next leader knows a use whose response was lost', async () => {
   const a = await site();
   const invitation = await a.invite();

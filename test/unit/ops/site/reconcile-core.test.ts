@@ -78,6 +78,17 @@ test('the issuing site follows only after the other has taken a tenant over', ()
   expect(plan([standby('t')], [there('t'), there('new')], issuer)).toEqual(['create-standby new']);
 });
 
+test('a mutual pairing protects the tenants of both sites from the start', () => {
+  const mutual = { isMutual: true, reportedArchive: 'file:///archive' };
+  const issuer = { isMutual: true, isFollower: false };
+  expect(plan([primary('t')], [there('t', 'STANDBY'), there('new')], issuer)).toEqual(['create-standby new']);
+  expect(plan([standby('t'), primary('own')], [there('t')], mutual)).toEqual(['archive own']);
+  // Two living tenants of one name must not meet in an archive, and a silent site may have any name.
+  const rival = primary('r', { incarnation: 'mine' });
+  expect(plan([standby('t'), rival], [there('t'), there('r')], mutual)).not.toContain('archive r');
+  expect(plan([standby('t'), rival], null, mutual)).toEqual([]);
+});
+
 test('a dropped tenant and a name with two histories are reported, and nothing is done', () => {
   expect(plan([standby('gone'), primary('t', { incarnation: 'mine' })], [there('t')])).toEqual([
     expect.stringMatching(/^t: a has a different tenant/),
