@@ -69,6 +69,7 @@ async function makeRoomForFailover(world: HalfWorld): Promise<void> {
 /** The old primary returns where it cannot reach the other site, so only the archive can tell it. */
 async function failOver(world: HalfWorld): Promise<void> {
   const { a, b, network, scheduler } = world;
+  const lostAt = scheduler.now;
   await world.kill(a);
   await scheduler.sleep(3_000);
   const { exitCode, output, tenants = [] } = await world.type(b, 'failover --all');
@@ -81,6 +82,7 @@ async function failOver(world: HalfWorld): Promise<void> {
   if (isHeldUp) await makeRoomForFailover(world);
   if (exitCode === 0 || isHeldUp) {
     world.primary = b;
+    await world.forgetUnpublished(lostAt);
     await world.checkService(false);
   }
   network.partition(a.hosts, b.hosts);

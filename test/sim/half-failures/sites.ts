@@ -10,6 +10,7 @@ import type { Finding } from '../../../src/api/status/findings.ts';
 import type { TenantInfo } from '../../../src/api/tenant-types.ts';
 import { must } from '../../../src/base/assert.ts';
 import { isObError, ObError } from '../../../src/base/errors.ts';
+import { housekeepingMs, tickMs } from '../../../src/platform/tick.ts';
 import type { StatementResult } from '../../../src/tenant/engine.ts';
 import { runCommand } from '../clusters/cli.ts';
 import { createTable, executeAt } from '../clusters/clients.ts';
@@ -32,6 +33,7 @@ const statementMs = 30_000;
 
 export abstract class ClientSites extends DataSites {
   readonly ledgers = new Map<string, Ledger>();
+  #lastSignUp: { readonly name: string; readonly at: number } | null = null;
   /** While this is false, `busy` and `idle` get no statements. */
   hasClients = false;
 
@@ -61,7 +63,20 @@ export abstract class ClientSites extends DataSites {
       throw new Violation(`stopped serving: the new tenant ${name}: ${created.message}`);
     this.ledgers.set(name, new Ledger(name));
     this.names.push(name);
+    this.#lastSignUp = { name, at: this.scheduler.now };
     return true;
+  }
+
+  /**
+   * Call after a failover. A site publishes a new tenant at its next update of the catalogue, so one that it
+   * created just before its loss at `lostAt` may be unknown everywhere else. Guarantees lists this limit.
+   */
+  async forgetUnpublished(lostAt: number): Promise<void> {
+    const last = this.#lastSignUp;
+    if (last === null || lostAt - last.at > housekeepingMs + tickMs) return;
+    if ((await this.list(this.primary)).some(({ name }) => name === last.name)) return;
+    this.ledgers.delete(last.name);
+    this.names.splice(this.names.indexOf(last.name), 1);
   }
 
   /** Returns null if the site has acknowledged a new row. */
