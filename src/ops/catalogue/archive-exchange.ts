@@ -125,6 +125,11 @@ export class ArchiveExchange {
     });
   }
 
+  /** Compares the archives' catalogues with this site's at the next update, and not only once a day. */
+  auditSoon(): void {
+    this.#ports.store.wasArchivePutBack = true;
+  }
+
   sendTo(location: string): Promise<void> {
     return this.writes.run(location, () => this.#write(location));
   }

@@ -99,7 +99,7 @@ export class CatalogueStore {
   revision = 0;
   /** The sys tenant may have lost changes: `cluster recover` has run, or an archive shows later ones. */
   wasRecovered = false;
-  /** An archiver has found an older copy of its archive since the catalogues were last compared. */
+  /** An archive may have been replaced by an older copy since the catalogues were last compared. */
   wasArchivePutBack = false;
   readonly #options: CatalogueStoreOptions;
   readonly #turns = new SerialQueue();

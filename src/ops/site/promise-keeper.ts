@@ -49,6 +49,8 @@ export interface PromiseKeeperOptions extends ServicePorts {
    * test that.
    */
   readonly openStore: (location: string) => Promise<ObjectStore>;
+  /** The sites share one store again. What this site wrote to a mirror meanwhile may be missing there. */
+  readonly onSharedAgain: () => void;
 }
 
 /** A response of a paired site. */
@@ -178,6 +180,7 @@ export class PromiseKeeper {
         { site, dest: own?.location },
         "the sites do not find each other's stamps in the archive, so one of them may have a copy",
       );
+    if (stored.isCopySuspected && !next.isCopySuspected) this.#options.onSharedAgain();
     if (next.isReceived !== stored.isReceived)
       logger.info(
         { site },

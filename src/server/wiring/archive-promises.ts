@@ -10,10 +10,12 @@ import type { ArchivePromiseTable } from '../../sys/archive-promise-table.ts';
 export function leadPromises(
   { host, node }: { readonly host: TenantHost; readonly node: ClusterNode },
   table: ArchivePromiseTable,
+  onSharedAgain: () => void,
 ): PromiseKeeper {
   return new PromiseKeeper({
     ...host,
     table,
+    onSharedAgain,
     isEnabled: () =>
       node.topology === null
         ? null

@@ -199,7 +199,7 @@ export class SiteComponents implements Service {
     const catalogue = leadCatalogue(this.#options, { engine, store: tables }, store, (from, secret, body) =>
       client.ask({ from, secret }, { op: siteOps.catalogue, body, timeoutMs: siteCallMs }),
     );
-    const promises = leadPromises(this.#options, tables.cold.promises);
+    const promises = leadPromises(this.#options, tables.cold.promises, () => catalogue.archives.auditSoon());
     const archives = new ArchiveKeeper({
       ...host,
       site: store,

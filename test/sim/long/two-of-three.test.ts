@@ -1,8 +1,11 @@
 /** A restart needs either the standby or the archive, and a failover needs the archive. */
+import { readFileSync } from 'node:fs';
+import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
 import { untilBackedUp } from '../clusters/equal-sites-runs.ts';
+import { filesIn } from '../clusters/footprint.ts';
 import { signUp } from '../clusters/name-runs.ts';
-import { run } from '../clusters/site-commands.ts';
+import { run, succeed } from '../clusters/site-commands.ts';
 import { SiteRoles } from '../clusters/site-roles.ts';
 import { firstRoundSeeds } from '../clusters/two-of-three.ts';
 import { reversedSeeds } from '../direction.ts';
@@ -48,6 +51,24 @@ test('status reports a mirror, until both sites have the archive again', { tags:
       expect(output).toContain('once either');
       expect(output).not.toContain('a mirror');
     }
+  }),
+);
+
+test('a site that leaves a mirror writes its catalogue to the real archive', { tags: 'shard1' }, () =>
+  afterAgreement(async ({ a, archive, scheduler }) => {
+    const isRecorded = () =>
+      filesIn(fileURLToPath(archive.location)).some(
+        path => path.includes('/catalogue/') && readFileSync(path, 'utf8').includes('late-token'),
+      );
+    const stopReplication = await archive.mirror(scheduler, [a]);
+    await scheduler.sleep(80_000);
+    await succeed(a, 'token create late-token --scope read');
+    await scheduler.sleep(5_000);
+    expect(isRecorded()).toBe(false);
+    stopReplication();
+    archive.heal();
+    await scheduler.sleep(80_000);
+    expect(isRecorded()).toBe(true);
   }),
 );
 
