@@ -33,7 +33,7 @@ export function FailoverNotice({ failover, now }: { failover: FailoverSummary; n
             </span>
           ))}
           {losing > worst.length && ` and ${losing - worst.length} more`}.{' '}
-          <Advice text="To save them as SQL, run obstandby reinstate --all at the old primary's site." />
+          <Advice text="If you have not saved them as SQL yet, run obstandby reinstate --all at the old primary's site." />
         </p>
       )}
     </section>
