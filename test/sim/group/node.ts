@@ -99,6 +99,7 @@ export class GroupNode {
   priority: number;
   /** Like a user tenant, the node itself requests transfers to preferred members, after a delay. */
   readonly drains: boolean;
+  readonly #spreadsSuccessors: boolean;
   life: Life | undefined;
   isBooting = false;
   /** The node's volume is lost, so it never returns under this id. */
@@ -142,6 +143,7 @@ export class GroupNode {
       readonly birth: Birth;
       readonly priority: number;
       readonly drains: boolean;
+      readonly spreadsSuccessors: boolean;
       readonly clock: ClockFaults;
       readonly loop: EventLoop;
       readonly random: SimRandom;
@@ -155,6 +157,7 @@ export class GroupNode {
     this.birth = parts.birth;
     this.priority = parts.priority;
     this.drains = parts.drains;
+    this.#spreadsSuccessors = parts.spreadsSuccessors;
     this.clockFaults = parts.clock;
     this.#random = parts.random;
     this.#net = parts.net;
@@ -253,6 +256,7 @@ export class GroupNode {
           // The kept seeds and the mutants' were found with this; the variant `coarse` has the servers' own.
           renewalParts: this.#options.hasServerRenewals === true ? palfSettingsDefault.renewalParts : 6,
           canvassMs: leaseMs / 30,
+          spreadsSuccessors: this.#spreadsSuccessors,
           ...(arbitration === null
             ? {}
             : { arbitrationTimeoutMs: arbitration.timeoutMs, degradationPolicy: arbitration.policy }),
