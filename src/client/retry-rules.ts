@@ -151,6 +151,9 @@ function effectOf(word: string, text: string): Effect | undefined {
     case 'release':
     case 'use':
       return 'none';
+    case 'pragma':
+      // Migrations send these. Some others write, such as user_version.
+      return /^\s*pragma\s+(?:(?:defer_)?foreign_key|table_|index_)/i.test(text) ? 'none' : undefined;
     default:
       return kindOf(word, text) === 'read' ? 'none' : undefined;
   }

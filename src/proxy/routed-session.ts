@@ -291,7 +291,7 @@ export class RoutedSession implements LinkOwner, WatchingSession, RecordedSessio
     const isOpen = kind !== 'rollback' && (await this.continuity.replay(hold));
     // The new link may have closed since its last response.
     if (isOpen) this.#isTransactionLost = (this.flags & frameFlag.bound) === 0;
-    else this.#recover(kind, 'unsent', true, '');
+    else if (!this.#client.closed) this.#recover(kind, 'unsent', true, '');
   }
 
   /** What `SessionContinuity` needs of this session. */

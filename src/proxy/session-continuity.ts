@@ -229,6 +229,8 @@ export class SessionContinuity {
       }
       session.returnTo(lost);
     }
+    // The client has left.
+    if (this.#record === undefined) return false;
     this.refusedReplays[record.refusal] = (this.refusedReplays[record.refusal] ?? 0) + 1;
     this.#options.counters[refusalCounters[record.refusal]]++;
     this.endTransaction();

@@ -5,6 +5,7 @@ import { ObError } from '../../../src/base/errors.ts';
 import { proxyCommand } from '../../../src/mysql/proxy-frames.ts';
 import { command, status, type } from '../../../src/mysql/wire-constants.ts';
 import { replaysMax } from '../../../src/proxy/limits.ts';
+import { refusalCounters } from '../../../src/proxy/settings.ts';
 import { IdentifiedCommand } from '../../../src/sql/identified-command.ts';
 import { Session } from '../../../src/sql/session.ts';
 import { outcomeSlotsMax } from '../../../src/tenant/limits.ts';
@@ -14,6 +15,7 @@ import { applyPatches, wrap } from '../../sim/patch.ts';
 import { rootPassword } from '../../support/front-end.ts';
 import { isOk, WireClient } from '../../support/mysql-wire.ts';
 import { rowOf } from '../../support/test-proxy.ts';
+import { until } from '../../support/wait.ts';
 
 let world: World;
 beforeAll(async () => {
@@ -300,6 +302,13 @@ describe('a replay', () => {
     expect([await countOf(14), world.relay.faults]).toEqual([3, []]);
   });
 
+  test.each([0, 1, 2, 3])("continues libSQL's migrate() after a fault at command %i", async after => {
+    const own = await newWorld();
+    loseResponse(after, own);
+    await own.libsql.migrate(['PRAGMA table_info(entry)', 'PRAGMA foreign_key_check', insert(1)]);
+    expect([await countOf(1, own), own.relay.faults]).toEqual([1, []]);
+  });
+
   test.each([
     ['changed', ['BEGIN', 'SELECT RAND()']],
     ['too_large', ['BEGIN', "SELECT REPEAT('x', 1100000)"]],
@@ -394,6 +403,20 @@ describe('the errors that remain', () => {
     own.relay.cut();
     await expect(open.query('SELECT * FROM entry')).rejects.toMatchObject({ errno: 1213 });
     expect(await countsOf(open)).toEqual([0, 0, { no_leader: 1 }]);
+  });
+
+  test('a client that leaves during the wait is not counted as a refused replay', async () => {
+    const own = await newWorld();
+    const counters = () => own.proxy.worker.stats();
+    const leaving = await own.connect();
+    await leaving.query('BEGIN');
+    await own.report({ leads: false });
+    own.relay.cut();
+    leaving.query(insert(1)).catch(() => {});
+    await until(() => counters().held === 1);
+    leaving.destroy();
+    await until(() => counters().held === 0);
+    expect([counters().lostTransactions, counters()[refusalCounters.no_leader]]).toEqual([0, 0]);
   });
 
   test('a server without sql.continuity gets no id, and its client gets errors 4012 and 1213', async () => {
