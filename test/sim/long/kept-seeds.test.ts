@@ -28,6 +28,7 @@ const hunted = [
   ['mistaken', 919222564, 'the first switchover finds its standby behind'],
   ['moved-root', 29, 'a switchover that the crashed root service started is still running'],
   ['quiet', 1671581077, 'a primary is dropped between the login of its standby and the subscription'],
+  ['switchovers', 61880272, 'a rollback joins one that has met an election and then silence'],
   ['quiet', 1910972453, 'a partition delays the end of a login'],
   ['rearming', 527241161, 'the leader of sys changes just as its site is readmitted'],
   ['site-roles', 527808653, 'a tenant cools before its followers have polled for the retention'],

@@ -8,8 +8,12 @@ import type { RoleInvariant } from './invariant.ts';
 export const w3: RoleInvariant = {
   id: 'W3',
   check(world) {
+    const judged = new Set<Error>();
     for (const [token, outcome] of world.replies) {
       if (outcome.kind !== 'failed' || outcome.error.code !== 'OBS_PEER_NOT_LEADER') continue;
+      // A command that joins a running one shares its error, so only the first of them is judged.
+      if (judged.has(outcome.error)) continue;
+      judged.add(outcome.error);
       // The site may have become unreachable during its election.
       const given = world.commands.get(token);
       if (given?.silences === world.silences) return `${given.command.kind} did not wait for an election`;
