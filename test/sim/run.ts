@@ -5,6 +5,7 @@
  *   npm run sim -- --seeds 1..1000     or --hours 4 (from `--from`, default 1)
  *   npm run sim -- --mutants           tries all mutants, or those that `--swarm` or `--only` selects
  *   npm run sim -- --explore           all states of a small group with an arbiter (`explore/main.ts`)
+ *   npm run sim -- --recovery …        pauses of whole servers that are short of CPU time (`recovery/`)
  *   npm run sim -- --variant tiny …    the same program with other limits (`variants.ts`)
  *   npm run sim -- --unmuffled …       no messages are lost by their kind (`group/muffling.ts`)
  *   npm run sim -- --awake …           no stream goes quiet (`group/quiescence.ts`)
@@ -38,6 +39,12 @@ import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { type Counts, simulators, type SwarmName } from './simulators.ts';
 import { setLimits, variants } from './variants.ts';
+
+// It has options of its own.
+if (process.argv.includes('--recovery')) {
+  await import('./recovery/main.ts');
+  process.exit();
+}
 
 const { values } = parseArgs({
   options: {

@@ -5,6 +5,7 @@ import { registerHooks } from 'node:module';
 import type * as base from '../../src/base/limits.ts';
 import type * as logstream from '../../src/logstream/limits.ts';
 import type * as palf from '../../src/palf/limits.ts';
+import type * as replica from '../../src/replica/limits.ts';
 import type { SwarmOptions } from './group/swarm.ts';
 
 type Limits<Module> = { readonly [Name in keyof Module]?: number };
@@ -15,6 +16,7 @@ interface Variant {
     readonly base?: Limits<typeof base>;
     readonly palf?: Limits<typeof palf>;
     readonly logstream?: Limits<typeof logstream>;
+    readonly replica?: Limits<typeof replica>;
   };
   readonly options?: Partial<SwarmOptions>;
 }

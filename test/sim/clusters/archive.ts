@@ -187,6 +187,6 @@ export class SimArchive {
         .finally(() => this.#running.delete(work));
       this.#running.add(work);
       return work;
-    });
+    }, 'archive');
   }
 }

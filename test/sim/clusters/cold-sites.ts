@@ -37,8 +37,13 @@ export abstract class ColdSites extends SimSites {
   readonly b = this.sites[1];
   readonly names: string[] = [];
 
-  constructor(sizes: readonly [number, number], random: SimRandom, trace?: (line: string) => void) {
-    super(sizes, random, trace, true);
+  constructor(
+    sizes: readonly [number, number],
+    random: SimRandom,
+    trace?: (line: string) => void,
+    directory?: string,
+  ) {
+    super(sizes, random, trace, true, directory);
     for (const server of this.servers) server.coolAfter(coolAfterMs);
   }
 

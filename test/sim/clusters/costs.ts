@@ -26,12 +26,21 @@ export class Costs {
     for (const costs of this.#open) costs.push({ kind, at: this.#now(), server, what });
   }
 
-  /** Returns what all servers did while `work` ran. */
-  async during(work: () => Promise<unknown>): Promise<Cost[]> {
+  /** Records until the returned function is called. */
+  record(): () => Cost[] {
     const costs: Cost[] = [];
     this.#open.add(costs);
-    await work().finally(() => this.#open.delete(costs));
-    return costs;
+    return () => {
+      this.#open.delete(costs);
+      return costs;
+    };
+  }
+
+  /** Returns what all servers did while `work` ran. */
+  async during(work: () => Promise<unknown>): Promise<Cost[]> {
+    const stop = this.record();
+    await work().finally(stop);
+    return stop();
   }
 }
 

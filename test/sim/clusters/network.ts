@@ -72,8 +72,8 @@ export class Network {
             const server: Socket = new Socket(listener.process, `${host}:0`, act =>
               this.#send(address.host, host, () => act(client)),
             );
-            listener.accept(server);
-            resolve(client);
+            listener.process.processor.run('connection', () => listener.accept(server));
+            process.processor.run('connection', () => resolve(client));
           });
         }),
     };
@@ -112,7 +112,9 @@ class Socket implements Connection {
   write(parts: readonly Uint8Array[]): void {
     if (!this.#isOpen) return;
     const bytes = Buffer.concat(parts);
-    this.#send(remote => remote.#receive(bytes));
+    this.#send(remote =>
+      remote.#process.processor.receive(remote, bytes.length, () => remote.#receive(bytes)),
+    );
   }
 
   onData(listener: (bytes: Uint8Array) => void): void {
@@ -129,7 +131,8 @@ class Socket implements Connection {
   }
 
   destroy(): void {
-    if (this.#isOpen) this.#send(remote => remote.#close());
+    if (this.#isOpen)
+      this.#send(remote => remote.#process.processor.receive(remote, 0, () => remote.#close()));
     this.#close();
   }
 

@@ -41,11 +41,27 @@ function needsRoom(name: string, path: string, [position, second]: readonly unkn
   return Number(position) + bytes > Math.ceil(size / 4_096) * 4_096;
 }
 
+/** Decides when a process gets to its events. `../recovery/work-costs.ts` has the kinds. */
+export interface Processor {
+  run(kind: string, task: () => void): void;
+  receive(socket: { readonly remoteAddress: string }, bytes: number, task: () => void): void;
+  /** Another thread has work to do before the main one can run `task`. */
+  finish(kind: string, tenant: string, task: () => void): void;
+  afterEvents?(task: () => void): void;
+}
+
+const freeProcessor: Processor = {
+  run: (_kind, task) => task(),
+  receive: (_socket, _bytes, task) => task(),
+  finish: (_kind, _tenant, task) => task(),
+};
+
 export class SimProcess {
   readonly host: string;
   readonly clock: Clock;
   readonly disk: Disk;
   readonly pool: WorkerPool;
+  readonly processor: Processor;
   isAlive = true;
   readonly #scheduler: Scheduler;
   readonly #directory: string;
@@ -56,18 +72,41 @@ export class SimProcess {
   readonly #onKill = new Set<() => void>();
 
   /** `workers` is shared by all processes: starting a thread costs more than most seeds. */
-  constructor(scheduler: Scheduler, workers: WorkerPool, directory: string, ioMs: () => number) {
+  constructor(
+    scheduler: Scheduler,
+    workers: WorkerPool,
+    directory: string,
+    ioMs: () => number,
+    processor = freeProcessor,
+  ) {
+    this.processor = processor;
     this.#ioMs = ioMs;
     this.#scheduler = scheduler;
     this.#directory = directory;
     const clock = driftingClock(scheduler.loop, scheduler.clocks);
-    this.clock = { ...clock, after: (ms, run) => clock.after(ms, () => this.isAlive && run()) };
+    this.clock = {
+      ...clock,
+      after: (ms, run) => {
+        let isCancelled = false;
+        const ring = (): unknown => this.isAlive && !isCancelled && run();
+        const timer = clock.after(ms, () => processor.run('timer', ring));
+        return {
+          cancel() {
+            isCancelled = true;
+            timer.cancel();
+          },
+        };
+      },
+      ...(processor.afterEvents && {
+        afterEvents: run => processor.afterEvents?.(() => this.isAlive && run()),
+      }),
+    };
     this.host = basename(directory);
     processes.set(this.clock, this);
     latest.set(this.host, this);
     this.disk = {
       ...this.#guarded(nodeDisk),
-      open: (path, options) => this.io(() => this.#open(path, options)),
+      open: (path, options) => this.io(() => this.#open(path, options), 'file open'),
       freeBytes: () => this.io(() => Promise.resolve(fullDisks.has(directory) ? 0 : 2 ** 40)),
     };
     const attach: WorkerPool['attach'] = (...listeners) => this.#attach(workers, ...listeners);
@@ -79,7 +118,7 @@ export class SimProcess {
   }
 
   /** Starts real work. Never settles once the process is dead. */
-  io<T>(start: () => Promise<T>): Promise<T> {
+  io<T>(start: () => Promise<T>, kind = 'file', tenant = ''): Promise<T> {
     return new Promise((resolve, reject) => {
       if (!this.isAlive) return;
       const work = start();
@@ -87,8 +126,8 @@ export class SimProcess {
       this.#running.add(work);
       work.then(forget, forget);
       this.#scheduler.io(work, this.#ioMs()).then(
-        value => this.isAlive && resolve(value),
-        (error: unknown) => this.isAlive && reject(error),
+        value => this.processor.finish(kind, tenant, () => this.isAlive && resolve(value)),
+        (error: unknown) => this.processor.finish(kind, tenant, () => this.isAlive && reject(error)),
       );
     });
   }
@@ -140,7 +179,7 @@ export class SimProcess {
     return {
       ...this.#guarded(file, Object.getPrototypeOf(file)),
       path: file.path,
-      close: () => this.io(close),
+      close: () => this.io(close, 'file close'),
     };
   }
 
@@ -158,7 +197,7 @@ export class SimProcess {
           return this.io(() =>
             Promise.reject(Object.assign(new Error(`ENOSPC: ${file}`), { code: 'ENOSPC' })),
           );
-        return this.io(() => must((target as Methods)[name], name).apply(target, parameters));
+        return this.io(() => must((target as Methods)[name], name).apply(target, parameters), `file ${name}`);
       },
     ];
     return Object.fromEntries(Object.getOwnPropertyNames(methods).map(guard));
@@ -194,7 +233,7 @@ export class SimProcess {
             },
           });
         });
-      void this.io(response).then(last => {
+      void this.io(response, `sqlite ${kind}`, tenant).then(last => {
         for (const deliver of inbox.splice(0, inbox.indexOf(last) + 1)) deliver();
       });
     };

@@ -14,6 +14,8 @@ export class Scheduler {
   readonly clocks: ClockFaults = { rate: 1, skewMicros: 0 };
   /** Time also stands still for file operations that bypass the disk port, as those of an adoption do. */
   waitsForFiles = false;
+  /** Real work ends before the next event. Otherwise a worker's batches depend on the speed of the machine. */
+  finishesIoAtOnce = false;
   #blockers: Promise<unknown>[] = [];
   #failure: { readonly error: unknown } | null = null;
 
@@ -34,7 +36,8 @@ export class Scheduler {
 
   /** The outcome of real work, delivered as an event. */
   io<T>(work: Promise<T>, ioMs = 1): Promise<T> {
-    work.catch(() => {});
+    const ended = work.catch(() => {});
+    if (this.finishesIoAtOnce) this.block(ended);
     return new Promise((resolve, reject) => {
       this.loop.after(ioMs, () => this.block(work.then(resolve, reject)));
     });

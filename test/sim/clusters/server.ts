@@ -12,6 +12,7 @@ import type { ConfigServer } from '../../../src/ops/config-server/config-server.
 import { nodeDisk } from '../../../src/platform/disk.ts';
 import type { Logger } from '../../../src/platform/logger.ts';
 import type { Random } from '../../../src/platform/random.ts';
+import type { TenantHost } from '../../../src/replica/host.ts';
 import { SiteNames } from '../../../src/replica/sites/site-names.ts';
 import type { TenantLeader } from '../../../src/replica/leader/tenant-leader.ts';
 import { NodeLinks } from '../../../src/rpc/node-links.ts';
@@ -30,7 +31,7 @@ import type { WorkerPool } from '../../../src/tenant/main/worker-pool.ts';
 import { processDefaults } from '../../support/host-defaults.ts';
 import type { SimRandom } from '../../support/sim/random.ts';
 import type { Network } from './network.ts';
-import { SimProcess } from './process.ts';
+import { type Processor, SimProcess } from './process.ts';
 import type { Scheduler } from './scheduler.ts';
 
 export const tenant = 'shop';
@@ -130,6 +131,10 @@ export class Server {
   serving: Serving | null = null;
   /** A file operation or an SQLite request takes between one and this many milliseconds. */
   ioMsMax = 1;
+  /** Makes work take time in each later process. */
+  newProcessor: (() => Processor) | undefined;
+  /** Replaces parts of the host in each later process. */
+  hostOf: ((process: SimProcess) => Partial<TenantHost>) | undefined;
   readonly #surroundings: Surroundings;
   #process: SimProcess | null = null;
   #close: (() => Promise<void>) | null = null;
@@ -193,7 +198,13 @@ export class Server {
     if (this.#process !== null) return;
     const { scheduler, workers, random } = this.#surroundings;
     const ioMs = () => (this.ioMsMax === 1 ? 1 : random.between(1, this.ioMsMax));
-    const process = new SimProcess(scheduler, workers, this.config.dataDirectory, ioMs);
+    const process = new SimProcess(
+      scheduler,
+      workers,
+      this.config.dataDirectory,
+      ioMs,
+      this.newProcessor?.(),
+    );
     this.#process = process;
     const onFatal = (cause: unknown): void => {
       const what = isObError(cause) ? `${cause.code}: ${cause.message}` : String(cause);
@@ -279,6 +290,7 @@ export class Server {
         engineClosed: () => {},
         routeChanged: id => routes?.publisher.changed(id),
         reached: point => process.isAlive && this.#surroundings.reached(this, point),
+        ...this.hostOf?.(process),
       },
       description: () => ({
         startTime,

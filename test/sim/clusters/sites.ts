@@ -23,16 +23,17 @@ crypto.pbkdf2 = (password, salt, iterations, bytes, digest, done) =>
   queueMicrotask(() => done(null, crypto.pbkdf2Sync(password, salt, iterations, bytes, digest)));
 syncBuiltinESMExports();
 
+/** No power loss is simulated, so flushes to a real disk would only cost time. */
+export const newDirectory = (): string =>
+  mkdtempSync(join(existsSync('/dev/shm') ? '/dev/shm' : tmpdir(), 'obstandby-clusters-'));
+
 export abstract class SimSites {
   readonly scheduler = new Scheduler();
   readonly sites: readonly [Site, Site];
   readonly counts: Record<string, number> = {};
   /** Site B ran `init`, and the setup ends with a switchover to site A. */
   isReversed = false;
-  // No power loss is simulated, so flushes to a real disk would only cost time.
-  protected readonly directory = mkdtempSync(
-    join(existsSync('/dev/shm') ? '/dev/shm' : tmpdir(), 'obstandby-clusters-'),
-  );
+  protected readonly directory: string;
   protected readonly network = new Network(this.scheduler);
   protected readonly story: string[] = [];
   readonly #workers = borrowWorkers(error => this.scheduler.fail(error));
@@ -45,7 +46,9 @@ export abstract class SimSites {
     random: SimRandom,
     trace?: (line: string) => void,
     hasRoutes = false,
+    directory = newDirectory(),
   ) {
+    this.directory = directory;
     this.#trace = trace;
     const surroundings = {
       directory: this.directory,
