@@ -235,6 +235,7 @@ export abstract class LeaderServices {
       storeSourceEnd: end => term.race(host.store.setSourceEnd(record.id, end)),
       routesTo: address => this.#routesTo(address),
       onStatus: () => host.routeChanged(record.id),
+      knowsPrimary: () => this.role.view().row.primary !== null,
       onEpoch: epoch => void this.#reportEpoch(epoch),
       isProtecting: () =>
         this.#row !== null &&

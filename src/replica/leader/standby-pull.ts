@@ -64,6 +64,8 @@ export interface StandbyPullOptions {
   readonly storeSourceEnd: (end: StoredSourceEnd) => Promise<void>;
   /** Returns the routes to a site of this tenant, the likeliest first. Empty if no credential is known. */
   readonly routesTo: (address: string) => Promise<readonly PeerRoute[]>;
+  /** Whether the role row names the primary's site. */
+  readonly knowsPrimary: () => boolean;
   readonly onEpoch: (epoch: RoleEpoch) => void;
   /** True if the primary's commits, or the other members of a group, wait for this standby. */
   readonly isProtecting?: () => boolean;
@@ -371,15 +373,20 @@ export class StandbyPull implements TenantPull {
     return status === 'CHECK NETWORK' || status === 'FETCH LOG TIMEOUT';
   }
 
-  /** The primary may be running behind a cut link, and then its archive has nearly all of its log. */
+  /**
+   * The primary may be running behind a cut link, and then its archive has nearly all of its log. An epoch
+   * that is read there is taken for the known primary's, so a standby that knows none leaves the archive to
+   * a failover.
+   */
   #planFallback(): void {
-    const { clock, settings } = this.#options.host;
+    const { host, knowsPrimary } = this.#options;
+    const { clock, settings } = host;
     if (this.#fallbackTimer !== null || this.#puller?.hasArchive !== false) return;
     if (this.pairedArchive === null || !hasDefaults(settings.defaults, '0.7') || !this.#isLinkDown) return;
     this.#fallbackTimer = clock.after(fallbackAfterMs, () => {
       this.#fallbackTimer = null;
       const [puller, location] = [this.#puller, this.pairedArchive];
-      if (puller?.hasArchive === false && location !== null && this.#isLinkDown)
+      if (puller?.hasArchive === false && location !== null && this.#isLinkDown && knowsPrimary())
         puller.addFallback(this.#archiveSource(location));
     });
   }

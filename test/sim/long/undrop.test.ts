@@ -142,3 +142,24 @@ test('a standby that has read an undrop from the archive keeps its promise to cl
     expect(await world.write(b, 't0'), output).toBe(false);
     expect(output).toContain('The primary can restart without this site');
   }));
+
+test('a standby that has not yet learned its primary fails over after a missed undrop', () =>
+  play({}, async world => {
+    const { a, b, network, scheduler } = world;
+    await succeed(a, 'tenant create new');
+    const standby = () => b.servers[0].serving.parts.registry.find('new')?.leadership;
+    while (!standby()?.pull.pairedArchive) await scheduler.sleep(0.2);
+    network.partition(a.hosts, b.hosts);
+    await scheduler.sleep(2_000);
+    expect(standby().role.view().row.primary).toBeNull();
+    world.kill(b);
+    await succeed(a, 'tenant drop new --yes');
+    await succeed(a, 'tenant undrop new');
+    await scheduler.sleep(2_000);
+    world.kill(a);
+    network.heal();
+    await world.start(b);
+    // The failover's checks outlast the wait after which a standby begins to read its primary's archive.
+    await succeed(b, 'failover --all');
+    expect(await show(world, b, 'new')).toMatchObject({ role: 'PRIMARY', roleEpoch: 3 });
+  }));
