@@ -24,7 +24,7 @@ function ignoreRefusal(error: unknown): undefined {
   if (!isObError(error)) throw error;
 }
 
-export class Client {
+class Client {
   readonly name: string;
   /** When each insert was acknowledged. */
   readonly commits: number[] = [];

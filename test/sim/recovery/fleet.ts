@@ -22,7 +22,7 @@ import { Machine, Threads } from './machine.ts';
 import { scaleOf } from './work-costs.ts';
 
 /** `owing` tenants are written to once, just before a restart, and their standbys miss that commit. */
-export type FleetSize = Readonly<Record<'busy' | 'owing' | 'warm' | 'cold', number>>;
+type FleetSize = Readonly<Record<'busy' | 'owing' | 'warm' | 'cold', number>>;
 
 /** What an image has besides the files. */
 interface ImageState {
