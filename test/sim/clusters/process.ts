@@ -50,7 +50,7 @@ export interface Processor {
   afterEvents?(task: () => void): void;
 }
 
-const freeProcessor: Processor = {
+export const freeProcessor: Processor = {
   run: (_kind, task) => task(),
   receive: (_socket, _bytes, task) => task(),
   finish: (_kind, _tenant, task) => task(),

@@ -23,6 +23,7 @@ import { MemoryClog } from '../../support/memory-clog.ts';
 import { simClock } from '../../support/sim/clock.ts';
 import type { SimRandom } from '../../support/sim/random.ts';
 import type { Network } from '../clusters/network.ts';
+import { freeProcessor } from '../clusters/process.ts';
 import type { Scheduler } from '../clusters/scheduler.ts';
 
 const keys = {
@@ -207,6 +208,7 @@ export class Site {
     const process = {
       isAlive: true,
       clock: { ...real, after },
+      processor: freeProcessor,
       onKill: (listener: () => void) => {
         listeners.add(listener);
         return () => listeners.delete(listener);
