@@ -4,7 +4,7 @@ import { proxyParameterDefaults } from '../../../src/api/proxy/proxy-parameters.
 import { must } from '../../../src/base/assert.ts';
 import { PacketWriter } from '../../../src/mysql/packet-writer.ts';
 import { silentLogger } from '../../../src/platform/logger.ts';
-import { ServerLink } from '../../../src/proxy/server-link.ts';
+import { type LinkOwner, ServerLink } from '../../../src/proxy/server-link.ts';
 import { newCounters } from '../../../src/proxy/settings.ts';
 import { TenantWatch } from '../../../src/proxy/tenant-watch.ts';
 import { proxiedEarlyStatus } from '../../../src/sql/connection-login.ts';
@@ -57,7 +57,7 @@ export class ProbingProxy {
     for (const watch of this.watches) watch.stop();
   }
 
-  #replaceLinks({ servers, scheduler }: SimSites, probes: Map<string, { frame: ServerLink['frame'] }>): void {
+  #replaceLinks({ servers, scheduler }: SimSites, probes: Map<string, Pick<LinkOwner, 'frame'>>): void {
     const requests = new Map<ServerLink, (packet: object) => void>();
     const responses = new Map<ServerLink, (outcome: object) => void>();
     const response = (link: ServerLink) => new Promise(resolve => responses.set(link, resolve));
