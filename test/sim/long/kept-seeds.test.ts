@@ -24,6 +24,7 @@ const hunted = [
   ['failovers', 5452, 'a primary is fenced by a standby that does not know who opened the epoch'],
   ['group', 1544591879, 'a learner restarts between two heartbeats'],
   ['group', 217894001, 'an overloaded leader pauses for a lease during a write'],
+  ['harsh', 1089189943, 'the preferred member ends its repair just as the group seems at rest'],
   ['leases', 708835062, 'no server can stretch its leases at first'],
   ['mistaken', 919222564, 'the first switchover finds its standby behind'],
   ['moved-root', 29, 'a switchover that the crashed root service started is still running'],

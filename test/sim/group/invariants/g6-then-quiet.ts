@@ -21,13 +21,15 @@ export function g6(world: GroupWorld): void {
   const queueMs = world.quiescence.crowd?.delayMsMax ?? 0;
   const settledBy = loop.now + leaseMs * settlingLeasesMax + 2 * queueMs;
   const stillMs = () => loop.now - Math.max(world.movedAt, world.healedAt ?? 0);
+  // The replicas have only now become equal, and a preferred one may be about to get the leadership.
+  const restsFrom = loop.now + 2 * leaseMs;
   let deferredAt = 0;
   const bound = () => settledBy + (deferredAt > 0 ? deferralMsMax : 0);
   world.runUntil(() => {
     if (defersTransfer(world)) deferredAt = loop.now;
     const isStill =
       stillMs() > leaseMs * restLeasesMin + queueMs && loop.now - deferredAt > 2 * leaseMs + queueMs;
-    return loop.now > bound() || (isStill && isConverged(world));
+    return loop.now > bound() || (isStill && loop.now > restsFrom && isConverged(world));
   });
   hold('G6', loop.now <= bound(), () => `it does not come to rest: ${describe(world)}`);
   const before = stillLife(world);
