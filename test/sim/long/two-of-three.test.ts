@@ -20,7 +20,7 @@ test('two of three decide, for cold and for warm tenants', { tags: 'shard1' }, a
     unreached(
       'two-of-three',
       ...runs,
-      ...(await runSeeds('two-of-three', [firstRoundSeeds + 1, ...reversedSeeds(1, 2, 3, 4, 23, 26, 27)])),
+      ...(await runSeeds('two-of-three', [firstRoundSeeds + 2, ...reversedSeeds(1, 2, 3, 4, 23, 26, 27)])),
     ),
   ).toEqual([]);
 });
