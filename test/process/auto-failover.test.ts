@@ -224,6 +224,10 @@ test('a primary restarts on its lease without the other site, and a manual failo
     () => stateOf(rome),
     ({ holdsLease }) => holdsLease,
   );
+  // The tenant is asynchronous, and its primary has run only for seconds since it got this table.
+  await until('the table at the standby', async () =>
+    stayed.query(await sqlOf(rome, plain), 'SELECT count(*) FROM back'),
+  );
   await oslo.kill();
   await until('the failover', () => rome.call('failover', { name: plain }));
   expect(await stateOf(rome)).toMatchObject({ replaced: 'other' });
