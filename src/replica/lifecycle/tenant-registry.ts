@@ -11,12 +11,10 @@
  * Transient failures (`failed-tenant.ts`) are retried here, one replica at a time. Must never leave open a
  * replica that finished opening during shutdown.
  */
-import { join } from 'node:path';
-import { pipelined } from '../../archive/store/pipeline.ts';
 import { must } from '../../base/assert.ts';
 import { isObError, ObError } from '../../base/errors.ts';
 import { isTight } from '../../base/resource-plan.ts';
-import { sysTenantId, type TenantId, tenantId } from '../../base/scalars.ts';
+import type { TenantId } from '../../base/scalars.ts';
 import type { Timer } from '../../platform/clock.ts';
 import { isNoRoom } from '../../platform/disk.ts';
 import type { RoleRow } from '../../role/row.ts';
@@ -28,15 +26,15 @@ import { DormantReplicas } from './dormant-replicas.ts';
 import { fingerprintOf } from '../cold/files.ts';
 import type { TenantHost } from '../host.ts';
 import { HostedReplica, newDormancy } from './hosted-replica.ts';
-import { eagerReplicasMax, openingsAtOnce, quickStartReplicasMax, startFileReadsMax } from '../limits.ts';
+import { eagerReplicasMax, openingsAtOnce, quickStartReplicasMax } from '../limits.ts';
 import type { ReplicaSpec } from './local-replicas.ts';
 import { askerOf, type Demand } from './open-queue.ts';
+import { findReplicas } from '../storage/found-replicas.ts';
 import {
   type ColdMark,
   eraseReplica,
   hideLog,
   type ReplicaFile,
-  readReplicaFile,
   requireLog,
   writeReplicaFile,
 } from '../storage/replica-file.ts';
@@ -189,7 +187,9 @@ export class TenantRegistry {
    */
   async openAll(): Promise<void> {
     // Commands may arrive meanwhile. Their replicas are skipped here, and the others are marked busy.
-    const found = (await this.#filesHere()).filter(({ tenant: { id } }) => !this.#isTaken(id));
+    const isTaken = (id: TenantId): boolean => this.#isTaken(id);
+    const here = await findReplicas(this.#host, { isTaken, erase: id => this.#erase(id) });
+    const found = here.filter(({ tenant: { id } }) => !isTaken(id));
     for (const file of found) {
       this.#learn(file);
       this.#busy.add(file.tenant.id);
@@ -472,52 +472,9 @@ export class TenantRegistry {
     });
   }
 
-  /** Reads the replica files. Those of an older release are completed from this server's own tables. */
-  async #filesHere(): Promise<ReplicaFile[]> {
-    const { cluster, disk, dataDirectory, logger, store } = this.#host;
-    const old = new Map((cluster === null ? await store.tenants() : []).map(row => [row.id, row]));
-    const read = async (entry: string): Promise<ReplicaFile | null> => {
-      if (!/^\d+$/.test(entry) || Number(entry) === sysTenantId) return null;
-      const id = tenantId(Number(entry));
-      if (this.#isTaken(id)) return null;
-      const row = old.get(id);
-      try {
-        const file = await readReplicaFile(disk, dataDirectory, id);
-        const isLeft = file === null ? row !== undefined && row.status !== 'NORMAL' : file.state !== 'HERE';
-        if (isLeft) await this.#erase(id);
-        else if (file !== null) return file;
-        else if (row !== undefined) return await this.#complete(row);
-        else logger.error({ directory: entry }, 'ignoring a tenant directory without replica.json');
-      } catch (error) {
-        if (!isObError(error) || error.kind !== 'corrupt') throw error;
-        logger.error({ directory: entry, ...error.toJSON() }, 'replica failed to open');
-      }
-      return null;
-    };
-    const entries = await disk.list(join(dataDirectory, 'tenants'));
-    const files: ReplicaFile[] = [];
-    for await (const file of pipelined(entries, startFileReadsMax, read)) if (file !== null) files.push(file);
-    return files;
-  }
-
   /** True if a command is working on the replica, or has already opened it. */
   #isTaken(id: TenantId): boolean {
     return this.#busy.has(id) || this.#replicas.has(id);
-  }
-
-  async #complete(tenant: StoredTenant): Promise<ReplicaFile> {
-    const { self, settings } = this.#host;
-    const file: ReplicaFile = {
-      replicaId: 0,
-      tenant,
-      blockBytes: settings.blockBytes,
-      priority: 0,
-      birth: { members: [self], learners: [] },
-      state: 'HERE',
-      hasLog: true,
-    };
-    await this.#write(file);
-    return file;
   }
 
   // --- files ---
