@@ -20,6 +20,8 @@ export interface PromotionQueueOptions extends ServicePorts {
 export interface RunningFailover {
   /** Whether the failover includes the tenant, and its promotion has not ended. */
   isPending(name: string): boolean;
+  /** The tenants that nobody asks for now wait for this one. */
+  putFirst(name: string): void;
   /** Null if the promotion has begun already. */
   startEarly(name: string): Promise<void> | null;
 }
@@ -81,6 +83,7 @@ export class PromotionQueue {
     for (const name of asked.filter(each => this.#failoverOf(each) !== undefined)) {
       this.#asks.set(name, (this.#asks.get(name) ?? 0) + 1);
       this.#demanded.add(name);
+      this.#failoverOf(name)?.putFirst(name);
     }
     this.#startDemanded();
   }

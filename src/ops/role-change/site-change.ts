@@ -2,14 +2,15 @@
  * Runs the units of a site's role change (`site-plan.ts`), manual or automatic. It decides when a tenant has
  * its turn. The authority decides whether and how its role changes.
  *
- * Must never start a tenant's change twice in one plan, or start one that the plan does not include.
+ * Must never start a tenant's change twice in one plan, or start one that the plan does not include. Idle
+ * tenants must not delay those in use, and a change that hangs must not hold up the others (Z18).
  */
 import type { RoleChangeOutcome } from '../../api/site/site-types.ts';
 import { failedResult } from '../../api/tenant-batch.ts';
+import { admitWaitMs } from '../../base/limits.ts';
 import { TaskLimiter } from '../../base/task-limiter.ts';
 import { type Clock, within } from '../../platform/clock.ts';
 import { type ChangeGroup, GroupChange } from '../group/group-change.ts';
-import { coldPageDelayMsMax } from '../site/limits.ts';
 import type { PromotionQueue, RunningFailover } from './promotion-queue.ts';
 import { namesOf, type Page, type Unit } from './site-plan.ts';
 
@@ -49,6 +50,10 @@ export class SiteChange implements Turns, RunningFailover {
   /** The changes that have started outside a page, by tenant. */
   readonly #started = new Map<string, Promise<void>>();
   readonly #outcomes = new Map<string, RoleChangeOutcome>();
+  /** The pending tenants that go first: those that clients ask for, and those that precede a page. */
+  readonly #urgent = new Map<string, PromiseWithResolvers<void>>();
+  /** The tenants that nobody waits for any more, because their changes have stalled. */
+  readonly #stalled = new Set<string>();
   /** The page that has its turn. It ends sooner than one of its tenants could change alone. */
   #currentPage: Page | null = null;
 
@@ -80,6 +85,11 @@ export class SiteChange implements Turns, RunningFailover {
     return this.#started.has(name) || !this.#pending.has(name);
   }
 
+  putFirst(name: string): void {
+    if (this.isPending(name) && !this.#urgent.has(name) && !this.#stalled.has(name))
+      this.#urgent.set(name, Promise.withResolvers());
+  }
+
   startEarly(name: string): Promise<void> | null {
     const unit = this.#pending.get(name);
     if (unit === undefined || unit === this.#currentPage || this.#started.has(name)) return null;
@@ -94,8 +104,37 @@ export class SiteChange implements Turns, RunningFailover {
     void Promise.allSettled([ended]);
   }
 
-  #inTurn(unit: Exclude<Unit, Page>): Promise<void> {
-    return this.#slots.run(() => this.#start(unit));
+  async #inTurn(unit: Exclude<Unit, Page>): Promise<void> {
+    const names = namesOf(unit);
+    await this.#slots.run(async () => {
+      if (!names.some(name => this.#urgent.has(name) || this.hasStarted(name))) await this.#afterUrgent();
+      // A unit that has started ahead of its turn takes no slot.
+      if (!names.every(name => this.hasStarted(name))) await this.#start(unit);
+    });
+    await this.#start(unit);
+  }
+
+  /**
+   * Waits for the tenants that are urgent now. Later ones do not count, so a stream of clients cannot starve
+   * the rest. It gives up on them if none has ended in the time for which a client's statement waits.
+   */
+  async #afterUrgent(): Promise<void> {
+    for (let left = [...this.#urgent]; left.length > 0; ) {
+      const { length } = left;
+      await within(this.#options.clock, admitWaitMs, Promise.all(left.map(([, ended]) => ended.promise)));
+      left = left.filter(([name]) => this.#urgent.has(name));
+      if (left.length < length) continue;
+      for (const [name] of left) {
+        this.#stalled.add(name);
+        this.#release(name);
+      }
+      return;
+    }
+  }
+
+  #release(name: string): void {
+    this.#urgent.get(name)?.resolve();
+    this.#urgent.delete(name);
   }
 
   /** Only waits for a unit that has started ahead of its turn. */
@@ -108,18 +147,23 @@ export class SiteChange implements Turns, RunningFailover {
   }
 
   async #runPage(page: Page): Promise<void> {
-    await (page.starts === 'at-once'
-      ? this.#changePage(page)
-      : this.#pageTurns.run(() => this.#takeTurn(page)));
+    await (page.isShort
+      ? this.#pageTurns.run(() => this.#takeTurn(page))
+      : this.#afterEarlier().then(() => this.#changePage(page)));
     const left = namesOf(page).filter(name => this.isPending(name) || this.#started.has(name));
     await allEnded(left.map(name => this.#inTurn({ kind: 'tenant', name })));
   }
 
+  /** A page's large transactions in `sys` would delay the commits of the changes that are running. */
+  async #afterEarlier(): Promise<void> {
+    // The slots are granted in order, so every earlier unit has had its turn when this one is.
+    await this.#slots.run(() => this.#afterUrgent());
+    for (const name of this.#started.keys()) this.putFirst(name);
+    await this.#afterUrgent();
+  }
+
   async #takeTurn(page: Page): Promise<void> {
-    // The slots are granted in order, so every earlier unit has started when this one is.
-    await this.#slots.run(async () => {});
-    if (page.starts === 'after-pause')
-      await within(this.#options.clock, coldPageDelayMsMax, Promise.allSettled(this.#started.values()));
+    await this.#afterEarlier();
     this.#currentPage = page;
     try {
       await this.#changePage(page);
@@ -141,6 +185,7 @@ export class SiteChange implements Turns, RunningFailover {
   #end(tenant: string, result: Result | null, startedAt: number): void {
     const { clock, onOutcome } = this.#options;
     this.#pending.delete(tenant);
+    this.#release(tenant);
     if (result === null) return;
     const outcome = { ...result, tenant, ms: Math.round(clock.now() - startedAt) };
     this.#outcomes.set(tenant, outcome);

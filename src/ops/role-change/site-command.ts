@@ -115,7 +115,7 @@ export class SiteCommand implements Authority {
   /**
    * Handing thousands of cold tenants over keeps `sys` busy at both sites. A warm tenant's switchover needs
    * several commits there while its clients are paused, so it must not run beside that (Z16). In a failover,
-   * the cold tenants have no primary either, and do not wait.
+   * the cold tenants have no primary either. They stay in the first plan, so that a client can ask for them.
    */
   get movesColdLast(): boolean {
     const { kind } = this.#request;

@@ -15,12 +15,8 @@ export interface Page {
   readonly kind: 'page';
   /** The one with the latest write comes first. */
   readonly standbys: readonly ColdStandby[];
-  /**
-   * - `at-once`: it spends its time waiting for the other site, so it runs beside the rest of its plan.
-   * - `in-turn`: it starts after the earlier units have started, and after the earlier pages have ended.
-   * - `after-pause`: it also lets the running changes end first, because it would delay their `sys` commits.
-   */
-  readonly starts: 'at-once' | 'in-turn' | 'after-pause';
+  /** Short pages run one at a time. The others may wait for another site, so they run side by side. */
+  readonly isShort: boolean;
   /** No further page waits for this one. */
   readonly isLast: boolean;
 }
@@ -54,7 +50,7 @@ export function planSiteChange(
     .sort(({ record: one }, { record: other }) => other.end.scn - one.end.scn || other.id - one.id);
   const paged = new Set(standbys.map(({ row }) => row.tenant));
   const warm = warmUnits(candidates.filter(({ name }) => !paged.has(name)));
-  return authority === 'command' ? [...pagesBySource(standbys), ...warm] : [...warm, ...shortPages(standbys)];
+  return [...warm, ...(authority === 'command' ? pagesBySource(standbys) : shortPages(standbys))];
 }
 
 /** A group takes the place of its member with the latest write. */
@@ -73,7 +69,7 @@ function pagesBySource(standbys: readonly ColdStandby[]): Page[] {
   return [...bySource.values()].map(alike => ({
     kind: 'page',
     standbys: alike,
-    starts: 'at-once',
+    isShort: false,
     isLast: true,
   }));
 }
@@ -87,7 +83,7 @@ function shortPages(standbys: readonly ColdStandby[]): Page[] {
   return pagesOf(standbys).map((page, index, { length }) => ({
     kind: 'page',
     standbys: page,
-    starts: length === 1 ? 'in-turn' : 'after-pause',
+    isShort: true,
     isLast: index === length - 1,
   }));
 }

@@ -64,8 +64,6 @@ export const demandedParallel = 16;
 export const policyParallel = 16;
 /** The cold tenants whose roles change in one transaction, and in one request to the paired site. */
 export const coldRolesPageMax = 500;
-/** How long a page of cold tenants waits for the running promotions of other tenants. */
-export const coldPageDelayMsMax = 3_000;
 /** How long a role change waits for a lapsed lease of `sys`. By then, another server would lead it. */
 export const leaseReturnMs = 5_000;
 /** The pause before a switchover repeats a failed request. The site poll reconnects within it. */

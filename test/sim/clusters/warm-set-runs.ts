@@ -1,7 +1,8 @@
-/** Scripts about the warm set (Z14 to Z16). The seed chooses the script, and the later seeds have a cluster. */
+/** Scripts about the warm set (Z14 to Z16, Z18). The seed chooses the script. Later seeds have a cluster. */
 import type { TenantInfo } from '../../../src/api/tenant-types.ts';
 import { ColdRoles } from '../../../src/ops/role-change/cold-roles.ts';
 import { SiteCommand } from '../../../src/ops/role-change/site-command.ts';
+import { SiteChange } from '../../../src/ops/role-change/site-change.ts';
 import { UserTenant } from '../../../src/replica/user-tenant.ts';
 import { SimRandom } from '../../support/sim/random.ts';
 import type { Mutant } from '../mutation.ts';
@@ -109,7 +110,21 @@ const disturbedSwitchover =
 
 const failover: Script = async world => {
   world.kill(world.a);
-  await world.changeRoles(world.b, { kind: 'failover' });
+  const rolesAtOrders: string[] = [];
+  const undo = applyPatches([
+    wrap(
+      ColdRoles.prototype,
+      it => it.failOver,
+      async (real, ...request) => {
+        for (const name of ['t1', 't2'])
+          rolesAtOrders.push((await world.call<TenantInfo>(world.b, 'tenant-show', { name })).role);
+        return real(...request);
+      },
+    ),
+  ]);
+  await world.changeRoles(world.b, { kind: 'failover' }).finally(undo);
+  if (rolesAtOrders.join() !== 'PRIMARY,PRIMARY')
+    throw new Violation(`Z18: at the cold tenants' orders, the warm ones were [${rolesAtOrders.join()}]`);
   await world.start(world.a);
   await mustServe(world, world.b, world.a);
   world.count('failovers');
@@ -199,6 +214,19 @@ export const warmSetMutants: readonly Mutant[] = [
     ],
     caughtBy: /Z16/,
     seed: 2,
+    seedsMax: 1,
+  },
+  {
+    mistake: 'a failover stores the orders of cold tenants while those in use are paused',
+    patches: [
+      wrap(
+        SiteChange.prototype,
+        it => it.putFirst,
+        () => {},
+      ),
+    ],
+    caughtBy: /Z18/,
+    seed: 5,
     seedsMax: 1,
   },
 ];

@@ -101,7 +101,7 @@ const rulesByFile: Record<string, Record<string, Rule>> = {
     'promotion-on-demand': ['«this.#runningAhead >= demandedParallel»', 'true'],
     'promotion-demand-limit': ['«this.#runningAhead >= demandedParallel»', 'false'],
   },
-  'ops/role-change/site-change.ts': { 'cold-page-waits': ["«page.starts === 'after-pause'»", 'false'] },
+  'ops/role-change/site-change.ts': { 'idle-after-urgent': ['«left.length > 0»', 'false'] },
   'platform/load-shedder.ts': {
     'shed-admissions': ['«!this.isSaturated && !this.#queues.has(kind)»', 'true'],
     'shed-statements': ['if («!this.wasSaturated») return undefined', 'true'],

@@ -2,7 +2,7 @@
 import { setImmediate as turn } from 'node:timers/promises';
 import { expect, test, vi } from 'vitest';
 import { ObError } from '../../../../src/base/errors.ts';
-import { coldPageDelayMsMax } from '../../../../src/ops/site/limits.ts';
+import { admitWaitMs } from '../../../../src/base/limits.ts';
 import { SiteChange } from '../../../../src/ops/role-change/site-change.ts';
 import { namesOf, planSiteChange } from '../../../../src/ops/role-change/site-plan.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
@@ -47,7 +47,7 @@ function start({ warm = [], cold = [], kind = 'revocation', parallel = 2, held =
 }
 
 test.for([
-  ['command', [['y', 'x'], ['z'], ['b'], ['m2', 'm1'], ['a']]],
+  ['command', [['b'], ['m2', 'm1'], ['a'], ['y', 'x'], ['z']]],
   ['revocation', [['b'], ['m2', 'm1'], ['a'], ['y', 'z', 'x']]],
 ])('the plan of a %s has each tenant once, with the latest writes first', ([kind, expected]) => {
   const warm = [candidate('a', 2), candidate('b', 9), candidate('m1', 1, 'b'), candidate('m2', 5, 'b')];
@@ -68,34 +68,70 @@ test('a tenant is promoted once: with its page, or alone if it is demanded earli
   expect(steps.filter(step => step === 't1')).toHaveLength(1);
 });
 
-test('a page waits for a tenant in use, but not for ever', async () => {
-  const { change, clock, steps } = start({
-    warm: [candidate('w')],
-    cold: coldNames(1_000),
-    held: ['w', 499],
-  });
+test.for(['command', 'revocation'])('the page of a %s waits for a tenant in use', async kind => {
+  const { steps, release } = start({ warm: [candidate('w')], cold: coldNames(3), kind, held: ['w'] });
+  await turn();
+  expect(steps).toEqual(['w']);
+  release('w');
+  await turn();
+  expect(steps).toEqual(['w', 3, 'publish', 't1']);
+});
+
+test('a tenant that hangs delays only the first page, and not for ever', async () => {
+  const { change, clock, steps } = start({ warm: [candidate('w')], cold: coldNames(1_000), held: ['w'] });
   await turn();
   await change.startEarly('t2');
   expect(steps).toEqual(['w', 't2']);
-  clock.advance(coldPageDelayMsMax);
+  clock.advance(admitWaitMs);
   await turn();
-  expect(steps).toEqual(['w', 't2', 499]);
+  expect(steps.filter(step => step !== 't1')).toEqual(['w', 't2', 499, 500, 'publish']);
 });
 
-test("a command's page delays neither the warm tenants nor one of its own that a client asks for", async () => {
-  const terms = { warm: [candidate('w')], cold: coldNames(600), kind: 'command', parallel: 1, held: [600] };
-  const { change, steps, outcomes, release } = start(terms);
-  await change.startEarly('t7');
+test("a command's page does not delay one of its own tenants that a client asks for", async () => {
+  const { change, steps, outcomes, release } = start({ cold: coldNames(600), kind: 'command', held: [600] });
   await turn();
-  expect(steps).toEqual([600, 'w', 't7']);
+  await change.startEarly('t7');
+  expect(steps).toEqual([600, 't7']);
   release(600);
-  expect((await outcomes).size).toBe(601);
-  expect(steps.slice(3)).toEqual(['publish', 't1']);
+  expect((await outcomes).size).toBe(600);
+  expect(steps.slice(2)).toEqual(['publish', 't1']);
+});
+
+/** Starts a change in which clients ask for `a` and `b` while `first` has the only slot. */
+async function startWithDemand() {
+  const warm = ['first', 'a', 'idle', 'b', 'late'].map((name, index) => candidate(name, -index));
+  const run = start({ warm, parallel: 1, held: ['first', 'a', 'b', 'late'] });
+  await turn();
+  for (const name of ['a', 'b']) run.change.putFirst(name);
+  void run.change.startEarly('b');
+  run.release('first');
+  await turn();
+  expect(run.steps).toEqual(['first', 'b', 'a']);
+  run.release('a');
+  await turn();
+  expect(run.steps).toEqual(['first', 'b', 'a']);
+  return run;
+}
+
+test('an idle tenant waits for those that clients have asked for, but not for later ones', async () => {
+  const { change, steps, release } = await startWithDemand();
+  change.putFirst('late');
+  release('b');
+  await turn();
+  expect(steps.slice(3)).toEqual(['idle', 'late']);
+});
+
+test('an idle tenant gives up on a demanded one that hangs', async () => {
+  const { clock, steps } = await startWithDemand();
+  clock.advance(admitWaitMs);
+  await turn();
+  expect(steps.slice(3)).toEqual(['idle', 'late']);
 });
 
 test('a group changes once, in one turn, and a demand for a member starts all of it', async () => {
   const warm = [candidate('w', 9), candidate('m1', 0, 'g'), candidate('m2', 0, 'g'), candidate('last')];
   const { change, steps, outcomes, changeGroup, release } = start({ warm, parallel: 1, held: ['w'] });
+  await turn();
   await change.startEarly('m2');
   expect(steps).toEqual(['w', 'm1', 'm2']);
   release('w');
