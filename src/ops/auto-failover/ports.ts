@@ -1,5 +1,6 @@
 /** What automatic failover needs from the rest of the server. */
 import type { ServerOperations } from '../../api/operations.ts';
+import type { TenantId } from '../../base/scalars.ts';
 import type { Random } from '../../platform/random.ts';
 import type { ServicePorts } from '../../platform/service-ports.ts';
 import type { SiteSightings } from '../../replica/sites/site-sightings.ts';
@@ -7,6 +8,7 @@ import type { NewEvent } from '../events/event-log.ts';
 import type { GroupControl } from '../group/group-control.ts';
 import type { ColdRoles } from '../role-change/cold-roles.ts';
 import type { PromotionQueue } from '../role-change/promotion-queue.ts';
+import type { Router } from '../router.ts';
 import type { Pairing } from '../site/site-store.ts';
 import type { FailoverStore } from './failover-store.ts';
 import type { ObserverLink, ObserverRoute } from './observer-link.ts';
@@ -20,11 +22,13 @@ export interface PeerLink {
 export interface FailoverPorts extends ServicePorts {
   readonly site: { readonly id: string; readonly name: string };
   readonly store: FailoverStore;
-  readonly operations: ServerOperations;
+  readonly operations: ServerOperations & Pick<Router, 'tenantsExcept'>;
   readonly changeGroup: GroupControl['change'];
   readonly promotions: Pick<PromotionQueue, 'run'>;
   /** Null unless tenants become cold at this site. Throws unless the whole root service leads here. */
   readonly coldRoles?: () => ColdRoles | null;
+  /** The ids of the cold tenants, by name. Throws as `coldRoles` does. */
+  readonly coldTenants?: () => ReadonlyMap<string, TenantId>;
   /** Whether this leadership of the sys tenant is inside its lease. */
   readonly leads: () => boolean;
   readonly pairings: () => readonly Pairing[];

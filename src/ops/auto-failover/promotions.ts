@@ -18,7 +18,7 @@ import type { GroupChange } from '../group/group-change.ts';
 import type { ColdRoles } from '../role-change/cold-roles.ts';
 import { type ColdStandby, idsOf } from '../role-change/cold-standby.ts';
 import { type Authority, type Result, SiteChange } from '../role-change/site-change.ts';
-import { type Page, planSiteChange } from '../role-change/site-plan.ts';
+import { type Page, planWarmFirst } from '../role-change/site-plan.ts';
 import { promotionsParallel, reinstatementsParallel } from './limits.ts';
 import type { FailoverPorts } from './ports.ts';
 
@@ -148,19 +148,19 @@ export async function promoteTenants(
   core: SiteCore,
 ): Promise<readonly TenantOutcome[]> {
   const failover = new AutomaticFailover(ports, core, await ports.store.rows());
-  const cold = await failover.coldStandbys();
-  const warmCount = failover.due.size - cold.length;
-  // Warm tenants are ordered by their last write, which takes a listing of all tenants. If most tenants are
-  // cold, the warm ones are all in use, and the listing would only delay their promotion.
-  const needsOrder = warmCount > promotionsParallel && warmCount >= cold.length;
-  const listed = needsOrder ? await ports.operations.tenants() : [];
+  const cold = (failover.due.size > 0 && ports.coldTenants?.()) || new Map<string, TenantId>();
+  // Warm tenants are ordered by their last write, which takes a listing, unless they can all start at once.
+  const needsOrder = [...failover.due.keys()].filter(name => !cold.has(name)).length > promotionsParallel;
+  const listed = needsOrder ? await ports.operations.tenantsExcept(new Set(cold.values())) : [];
   const lastWrites = new Map(listed.map(({ name, log }) => [name, log.endScn]));
   const candidates = [...failover.due].map(([name, { group }]) => ({
     name,
     group: group?.name ?? null,
     lastWrite: lastWrites.get(name) ?? 0,
   }));
-  const outcomes = await new SiteChange(ports, failover).run(planSiteChange(candidates, cold, 'revocation'));
+  const isCold = (name: string): boolean => cold.has(name);
+  const plan = planWarmFirst(candidates, isCold, () => failover.coldStandbys(), 'revocation');
+  const outcomes = await new SiteChange(ports, failover).run(plan);
   return candidates.flatMap(({ name }) => outcomes.get(name) ?? []);
 }
 

@@ -54,12 +54,16 @@ export class ColdBatch {
     this.#options = options;
   }
 
+  async skipLostArchive(tenants: readonly TenantInfo[]): Promise<void> {
+    const { cold, order } = this.#options;
+    if (order.kind === 'failover' && !order.planOnly && skips(order, 'archive'))
+      await cold.skipArchive(tenants.flatMap(({ role, tenantId }) => (role === 'PRIMARY' ? tenantId : [])));
+  }
+
   /** The standbys among these cold tenants whose roles the command can change without a leader. */
   async standbys(tenants: readonly TenantInfo[], now: WallMicros): Promise<ColdStandby[]> {
     const { cold, order } = this.#options;
     const isFailover = order.kind === 'failover';
-    if (isFailover && !order.planOnly && skips(order, 'archive'))
-      await cold.skipArchive(tenants.flatMap(({ role, tenantId }) => (role === 'PRIMARY' ? tenantId : [])));
     for (const { name, standby } of tenants)
       this.#lags.set(name, coldLagMs(standby?.lag.datumTime ?? null, order.decidedAt, now));
     const limitMs = isFailover && !order.force ? order.maxLagMs : null;

@@ -19,6 +19,7 @@ import type { NodeId, WallMicros } from '../../base/scalars.ts';
 import type { ChangeGroup } from '../group/group-change.ts';
 import { checkOutcomes } from '../site/checked-outcomes.ts';
 import type { Order } from './cold-batch.ts';
+import type { ColdStandby } from './cold-standby.ts';
 import { withLease } from './lapsed-lease.ts';
 import type { PromotionQueue } from './promotion-queue.ts';
 import { afterRunningMembers } from '../site/running-change.ts';
@@ -30,7 +31,7 @@ import {
   type SiteCommandOptions,
   whyNotPromoted,
 } from './site-command.ts';
-import { type Candidate, planSiteChange } from './site-plan.ts';
+import { type Candidate, planSiteChange, planWarmFirst } from './site-plan.ts';
 import type { BatchJournal, SiteStore } from '../site/site-store.ts';
 
 export interface RoleBatchOptions extends SiteCommandOptions {
@@ -38,6 +39,8 @@ export interface RoleBatchOptions extends SiteCommandOptions {
   readonly store: SiteStore;
   readonly changeGroup: ChangeGroup;
   readonly promotions: Pick<PromotionQueue, 'run'>;
+  /** A quick listing, in which the lags of cold tenants may be old (`cold/compared-tenants.ts`). */
+  readonly tenants: () => Promise<readonly TenantInfo[]>;
 }
 
 type StoredRoles = Awaited<ReturnType<SiteStore['roles']>>;
@@ -115,7 +118,7 @@ export class RoleBatch {
     // The command's later rounds select only new tenants, which its journal does not list.
     const resumes = continues(command, earlier) && earlier?.tenants.some(({ name }) => selects(name));
     const request: Order = resumes === true ? { ...command, kind: 'resume' } : command;
-    const all = await operations.tenants();
+    const all = await (isUrgent(request) ? this.#options.tenants() : operations.tenants());
     const tenants = selectTenants(
       all.filter(({ name }) => selects(name)),
       pattern,
@@ -165,10 +168,20 @@ export class RoleBatch {
       },
       command,
     );
-    const cold = await command.coldStandbys(tenants.filter(info => info.cold === true));
-    const last = new Map((command.movesColdLast ? cold : []).map(each => [each.row.tenant, each]));
+    const cold = tenants.filter(info => info.cold === true);
+    const coldNames = new Set(cold.map(({ name }) => name));
+    const readCold = async (): Promise<ColdStandby[]> =>
+      command.coldStandbys(isUrgent(request) ? await this.#withCurrentLags(cold) : cold);
+    await command.skipLostArchive(cold);
+    const last = new Map(
+      (command.movesColdLast ? await readCold() : []).map(each => [each.row.tenant, each]),
+    );
     const early = candidates.filter(({ name }) => !last.has(name));
-    const first = await change.run(planSiteChange(early, cold, 'command'));
+    const first = await change.run(
+      command.movesColdLast
+        ? planSiteChange(early, [], 'command')
+        : planWarmFirst(early, name => coldNames.has(name), readCold, 'command'),
+    );
     this.#mustNotYield(request);
     // The second plan has the tenants that are left: in a switchover, the cold standbys. Reading the cold
     // records again adds the standbys that have cooled during the first plan, and updates the others. A
@@ -181,6 +194,13 @@ export class RoleBatch {
     );
     this.#mustNotYield(request);
     return tenants.map(({ name }) => must(outcomes.get(name), "a tenant's outcome"));
+  }
+
+  /** A tenant that is no longer listed as cold keeps its old status, which can only overstate its lag. */
+  async #withCurrentLags(cold: readonly TenantInfo[]): Promise<TenantInfo[]> {
+    const listed = await this.#options.operations.tenants();
+    const current = new Map(listed.filter(info => info.cold === true).map(info => [info.tenantId, info]));
+    return cold.map(info => current.get(info.tenantId) ?? info);
   }
 
   /** Whether the rest of the command is left to the next root service. */
@@ -210,6 +230,9 @@ export class RoleBatch {
     await withLease(clock, () => store.update(() => ({ journal: rest })));
   }
 }
+
+/** Clients are paused from before the command begins, so its preparation adds to their pause. */
+const isUrgent = ({ kind, planOnly }: SiteRoleChange): boolean => kind === 'failover' && !planOnly;
 
 const isJournaled = ({ kind, planOnly }: SiteRoleChange): boolean =>
   !planOnly && (kind === 'switchover' || kind === 'failover');

@@ -12,7 +12,7 @@ import { TaskLimiter } from '../../base/task-limiter.ts';
 import { type Clock, within } from '../../platform/clock.ts';
 import { type ChangeGroup, GroupChange } from '../group/group-change.ts';
 import type { PromotionQueue, RunningFailover } from './promotion-queue.ts';
-import { namesOf, type Page, type Unit } from './site-plan.ts';
+import { namesOf, type Page, type Remainder, type Unit, type WarmUnit } from './site-plan.ts';
 
 export type Result = Omit<RoleChangeOutcome, 'tenant' | 'ms'>;
 
@@ -71,8 +71,7 @@ export class SiteChange implements Turns, RunningFailover {
     const { promotions } = this.#options;
     this.#started.clear();
     for (const unit of plan) for (const name of namesOf(unit)) this.#pending.set(name, unit);
-    const work = (): Promise<void> =>
-      allEnded(plan.map(unit => (unit.kind === 'page' ? this.#runPage(unit) : this.#inTurn(unit))));
+    const work = (): Promise<void> => this.#runUnits(plan);
     await (promotions === null || plan.length === 0 ? work() : promotions.run(this, work));
     return this.#outcomes;
   }
@@ -93,7 +92,7 @@ export class SiteChange implements Turns, RunningFailover {
   startEarly(name: string): Promise<void> | null {
     const unit = this.#pending.get(name);
     if (unit === undefined || unit === this.#currentPage || this.#started.has(name)) return null;
-    return this.#start(unit.kind === 'page' ? { kind: 'tenant', name } : unit);
+    return this.#start(unit.kind === 'group' ? unit : { kind: 'tenant', name });
   }
 
   adopt(name: string, change: Promise<Result | null>): void {
@@ -104,7 +103,30 @@ export class SiteChange implements Turns, RunningFailover {
     void Promise.allSettled([ended]);
   }
 
-  async #inTurn(unit: Exclude<Unit, Page>): Promise<void> {
+  #runUnits(units: readonly Unit[]): Promise<void> {
+    return allEnded(
+      units.map(unit => {
+        if (unit.kind === 'remainder') return this.#runRemainder(unit);
+        return unit.kind === 'page' ? this.#runPage(unit) : this.#inTurn(unit);
+      }),
+    );
+  }
+
+  async #runRemainder({ members, plan }: Remainder): Promise<void> {
+    await this.#afterEarlier();
+    try {
+      const units = await plan();
+      for (const unit of units)
+        for (const name of namesOf(unit)) if (this.isPending(name)) this.#pending.set(name, unit);
+      await this.#runUnits(units);
+    } finally {
+      // If the plan has failed, no tenant may start or still be changing when `run` throws.
+      for (const name of members) this.#pending.delete(name);
+      await Promise.allSettled(this.#started.values());
+    }
+  }
+
+  async #inTurn(unit: WarmUnit): Promise<void> {
     const names = namesOf(unit);
     await this.#slots.run(async () => {
       if (!names.some(name => this.#urgent.has(name) || this.hasStarted(name))) await this.#afterUrgent();
@@ -138,7 +160,7 @@ export class SiteChange implements Turns, RunningFailover {
   }
 
   /** Only waits for a unit that has started ahead of its turn. */
-  #start(unit: Exclude<Unit, Page>): Promise<void> {
+  #start(unit: WarmUnit): Promise<void> {
     const group = unit.kind === 'group' ? new GroupChange(this.#options.changeGroup, unit.name) : null;
     const names = namesOf(unit);
     for (const name of names)

@@ -122,11 +122,14 @@ export class SiteCommand implements Authority {
     return (kind === 'resume' ? this.#journal?.request.kind : kind) === 'switchover';
   }
 
+  /** Passes a failover's `archive` override on to the orders that these cold tenants have already. */
+  async skipLostArchive(tenants: readonly TenantInfo[]): Promise<void> {
+    await this.#cold?.skipLostArchive(this.#covered(tenants));
+  }
+
   /** The standbys among these cold tenants whose roles the command can change without a leader. */
   async coldStandbys(tenants: readonly TenantInfo[]): Promise<ColdStandby[]> {
-    const isCovered = (info: TenantInfo): boolean =>
-      this.#request.kind !== 'resume' || this.#entryOf(info)?.epoch === info.roleEpoch;
-    const found = (await this.#cold?.standbys(tenants.filter(isCovered), this.#options.clock.wall())) ?? [];
+    const found = (await this.#cold?.standbys(this.#covered(tenants), this.#options.clock.wall())) ?? [];
     const standbys = found.filter(({ row }) => !this.#isUndone(row.lastOperation?.undoneAt ?? 0));
     for (const { row } of standbys) this.#mayCool.delete(row.tenant);
     return standbys;
@@ -186,6 +189,11 @@ export class SiteCommand implements Authority {
       isSourceSilent: async name => (await this.#failures.attempt('probe the primary', probe(name))) === true,
       promote: async name => this.#promote(await awakeStatus(operations, name), order, operations),
     });
+  }
+
+  #covered(tenants: readonly TenantInfo[]): readonly TenantInfo[] {
+    if (this.#request.kind !== 'resume') return tenants;
+    return tenants.filter(info => this.#entryOf(info)?.epoch === info.roleEpoch);
   }
 
   /** Whether a rollback at this time has taken a tenant out of the command that is being resumed. */

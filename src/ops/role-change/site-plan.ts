@@ -21,17 +21,26 @@ export interface Page {
   readonly isLast: boolean;
 }
 
-export type Unit =
+/** Cold tenants that are divided into units only in their turn, because their records take long to read. */
+export interface Remainder {
+  readonly kind: 'remainder';
+  readonly members: readonly string[];
+  readonly plan: () => Promise<readonly Unit[]>;
+}
+
+/** What takes one of the authority's `parallel` slots. */
+export type WarmUnit =
   | { readonly kind: 'tenant'; readonly name: string }
-  | { readonly kind: 'group'; readonly name: string; readonly members: readonly string[] }
-  | Page;
+  | { readonly kind: 'group'; readonly name: string; readonly members: readonly string[] };
+
+export type Unit = WarmUnit | Page | Remainder;
 
 /** An operator's command, or the revocation of the other site's lease. */
 export type AuthorityKind = 'command' | 'revocation';
 
 export function namesOf(unit: Unit): readonly string[] {
   if (unit.kind === 'page') return unit.standbys.map(({ row }) => row.tenant);
-  return unit.kind === 'group' ? unit.members : [unit.name];
+  return unit.kind === 'tenant' ? [unit.name] : unit.members;
 }
 
 /**
@@ -51,6 +60,21 @@ export function planSiteChange(
   const paged = new Set(standbys.map(({ row }) => row.tenant));
   const warm = warmUnits(candidates.filter(({ name }) => !paged.has(name)));
   return [...warm, ...(authority === 'command' ? pagesBySource(standbys) : shortPages(standbys))];
+}
+
+/** As `planSiteChange`, but the warm tenants do not wait until the cold standbys have been read. */
+export function planWarmFirst(
+  candidates: readonly Candidate[],
+  isCold: (name: string) => boolean,
+  readCold: () => Promise<readonly ColdStandby[]>,
+  authority: AuthorityKind,
+): Unit[] {
+  const { warm = [], cold } = Object.groupBy(candidates, ({ name, group }) =>
+    group === null && isCold(name) ? 'cold' : 'warm',
+  );
+  if (cold === undefined) return warmUnits(warm);
+  const plan = async (): Promise<Unit[]> => planSiteChange(cold, await readCold(), authority);
+  return [...warmUnits(warm), { kind: 'remainder', members: cold.map(({ name }) => name), plan }];
 }
 
 /** A group takes the place of its member with the latest write. */

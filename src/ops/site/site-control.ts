@@ -112,8 +112,8 @@ export class SiteControl extends Invitations implements Omit<SiteOperations, 'si
   constructor(options: SiteControlOptions) {
     super(options);
     this.#options = options;
-    const { sourceOf, changeGroup, promotions, coldRoles } = options.ports;
-    this.#batch = new RoleBatch({ ...options, sourceOf, changeGroup, promotions, coldRoles });
+    const { sourceOf, changeGroup, promotions, coldRoles, tenants } = options.ports;
+    this.#batch = new RoleBatch({ ...options, sourceOf, changeGroup, promotions, coldRoles, tenants });
     this.#policies = new PolicyKeeper(options);
     this.#reports = new StandbyReports({
       ...options,

@@ -1,7 +1,6 @@
 /** Connects automatic failover to the root service, this site's servers, the paired site and the observer. */
 import { z } from 'zod';
 import type { AutoFailoverInfo } from '../../api/site/auto-failover-types.ts';
-import type { ServerOperations } from '../../api/operations.ts';
 import { isSurvivable } from '../../base/errors.ts';
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
 import { notRootLeader } from '../../cluster/not-leader.ts';
@@ -33,7 +32,7 @@ export interface FailoverComponentsOptions {
   readonly host: TenantHost;
   readonly replicas: Pick<ReplicaSet, 'sys'>;
   readonly node: ClusterNode;
-  readonly operations: ServerOperations;
+  readonly operations: FailoverPorts['operations'];
   readonly calls: NodeCalls;
   readonly box: SecretBox;
   readonly site: () => SiteControl;
@@ -99,6 +98,13 @@ export class FailoverComponents implements Service {
         // service has started, and the failover is then tried again.
         node.root();
         return this.#options.coldRoles();
+      },
+      coldTenants: () => {
+        const cold = this.#options.coldRoles();
+        const tenants = node
+          .root()
+          .rootState.topology.tenants.filter(({ tenantId }) => cold?.isCold(tenantId));
+        return new Map(tenants.map(({ name, tenantId }) => [name, tenantId]));
       },
       leads: () => {
         const log = this.#options.replicas.sys?.replica.log;

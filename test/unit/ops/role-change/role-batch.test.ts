@@ -46,6 +46,7 @@ function site(names, isSilent = false) {
     operations,
     sourceOf,
     changeGroup,
+    tenants: () => operations.tenants(),
     promotions: { run: (_failover, work) => work() },
     clock,
   });

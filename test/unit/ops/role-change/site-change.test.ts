@@ -4,7 +4,7 @@ import { expect, test, vi } from 'vitest';
 import { ObError } from '../../../../src/base/errors.ts';
 import { admitWaitMs } from '../../../../src/base/limits.ts';
 import { SiteChange } from '../../../../src/ops/role-change/site-change.ts';
-import { namesOf, planSiteChange } from '../../../../src/ops/role-change/site-plan.ts';
+import { namesOf, planSiteChange, planWarmFirst } from '../../../../src/ops/role-change/site-plan.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 
 const done = { state: 'done', detail: '' };
@@ -13,7 +13,15 @@ const standby = (tenant, scn = 0, peer = 'a') => ({ row: { tenant }, record: { p
 const coldNames = count => Array.from({ length: count }, (_, index) => `t${index}`);
 
 /** Starts a change. A tenant or a page (by its size) in `held` does not end until the test releases it. */
-function start({ warm = [], cold = [], kind = 'revocation', parallel = 2, held = [], ...authority }) {
+function start({
+  warm = [],
+  cold = [],
+  kind = 'revocation',
+  parallel = 2,
+  held = [],
+  readCold,
+  ...authority
+}) {
   const [clock, steps] = [new ManualClock(), []];
   const gates = new Map(held.map(step => [step, Promise.withResolvers()]));
   const take = async step => {
@@ -40,8 +48,11 @@ function start({ warm = [], cold = [], kind = 'revocation', parallel = 2, held =
     },
   );
   const standbys = cold.map(name => standby(name));
+  const all = [...warm, ...cold.map(name => candidate(name))];
   const outcomes = change.run(
-    planSiteChange([...warm, ...cold.map(name => candidate(name))], standbys, kind),
+    readCold
+      ? planWarmFirst(all, name => cold.includes(name), readCold, kind)
+      : planSiteChange(all, standbys, kind),
   );
   return { change, clock, steps, outcomes, changeGroup, release: step => gates.get(step).resolve() };
 }
@@ -95,6 +106,40 @@ test("a command's page does not delay one of its own tenants that a client asks 
   release(600);
   expect((await outcomes).size).toBe(600);
   expect(steps.slice(2)).toEqual(['publish', 't1']);
+});
+
+test('the cold standbys are read after the warm tenants, and a client need not wait for that', async () => {
+  const read = Promise.withResolvers();
+  const readCold = vi.fn(() => read.promise);
+  const terms = { warm: [candidate('w')], cold: coldNames(5), readCold, held: ['w'] };
+  const { change, steps, outcomes, release } = start(terms);
+  await turn();
+  expect(readCold).not.toHaveBeenCalled();
+  release('w');
+  await turn();
+  await change.startEarly('t2');
+  // t4 has woken meanwhile.
+  read.resolve(coldNames(4).map(name => standby(name)));
+  expect((await outcomes).size).toBe(6);
+  expect(steps).toEqual(['w', 't2', 't4', 3, 'publish', 't1']);
+});
+
+test('if the cold standbys cannot be read, the change fails after the running promotions', async () => {
+  const read = Promise.withResolvers();
+  const { change, outcomes, release } = start({
+    cold: coldNames(2),
+    readCold: () => read.promise,
+    held: ['t0'],
+  });
+  const failure = vi.fn();
+  outcomes.catch(failure);
+  await turn();
+  void change.startEarly('t0');
+  read.reject(new ObError('OBS_LOG_LEASE_LOST', { stream: 1 }));
+  await turn();
+  expect([change.startEarly('t1'), failure.mock.calls]).toEqual([null, []]);
+  release('t0');
+  await expect(outcomes).rejects.toMatchObject({ code: 'OBS_LOG_LEASE_LOST' });
 });
 
 /** Starts a change in which clients ask for `a` and `b` while `first` has the only slot. */
