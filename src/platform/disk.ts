@@ -75,7 +75,7 @@ export const nodeDisk: Disk = {
   },
   async readFile(path) {
     try {
-      return await withDescriptor(() => fs.promises.readFile(path));
+      return await withDescriptor(() => readWhole(path));
     } catch (error) {
       if (codeOf(error) === 'ENOENT') return undefined;
       throw error;
@@ -239,6 +239,12 @@ class NodeFile implements DiskFile {
 
 const done = (start: (callback: (error: Error | null) => void) => void): Promise<void> =>
   new Promise((resolve, reject) => start(error => (error === null ? resolve() : reject(error))));
+
+/** `fs.promises.readFile` takes nearly twice the CPU time, and a start reads a file of every replica. */
+const readWhole = (path: string): Promise<Uint8Array> =>
+  new Promise((resolve, reject) =>
+    fs.readFile(path, (error, bytes) => (error === null ? resolve(bytes) : reject(error))),
+  );
 
 const flush = (descriptor: number): Promise<void> => done(callback => fs.fdatasync(descriptor, callback));
 

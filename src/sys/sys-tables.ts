@@ -315,6 +315,21 @@ export class SysTables implements SysStore {
     return row ? this.#openDest(id, row) : null;
   }
 
+  /** The enabled archive locations of the tenants that are not settled standbys, apart from `except`. */
+  async primaryArchives(except: readonly TenantId[]): Promise<{ id: TenantId; location: string }[]> {
+    const rows = await this.#session.query(
+      `SELECT tenant_id, sealed FROM __obs_role JOIN __obs_archive_dest USING (tenant_id)
+       WHERE tenant_id NOT IN (SELECT value FROM json_each(?))
+         AND NOT (role = 'STANDBY' AND switchover_status = 'NORMAL') ORDER BY tenant_id`,
+      JSON.stringify(except),
+    );
+    return rows.flatMap(row => {
+      const id = tenantId(Number(row['tenant_id']));
+      const { location, enabled } = this.#openDest(id, row);
+      return enabled ? { id, location } : [];
+    });
+  }
+
   archiveId(place: string): Promise<StoredArchiveId | null> {
     return Promise.resolve(this.#archiveIds.get(place));
   }

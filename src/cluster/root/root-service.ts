@@ -70,8 +70,8 @@ export class RootService {
   /** Creates the initial rows if there are none, and starts the service. */
   static async start(options: RootServiceOptions): Promise<RootService> {
     const root = new RootService(options);
-    await root.#sweeps.makeFirstRows();
     await root.rootState.refresh();
+    if (await root.#sweeps.makeFirstRows()) await root.rootState.refresh();
     root.#ticks.start();
     return root;
   }

@@ -106,11 +106,9 @@ export class RootState {
     const { store, arbitration, tenants, sys } = this.#options;
     for (const part of parts) this.#stale.add(part);
     const ids = new Set(parts.filter(part => typeof part === 'number'));
-    if (parts.includes('all')) {
-      for (const { id } of [sys, ...(await tenants())]) ids.add(id);
-      for (const id of this.#rows.keys()) ids.add(id);
-    }
-    const rows = await this.#readTenants([...ids]);
+    const all = parts.includes('all') ? new Map((await tenants()).map(row => [row.id, row])) : null;
+    if (all !== null) for (const id of [sys.id, ...all.keys(), ...this.#rows.keys()]) ids.add(id);
+    const rows = await this.#readTenants([...ids], all);
     if (parts.some(part => typeof part === 'string'))
       [this.servers, this.pageReaders, this.arbitration, this.replacedArbiters, this.parameters] =
         await Promise.all([
@@ -125,7 +123,11 @@ export class RootState {
     this.#publish(ids);
   }
 
-  async #readTenants(all: readonly TenantId[]): Promise<ReadonlyMap<TenantId, TenantRows>> {
+  /** `known` has the row of every tenant, if those have just been read. */
+  async #readTenants(
+    all: readonly TenantId[],
+    known: ReadonlyMap<TenantId, StoredTenant> | null,
+  ): Promise<ReadonlyMap<TenantId, TenantRows>> {
     const { store, tenants, sys } = this.#options;
     const byTenant = async <Row extends { readonly tenantId: TenantId }>(rows: Promise<Row[]>) =>
       Map.groupBy(await rows, row => row.tenantId);
@@ -133,7 +135,7 @@ export class RootState {
     for (let start = 0; start < all.length; start += tenantRowsBatchMax) {
       const ids = all.slice(start, start + tenantRowsBatchMax);
       // The tenant's row first: it becomes NORMAL after its other rows are written.
-      const stored = await tenants(ids);
+      const stored = known === null ? await tenants(ids) : ids.flatMap(id => known.get(id) ?? []);
       const [streams, replicas, jobs, successions] = await Promise.all([
         byTenant(store.streams(ids)),
         byTenant(store.replicas(ids)),

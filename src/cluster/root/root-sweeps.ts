@@ -31,13 +31,19 @@ export class RootSweeps {
     this.#marked = context.markedTenants();
   }
 
-  /** Creates the server and replica rows of a new cluster, or a standalone server older than these tables. */
-  async makeFirstRows(): Promise<void> {
-    const { store, first, clock, tenants, calls, self } = this.#context.options;
-    const placed = new Set((await store.streams()).map(({ tenantId }) => tenantId));
+  /**
+   * Creates the server and replica rows of a new cluster, or a standalone server older than these tables.
+   * Call it once the rows have been read. False if none was missing.
+   */
+  async makeFirstRows(): Promise<boolean> {
+    const { rootState, options } = this.#context;
+    const { store, first, clock, calls, self } = options;
+    const unplaced = rootState.tenants.filter(
+      ({ id, status }) => status === 'NORMAL' && rootState.stream(id) === undefined,
+    );
+    const isNew = rootState.stream(sysTenant.id) === undefined;
     // The sys tenant's row is written last. Without it, an earlier leader may have added only some servers.
-    if (!placed.has(sysTenant.id))
-      for (const server of first.servers) await store.addServer(server, clock.wall());
+    if (isNew) for (const server of first.servers) await store.addServer(server, clock.wall());
     const place = async (
       { id }: Pick<StoredTenant, 'id'>,
       replicas: readonly Assignment[],
@@ -45,13 +51,14 @@ export class RootSweeps {
       const locality = this.#localityOf(replicas);
       await store.addStream({ tenantId: id, locality, primaryZone: 'RANDOM' }, replicas);
     };
-    if (!placed.has(sysTenant.id)) await place(sysTenant, first.sysReplicas);
-    for (const tenant of await tenants.tenants()) {
-      if (tenant.status !== 'NORMAL' || placed.has(tenant.id)) continue;
+    if (isNew) await place(sysTenant, first.sysReplicas);
+    for (const tenant of unplaced) {
+      if (tenant.id === sysTenant.id) continue;
       const body = { tenantId: tenant.id };
       const look = await calls.request(self, 'replica.look', body, { timeoutMs: rootCallMs });
       if (look !== null) await place(tenant, [{ node: self, type: 'F' }]);
     }
+    return unplaced.length > 0;
   }
 
   #localityOf(replicas: readonly Assignment[]): string {

@@ -29,7 +29,7 @@ import { SitePoll } from './site-poll.ts';
 import { coldVoters, speakerOf } from './placement.ts';
 import { ColdWatermarks, type ColdWatermarksOptions } from './watermarks.ts';
 
-export interface ColdKeeperOptions extends Pick<ColdWatermarksOptions, 'heedFailover'> {
+export interface ColdKeeperOptions extends Pick<ColdWatermarksOptions, 'heedFailover' | 'store'> {
   readonly host: TenantHost;
   readonly table: ColdTable;
   readonly view: ColdView;

@@ -5,15 +5,17 @@
  * that tenant for cold until the archive shows otherwise, and may announce a failover meanwhile (Z10).
  */
 import { archiveKeysOf, coldWriterOf } from '../../archive/watermark/cold-markers.ts';
-import { sysTenantId, type TenantId } from '../../base/scalars.ts';
+import type { TenantId } from '../../base/scalars.ts';
 import { FailureLog } from '../../platform/failure-log.ts';
 import type { TenantHost } from '../../replica/host.ts';
 import { destinationsOf } from '../../replica/sites/host-store.ts';
 import { watermarkKeyOf } from '../../sys/cold-record.ts';
+import type { SysTables } from '../../sys/sys-tables.ts';
 import { ColdWatermark, type ColdWatermarkOptions } from './watermark.ts';
 
 export interface ColdWatermarksOptions extends Pick<ColdWatermarkOptions, 'table' | 'view' | 'heedFailover'> {
   readonly host: TenantHost;
+  readonly store: Pick<SysTables, 'primaryArchives'>;
   readonly isPaired: () => boolean;
 }
 
@@ -63,17 +65,9 @@ export class ColdWatermarks {
    * the cold record with its location, so the records do not show which locations need this.
    */
   async watchWarm(): Promise<void> {
-    const { host, view } = this.#options;
-    for (let after: TenantId | undefined = sysTenantId; after !== undefined; ) {
-      const page = await host.store.roleSummaries(after);
-      for (const { id, role, switchoverStatus } of page) {
-        if (view.entries.has(id) || (role === 'STANDBY' && switchoverStatus === 'NORMAL')) continue;
-        const { archiveDest } = await host.store.startState(id);
-        if (archiveDest?.enabled === true)
-          for (const key of archiveKeysOf(archiveDest.location)) this.#watch(key, id);
-      }
-      after = page.at(-1)?.id;
-    }
+    const { store, view } = this.#options;
+    for (const { id, location } of await store.primaryArchives([...view.entries.keys()]))
+      for (const key of archiveKeysOf(location)) this.#watch(key, id);
   }
 
   async #tryWatchWarm(): Promise<void> {

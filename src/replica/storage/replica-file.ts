@@ -62,10 +62,10 @@ export async function readReplicaFile(
   const bytes = await readable(path, disk.readFile(path));
   if (bytes === undefined) return null;
   const value = parseJson(bytes);
-  const version = versionSchema.safeParse(value);
-  if (version.success && version.data.version > formatVersion)
-    throw new ObError('OBS_SERVER_FORMAT_NEWER', { path, found: version.data.version, known: formatVersion });
   const parsed = schema.safeParse(value);
+  const found = parsed.success ? formatVersion : (versionSchema.safeParse(value).data?.version ?? 0);
+  if (found > formatVersion)
+    throw new ObError('OBS_SERVER_FORMAT_NEWER', { path, found, known: formatVersion });
   if (!parsed.success || parsed.data.tenant.id !== id)
     throw new ObError('OBS_REPLICA_FILE_DAMAGED', {
       path,

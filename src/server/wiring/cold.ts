@@ -225,6 +225,7 @@ export class ColdComponents implements Service {
     const { view } = this;
     const keeper = new ColdKeeper({
       host,
+      store,
       table,
       view,
       topology,

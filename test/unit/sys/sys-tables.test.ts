@@ -235,6 +235,32 @@ test('role summaries give the role of each tenant after an id, and whether it ha
   expect(await store.roleSummaries(id + 1)).toEqual([]);
 });
 
+test('one query finds the enabled archives of all tenants but the settled standbys', async () => {
+  const { store } = await openStore();
+  const changing = { role: 'STANDBY', switchoverStatus: 'SWITCHING TO PRIMARY' };
+  const kinds = {
+    primary: {},
+    cold: {},
+    stopped: {},
+    standby: { role: 'STANDBY', switchoverStatus: 'NORMAL' },
+    changing,
+  };
+  const ids = {};
+  for (const [name, change] of Object.entries(kinds)) {
+    const { id, row } = await withTenant(store, name);
+    ids[name] = id;
+    await store.insertRole(id, { ...row, ...change });
+    await store.setArchiveDest(id, { location: `file:///${name}`, enabled: name !== 'stopped' });
+  }
+  const queries = vi.spyOn(SysSession.prototype, 'query');
+  onTestFinished(() => queries.mockRestore());
+  expect(await store.primaryArchives([ids.cold])).toEqual([
+    { id: ids.primary, location: 'file:///primary' },
+    { id: ids.changing, location: 'file:///changing' },
+  ]);
+  expect(queries).toHaveBeenCalledTimes(1);
+});
+
 test('the site store reads the stored role and epoch of every tenant', async () => {
   const { store, engine } = await openStore();
   const { id, row } = await withTenant(store);

@@ -57,6 +57,17 @@ test('a topology of several messages reaches every server, and then only its cha
   expect([reads.mock.calls.length, visited().size]).toEqual([0, 0]);
 });
 
+test('a new root service reads the rows of each tenant once', async () => {
+  await addRows(0, ['z1']);
+  await cluster.pass(2_000);
+  for (const name of ['a', 'b', 'c']) await createTenant(cluster, name);
+  const reads = [vi.spyOn(cluster.sys, 'tenants'), vi.spyOn(cluster.store, 'streams')];
+  await cluster.lead(cluster.at(0));
+  const rows = reads.map(({ mock }) => mock.settledResults.flatMap(({ value }) => value).length);
+  // The sys tenant has a stream, but no row of its own.
+  expect(rows).toEqual([3, 4]);
+});
+
 test('a cluster that an earlier release filled beyond the limit keeps its tenants, and adds one only below it', async () => {
   await addRows(tenantsMax + 1);
   await cluster.pass(2_000);
