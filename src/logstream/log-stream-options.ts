@@ -55,6 +55,14 @@ export interface LateOpen {
   readonly onListening: () => void;
 }
 
+/**
+ * When a log stream of this process last closed, or else when the process locked its data directory. A log
+ * that is closed has granted no lease since then, so its silence (E4) need not count from its open.
+ */
+export interface LastClose {
+  at: MonoMs;
+}
+
 export interface LogStreamOptions {
   readonly disk: Disk;
   readonly clock: Clock;
@@ -78,6 +86,8 @@ export interface LogStreamOptions {
   /** Without it, only a later write or a close proves that a write was durable. */
   readonly durableEnds?: DurableEnds | undefined;
   readonly late?: LateOpen | undefined;
+  /** All log streams of a process must share one, and each updates it when it closes. */
+  readonly lastClose?: LastClose | undefined;
   /** The open file and the caches are released after this long without a write. The default is never. */
   readonly releaseAfterMs?: number;
   /** The membership of a new log. The default is this node alone. */
@@ -139,3 +149,14 @@ export const initialLog = (options: LogStreamOptions, self: NodeId): InitialLog 
   history: options.initialHistory ?? [],
   ...(options.initialConfig ?? { members: [self], learners: [] }),
 });
+
+export function noteClose({ clock, lastClose }: LogStreamOptions): void {
+  if (lastClose !== undefined) lastClose.at = clock.now();
+}
+
+/** The earliest time since which the log is known to have been closed. */
+export function closedSince({ late, lastClose }: LogStreamOptions): MonoMs | undefined {
+  return late !== undefined && late.closedSince < (lastClose?.at ?? Infinity)
+    ? late.closedSince
+    : lastClose?.at;
+}

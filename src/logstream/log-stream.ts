@@ -42,7 +42,14 @@ import type { Asker } from './election-turn.ts';
 import { committedListenersMax, committedWaitersMax, logHoldsMax, readBytesMax } from './limits.ts';
 import { LogFiles } from './log-files.ts';
 import { LogRoom } from './log-room.ts';
-import { initialLog, type LogStreamOptions, progressOf, type ReplicaProgress } from './log-stream-options.ts';
+import {
+  closedSince,
+  initialLog,
+  type LogStreamOptions,
+  noteClose,
+  progressOf,
+  type ReplicaProgress,
+} from './log-stream-options.ts';
 import { RangeRepair } from './range-repair.ts';
 import { type RecoveredLog, recoverLog, soleMember } from './recovery.ts';
 import { diskError, isNoRoom, type RefusedCall, refusalError } from './refusals.ts';
@@ -129,6 +136,7 @@ export class LogStream implements LogAccess, ReplicatedLog {
     } catch (error) {
       leaveNet();
       repair?.close();
+      noteClose(options);
       throw error instanceof ObError || error instanceof AssertionError
         ? error
         : diskError(options.stream, 'open its log', error);
@@ -576,6 +584,7 @@ export class LogStream implements LogAccess, ReplicatedLog {
     this.#leaveNet();
     this.#repair?.close();
     this.#driver.stop();
+    noteClose(this.#options);
     this.#waiters.abandon(at => this.#unknown(at));
     await this.#files.close();
   }
@@ -594,12 +603,7 @@ export class LogStream implements LogAccess, ReplicatedLog {
       this.#booting = { resolve, reject };
       const corrupt = damage !== null;
       const log = { meta, end, history, committed, tail, corrupt };
-      this.#driver.step({
-        kind: 'boot',
-        self: meta.self,
-        ...log,
-        closedSince: this.#options.late?.closedSince,
-      });
+      this.#driver.step({ kind: 'boot', self: meta.self, ...log, closedSince: closedSince(this.#options) });
       // A sole voter's open waits until it leads.
       if (!isAlone) this.#booted();
     });

@@ -8,6 +8,7 @@ import type { DefaultsLevel } from '../base/defaults-level.ts';
 import type { NodeId, Scn, TenantId } from '../base/scalars.ts';
 import type { TaskLimiter } from '../base/task-limiter.ts';
 import type { DurableEnds } from '../logstream/durable-ends.ts';
+import type { LastClose } from '../logstream/log-stream-options.ts';
 import type { StreamServices } from '../logstream/stream-services.ts';
 import type { PalfSettings } from '../palf/settings.ts';
 import type { Clock } from '../platform/clock.ts';
@@ -83,6 +84,7 @@ export interface ClusterPorts {
   /** The timing of the log streams, which is the same on all nodes. */
   readonly timing: Partial<Omit<PalfSettings, 'priority'>>;
   readonly services: StreamServices;
+  readonly lastClose: LastClose;
   readonly polls: PollScheduler;
   readonly closedEnds: { ask(leader: NodeId, tenant: TenantId): Promise<ClosedEnd | undefined> };
   isConnected(node: NodeId): boolean;

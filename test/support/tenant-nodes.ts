@@ -528,6 +528,7 @@ export class TenantNodes {
         timing,
         logger: silentLogger,
       }),
+      lastClose: { at: nodeClock.now() },
       polls: new PollScheduler(nodeClock),
       closedEnds: new ClosedEndRequests(links, nodeClock),
       endpointsOf: (id: NodeId) => {

@@ -66,6 +66,7 @@ export function openReplicaLog(
     self: host.self,
     key: { tenantId: tenant.id, stream },
     ...(cluster === null ? {} : { net: cluster.links, timing: cluster.timing, services: cluster.services }),
+    lastClose: cluster?.lastClose,
     durableEnds: host.durableEnds,
     releaseAfterMs: logReleaseMs,
     ...(initial === undefined

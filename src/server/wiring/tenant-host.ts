@@ -112,6 +112,7 @@ function clusterPorts(
       timing,
       logger,
     }),
+    lastClose: { at: clock.now() },
     polls: new PollScheduler(clock),
     closedEnds: new ClosedEndRequests(links, clock),
     endpointsOf: node => parts.control.node.endpointsOf(node),

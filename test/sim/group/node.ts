@@ -239,7 +239,7 @@ export class GroupNode {
         await new Promise<void>(resolve => clock.after(this.#random.between(0, leaseMs), resolve));
       const log = await this.#open({
         durableEnds,
-        late: opensLate ? late : undefined,
+        ...(opensLate && (incarnation % 2 === 0 ? { lastClose: { at: late.closedSince } } : { late })),
         disk,
         clock,
         directory: logDirectory,
