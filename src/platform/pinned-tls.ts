@@ -2,7 +2,13 @@
  * The client's side of TLS with a pinned key. A stored pin never changes: after a site has rotated its key,
  * this process replaces the pin with its successor whenever it connects.
  */
-import { type ConnectionOptions, connect, type TLSSocket } from 'node:tls';
+import {
+  type ConnectionOptions,
+  connect,
+  createSecureContext,
+  type SecureContext,
+  type TLSSocket,
+} from 'node:tls';
 import type { NetAddress } from '../base/address.ts';
 import { pinOf } from './pinned-key.ts';
 
@@ -37,6 +43,9 @@ export function hasPin(socket: TLSSocket, pins: readonly string[]): boolean {
 
 export const wrongKeyText = 'it does not have the pinned key, so it is another site or cluster';
 
+/** Building one would be most of the cost of a refused connection. The pin replaces its CA certificates. */
+let secureContext: SecureContext | undefined;
+
 /** The socket emits an error, or else `onVerified` is called. It must not be read or written before that. */
 export function connectService(
   address: NetAddress,
@@ -45,7 +54,9 @@ export function connectService(
   onVerified: (socket: TLSSocket) => void,
 ): TLSSocket {
   const pins = [currentPin(pin)];
-  const socket = connect({ ...address, ...pinnedOptions(pins), ALPNProtocols: [service] }, () => {
+  const pinned = pinnedOptions(pins);
+  secureContext ??= createSecureContext(pinned);
+  const socket = connect({ ...address, ...pinned, secureContext, ALPNProtocols: [service] }, () => {
     if (!hasPin(socket, pins)) socket.destroy(new Error(wrongKeyText));
     else if (socket.alpnProtocol !== service)
       socket.destroy(new Error('its release does not serve proxies at the peer port; upgrade it'));

@@ -149,7 +149,8 @@ export class ServerProbe implements LinkOwner {
     await this.#wake.promise;
     while (!this.#isStopped) {
       this.#wake = Promise.withResolvers();
-      const isForAll = this.#failure !== null || clock.now() >= this.#allDueAt;
+      const hadFailed = this.hasFailed;
+      const isForAll = hadFailed || clock.now() >= this.#allDueAt;
       if (isForAll) this.#allDueAt = Number.POSITIVE_INFINITY;
       const timers = [
         clock.after(settings.probeTimeoutMs, () => this.#failed('hung', 'the server does not respond')),
@@ -169,7 +170,9 @@ export class ServerProbe implements LinkOwner {
       }
       this.#allDueAt = Math.min(this.#allDueAt, clock.now() + settings.probeIntervalMs);
       const interval = clock.after(Math.max(0, this.#allDueAt - clock.now()), () => this.hurry());
-      const gapMs = Math.max(probeGapMs, isForAll ? 0 : due.ask.length * probeGapMsPerTenant);
+      // Every waiting tenant hurries the probes of a server that stays down. Each may cost a TLS handshake.
+      const isHurried = !isForAll || (hadFailed && this.hasFailed);
+      const gapMs = Math.max(probeGapMs, isHurried ? due.ask.length * probeGapMsPerTenant : 0);
       await Promise.all([sleep(clock, Math.min(gapMs, settings.probeIntervalMs)), this.#wake.promise]);
       interval.cancel();
     }

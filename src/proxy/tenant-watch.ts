@@ -388,7 +388,7 @@ export class TenantWatch {
 
   #observed(member: Member, observation: Observation, why: string): void {
     if (typeof observation === 'string') this.#lastFailure = `${member.address}: ${why}`;
-    // While any request waits, a dead server fails a probe every few milliseconds, for all its tenants.
+    // While any request waits, a dead server fails a probe many times a second, for all its tenants.
     if (observation === 'dead' && this.#observations.get(member.key) === 'dead') {
       if (this.#waiters.size > 0 && !this.#isSpared(member)) this.#hurry([member]);
       return;

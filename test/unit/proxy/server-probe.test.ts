@@ -1,8 +1,10 @@
 /** Which tenants a proxy names in its probes, and what it learns about the others. */
+import { once } from 'node:events';
+import { type AddressInfo, createServer } from 'node:net';
 import { expect, onTestFinished, test } from 'vitest';
 import { watchOffer } from '../../../src/mysql/proxy-frames.ts';
 import { nodeClock } from '../../../src/platform/clock.ts';
-import { lagAfterReadMs, probedUnopenedMax } from '../../../src/proxy/limits.ts';
+import { lagAfterReadMs, probedUnopenedMax, probeGapMsPerTenant } from '../../../src/proxy/limits.ts';
 import { relayTo } from '../../support/client-rig.ts';
 import { serverOf, startServer } from '../../support/leader-and-replica.ts';
 import { rootPassword } from '../../support/front-end.ts';
@@ -54,6 +56,27 @@ test('tenants without an open replica take turns in the probes', async () => {
       Math.max(...probes.slice(-4).map(each => each.length)),
     ])
     .toEqual([names.length, probedUnopenedMax]);
+});
+
+test('a server that stays down is probed less often the more tenants wait for it', async () => {
+  const down = createServer(socket => socket.destroy()).listen(0, '127.0.0.1');
+  onTestFinished(() => void down.close());
+  await once(down, 'listening');
+  const names = Array.from({ length: 30 }, (_, n) => `t${n}`);
+  const tenants = Object.fromEntries(names.map(name => [name, name]));
+  const addresses = [`127.0.0.1:${(down.address() as AddressInfo).port}`];
+  const waitsMs: number[] = [];
+  const after: typeof nodeClock.after = (ms, callback) => {
+    waitsMs.push(ms);
+    return nodeClock.after(ms, callback);
+  };
+  const table = tableOf({ cluster: 'a', addresses, tenants });
+  const settings = { probeIntervalMs: 3_600_000, holdMs: 3_600_000 };
+  const proxy = await startTestProxy(table, { a: 'key' }, settings, { clock: { ...nodeClock, after } });
+  onTestFinished(() => proxy.stop());
+  for (const name of names) proxy.connect(`root@${name}`, rootPassword).catch(() => {});
+  const gapMs = names.length * probeGapMsPerTenant;
+  await expect.poll(() => waitsMs.filter(ms => ms === gapMs).length).toBeGreaterThan(2);
 });
 
 /** A session that has been idle for a while, at a primary `a` with a standby `b`. */
