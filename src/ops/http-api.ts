@@ -103,6 +103,10 @@ const statuses: Partial<Record<ErrorCode, number>> = {
   OBS_API_TOO_MANY_STREAMS: 429,
 };
 
+function noSchemas(): never {
+  throw new AssertionError('routes validate their requests with zod, and declare no JSON schema');
+}
+
 export class HttpApi {
   readonly #options: HttpApiOptions;
   readonly #app: FastifyInstance;
@@ -120,6 +124,8 @@ export class HttpApi {
       bodyLimit: httpBodyBytesMax,
       requestTimeout: httpRequestMs,
       forceCloseConnections: true,
+      // No route has a JSON schema. Fastify's own compilers would take long to load at every start.
+      schemaController: { compilersFactory: { buildValidator: noSchemas, buildSerializer: noSchemas } },
       frameworkErrors: (_error, _request, reply) =>
         void this.#refuse(reply, new ObError('OBS_API_BAD_REQUEST', { what: 'malformed URL' })),
       ...(tls === undefined ? {} : { https: { ...keys(), handshakeTimeout: httpHandshakeMs } }),

@@ -1,6 +1,6 @@
 /**
  * Global setup: fills Node's compile cache with the current sources, which halves the CPU time that a server
- * needs to start. Node writes the cache on a clean exit, and the servers of tests are usually killed.
+ * needs to start. Otherwise the first servers of a run would all compile them at the same time.
  */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -2,6 +2,7 @@
  * The child process that accesses archive directories for a server (`media.ts`). Executes each call and
  * responds. It makes no decisions, and exits with the server even if its calls are blocked.
  */
+import { flushCompileCache } from 'node:module';
 import { Socket } from 'node:net';
 import { BufferPool } from '../../base/buffer-pool.ts';
 import { pooledBufferBytes, pooledBytesMin } from '../limits.ts';
@@ -81,4 +82,6 @@ input.on('end', end).on('error', end);
 process.stdout.on('error', end);
 // A terminal and a supervisor tell the whole group: the server still needs its archive while it closes.
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, () => {});
+// This process never exits normally, which is when Node would write the cache.
+flushCompileCache();
 answer({ kind: 'ready' });

@@ -18,6 +18,10 @@ import { type PreparedStatement, StatementCache } from './statement-cache.ts';
 import type { StatementKind } from '../statement-guard.ts';
 import { pragmaChanges } from '../write-pragmas.ts';
 
+/** A bare connection that can only read. It lacks the built-in functions, which are slow to register. */
+export const openReadOnly = (path: string): Connection =>
+  new Database(path, { readonly: true, fileMustExist: true, timeout: 0 });
+
 export class SqlConnection {
   readonly connection: Connection;
   readonly sizeLimit: SizeLimit;
@@ -62,9 +66,8 @@ export class SqlConnection {
 
   /** A connection that can only read. Closed last, it leaves the WAL and the database as they are. */
   static openReader(path: string): SqlConnection {
-    return SqlConnection.#prepared(
-      new Database(path, { readonly: true, fileMustExist: true, timeout: 0 }),
-      connection => connection.pragma(`cache_size = -${readerCacheKibibytes}`),
+    return SqlConnection.#prepared(openReadOnly(path), connection =>
+      connection.pragma(`cache_size = -${readerCacheKibibytes}`),
     );
   }
 

@@ -19,12 +19,13 @@ import { mayHaveFamilyTable } from '../column-families.ts';
 import { checksumsPath, databasePath } from '../database-path.ts';
 import type { EngineMode } from '../engine.ts';
 import { HeldReadMarks } from './held-read-marks.ts';
-import { failedOpenCheckBytesMax, writerCacheKibibytesMin } from '../limits.ts';
+import { failedOpenCheckBytesMax, readerCacheKibibytes, writerCacheKibibytesMin } from '../limits.ts';
 import { OpenSnapshots } from './open-snapshots.ts';
 import { CheckpointMeta } from '../pages/checkpoint-meta.ts';
 import { Checkpointer } from '../pages/checkpointer.ts';
 import { ChecksumFile } from '../pages/checksum-file.ts';
 import { checkBeforeReopening, fileVersion, firstPages } from '../pages/closed-file.ts';
+import type { Connection } from '../pages/connection.ts';
 import { DatabaseFiles } from '../pages/database-files.ts';
 import { PageChecksums, verifyClosedFile } from '../pages/page-checksums.ts';
 import { RawRedo } from '../pages/raw-redo.ts';
@@ -36,7 +37,7 @@ import { rewindWal } from '../pages/wal-rewind.ts';
 import { PastState } from './past-state.ts';
 import { RedoReader } from './redo-reader.ts';
 import type { SizeLimit } from './size-limit.ts';
-import { SqlConnection } from './sql-connection.ts';
+import { openReadOnly, SqlConnection } from './sql-connection.ts';
 import { isSqliteError } from '../sqlite-errors.ts';
 import { StatementRunner } from './statement-runner.ts';
 import { TransactionLimit } from './transaction-limit.ts';
@@ -78,7 +79,7 @@ interface Recovery {
 interface Serving {
   readonly files: DatabaseFiles;
   readonly writer: SqlConnection;
-  readonly guard: SqlConnection;
+  readonly guard: Connection;
   readonly checkpointer: Checkpointer;
   readonly checksums: PageChecksums;
   readonly runner: StatementRunner;
@@ -286,13 +287,15 @@ export class TenantCore {
     const writer = SqlConnection.openWriter(this.#path, pageBytes);
     opened.push(writer);
     writer.cacheKibibytes = this.#cacheKibibytes;
-    const guard = SqlConnection.openReader(this.#path);
+    const guard = openReadOnly(this.#path);
     opened.push(guard);
+    // This reads the schema, and so opens the WAL.
+    guard.pragma(`cache_size = -${readerCacheKibibytes}`);
     const files = DatabaseFiles.open(this.#path);
     opened.push(files);
     const checkpointer = new Checkpointer({
       files,
-      guard: guard.connection,
+      guard,
       worker: writer.connection,
       meta: this.#meta,
       incarnation: this.#incarnation,
@@ -591,7 +594,7 @@ export class TenantCore {
   rest(): void {
     this.#serving?.runner.rest();
     this.#serving?.readMarks.close();
-    this.#serving?.guard.shrink();
+    this.#serving?.guard.pragma('shrink_memory');
   }
 
   /** How much page cache the writer may take, now and after it is opened. */

@@ -2,6 +2,7 @@
  * Entry point of a worker thread. Takes one message of requests at a time, gives each tenant a turn at its
  * request handler, and sends the replies. The last reply message asks for the next requests.
  */
+import { flushCompileCache } from 'node:module';
 import { receiveMessageOnPort, workerData } from 'node:worker_threads';
 import { type FlatMessage, flattenReplies, unflattenRequests } from '../flat-messages.ts';
 import { FairQueue } from '../isolation/fair-queue.ts';
@@ -148,4 +149,6 @@ port.on('message', (message: FlatMessage | OvertakingReads) => {
   send(true);
 });
 
+// Node would write this thread's cache only at a clean stop, so a restart after a crash would not find it.
+flushCompileCache();
 reply({ kind: 'started' });
