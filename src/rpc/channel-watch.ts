@@ -36,6 +36,11 @@ export class ChannelWatch {
     this.#checks.start();
   }
 
+  /** True if a keep-alive is overdue. It can come two intervals after the last message. */
+  isSilent(channel: NodeChannel): boolean {
+    return (this.#silentMs.get(channel) ?? 0) > 1.5 * nodePingMs;
+  }
+
   closeAll(why: string): void {
     this.#checks.stop();
     const channels = [...this.#silentMs.keys()];

@@ -3,12 +3,15 @@
  * replica, then the last server that answered, then each server that has a replica, following the leader
  * hints they return.
  *
+ * A stalled server accepts connections and responds to nothing, so each request to it would take seconds to
+ * fail. Once the local replica knows another leader, a silent server is neither asked nor waited for.
+ *
  * Must never retry on a second server a request that the first may have executed, unless the caller marks it
  * as repeatable.
  */
 import { isObError, ObError } from '../base/errors.ts';
 import { type NodeId, nodeId, type TenantId } from '../base/scalars.ts';
-import { type Clock, sleep } from '../platform/clock.ts';
+import { type Clock, sleep, type Timer } from '../platform/clock.ts';
 import { leaderCallPauseMs } from './limits.ts';
 import { mayHaveBeenDone, type NodeCalls } from './node-calls.ts';
 
@@ -27,6 +30,8 @@ export interface LeaderCallOptions {
   readonly timeoutMs: number;
   /** The request is idempotent. */
   readonly repeatable: boolean;
+  /** The caller repeats it after OBS_CLUSTER_OUTCOME_UNKNOWN, so it need not wait for a replaced leader. */
+  readonly isRepeatedByCaller?: boolean;
   readonly onProgress?: (body: unknown) => void;
 }
 
@@ -57,17 +62,17 @@ export class LeaderCalls {
     body: unknown,
     options: LeaderCallOptions,
   ): Promise<unknown> {
-    const { calls, clock } = this.#options;
+    const { clock } = this.#options;
     let deadline = clock.now() + options.findMs;
     for (;;) {
       const errors: ObError[] = [];
       for (const node of this.#candidates(tenant)) {
         let next: NodeId | null = node;
         // A non-leader names the leader. The hop limit stops two servers that name each other.
-        for (let hops = 0; next !== null && hops < 3; hops += 1) {
+        for (let hops = 0; next !== null && hops < 3 && !this.#isReplaced(tenant, next); hops += 1) {
           const asked: NodeId = next;
           const askedAt = clock.now();
-          const answer = await this.#askOne(calls, asked, op, body, options);
+          const answer = await this.#askOne(tenant, asked, op, body, options);
           if (answer.kind === 'value') {
             this.#known.set(tenant, asked);
             return answer.value;
@@ -85,20 +90,23 @@ export class LeaderCalls {
   }
 
   async #askOne(
-    calls: NodeCalls,
+    tenant: TenantId,
     node: NodeId,
     op: string,
     body: unknown,
-    { timeoutMs, repeatable, onProgress }: LeaderCallOptions,
+    { timeoutMs, repeatable, isRepeatedByCaller = false, onProgress }: LeaderCallOptions,
   ): Promise<
     | { readonly kind: 'value'; readonly value: unknown }
     | { readonly kind: 'elsewhere'; readonly error: ObError; readonly leader: NodeId | null }
   > {
     try {
-      const value = await calls.request(node, op, body, {
+      const { calls } = this.#options;
+      const response = calls.request(node, op, body, {
         timeoutMs,
         ...(onProgress === undefined ? {} : { onProgress }),
       });
+      const mayGiveUp = (repeatable || isRepeatedByCaller) && calls.isSilent !== undefined;
+      const value = await (mayGiveUp ? this.#untilReplaced(tenant, node, op, response) : response);
       return { kind: 'value', value };
     } catch (error) {
       if (!isObError(error)) throw error;
@@ -113,10 +121,36 @@ export class LeaderCalls {
     }
   }
 
+  /** Throws OBS_NODE_LOST when another server has taken over from the silent `node`. */
+  #untilReplaced(tenant: TenantId, node: NodeId, op: string, response: Promise<unknown>): Promise<unknown> {
+    const { clock } = this.#options;
+    return new Promise((resolve, reject) => {
+      const check = (): void => {
+        if (this.#isReplaced(tenant, node))
+          reject(new ObError('OBS_NODE_LOST', { node, op, why: 'it is silent, and another server leads' }));
+        else timer = clock.after(leaderCallPauseMs, check);
+      };
+      let timer: Timer = clock.after(leaderCallPauseMs, check);
+      void response.then(resolve, reject).finally(() => timer.cancel());
+    });
+  }
+
+  #isReplaced(tenant: TenantId, node: NodeId): boolean {
+    if (!this.#isSilent(node)) return false;
+    const leader = this.#options.localLeader(tenant) ?? null;
+    return leader !== null && !this.#isSilent(leader);
+  }
+
+  #isSilent(node: NodeId): boolean {
+    return this.#options.calls.isSilent?.(node) === true;
+  }
+
+  /** Silent servers come last. */
   #candidates(tenant: TenantId): readonly NodeId[] {
     const first = this.leaderOf(tenant) ?? this.#known.get(tenant);
     const nodes = this.#options.replicaNodes(tenant);
-    return first === undefined ? nodes : [first, ...nodes.filter(node => node !== first)];
+    const all = first === undefined ? nodes : [first, ...nodes.filter(node => node !== first)];
+    return all.toSorted((one, other) => Number(this.#isSilent(one)) - Number(this.#isSilent(other)));
   }
 }
 

@@ -20,6 +20,8 @@ export interface NodeCalls {
   requestAt(address: NetAddress, op: string, body: unknown, options?: RequestOptions): Promise<unknown>;
   /** One handler a name, until the returned function is called. */
   onRequest(op: string, handler: RequestHandler): () => void;
+  /** True if the link to that server is down or has missed a keep-alive. */
+  isSilent?(node: NodeId): boolean;
 }
 
 /** The calls of a standalone server. */

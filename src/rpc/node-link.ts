@@ -118,6 +118,10 @@ export class NodeLink {
     return this.#connected !== null;
   }
 
+  get isSilent(): boolean {
+    return this.#connected === null || this.#ports.watch.isSilent(this.#connected.channel);
+  }
+
   /** Requests over the link, while connected. */
   get requests(): Requests | null {
     return this.#connected?.requests ?? null;

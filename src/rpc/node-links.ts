@@ -176,6 +176,10 @@ export class NodeLinks implements MemberNet {
     return this.#links.get(id)?.connected ?? false;
   }
 
+  isSilent(id: NodeId): boolean {
+    return this.#links.get(id)?.isSilent ?? false;
+  }
+
   status(): NodeLinksStatus {
     return {
       self: this.#options.self,

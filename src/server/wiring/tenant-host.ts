@@ -126,7 +126,8 @@ async function askSysStore(
   body: object,
   timeoutMs: number,
 ): Promise<unknown> {
-  const options = { findMs: Math.min(timeoutMs, sysFindMs), timeoutMs, repeatable: false };
+  const findMs = Math.min(timeoutMs, sysFindMs);
+  const options = { findMs, timeoutMs, repeatable: false, isRepeatedByCaller: true };
   try {
     return await leaders.ask(sysTenantId, 'the root service', 'sys.store', body, options);
   } catch (error) {

@@ -2,8 +2,10 @@ import { expect, test } from 'vitest';
 import { ObError } from '../../../src/base/errors.ts';
 import { type MonoMs, type NodeId, nodeId, tenantId } from '../../../src/base/scalars.ts';
 import type { Clock } from '../../../src/platform/clock.ts';
-import { LeaderCalls } from '../../../src/rpc/leader-calls.ts';
+import { type LeaderCallOptions, LeaderCalls } from '../../../src/rpc/leader-calls.ts';
+import { leaderCallPauseMs } from '../../../src/rpc/limits.ts';
 import type { NodeCalls } from '../../../src/rpc/node-calls.ts';
+import { ManualClock } from '../../support/manual-clock.ts';
 
 const tenant = tenantId(1002);
 const [a, b, c] = ['a', 'b', 'c'].map(nodeId) as [NodeId, NodeId, NodeId];
@@ -119,4 +121,66 @@ test('a replica that knows why it cannot lead gives the cause of the missing lea
     code: 'OBS_CLUSTER_NO_LEADER',
     message: `could not reach a leader of tenant 'shop': ${cause}`,
   });
+});
+
+/** `a` leads and never responds. The others respond with their names. */
+function stalled(options: Partial<LeaderCallOptions>) {
+  const clock = new ManualClock();
+  const asked: NodeId[] = [];
+  const known: { leader: NodeId | null | undefined; silent: NodeId[] } = { leader: a, silent: [] };
+  const port = {
+    request: (to: NodeId) => (asked.push(to) && to === a ? new Promise(() => {}) : Promise.resolve(to)),
+    isSilent: (node: NodeId) => known.silent.includes(node),
+  } as unknown as NodeCalls;
+  const leaders = new LeaderCalls({
+    calls: port,
+    clock,
+    localLeader: () => known.leader,
+    replicaNodes: () => [a, b, c],
+  });
+  const limits = { findMs: 1_000, timeoutMs: 10_000, repeatable: false, ...options };
+  let outcome: unknown = 'waiting';
+  return {
+    asked,
+    known,
+    ask: async () => {
+      outcome = await leaders.ask(tenant, 'it', 'op', {}, limits).catch(({ code }: ObError) => code);
+    },
+    outcome: async () => {
+      clock.advance(leaderCallPauseMs);
+      await new Promise(setImmediate);
+      return outcome;
+    },
+  };
+}
+
+test.for([
+  [{ repeatable: true }, b],
+  [{ isRepeatedByCaller: true }, 'OBS_CLUSTER_OUTCOME_UNKNOWN'],
+  [{}, 'waiting'],
+] as const)('a request with %o to a silent server that is then replaced: %s', async ([options, expected]) => {
+  const { ask, known, outcome } = stalled(options);
+  void ask();
+  known.silent = [a];
+  expect(await outcome()).toBe('waiting');
+  known.leader = b;
+  expect(await outcome()).toBe(expected);
+});
+
+test.for([
+  { leader: b, silent: [] },
+  { leader: null, silent: [a] },
+  { leader: b, silent: [a, b] },
+])('a server is waited for while the replica here knows %o', async now => {
+  const { ask, known, outcome } = stalled({ repeatable: true });
+  void ask();
+  Object.assign(known, now);
+  expect(await outcome()).toBe('waiting');
+});
+
+test.for([null, undefined])('with the leader %s, a silent server is not asked first', async leader => {
+  const { ask, asked, known } = stalled({});
+  Object.assign(known, { leader, silent: [a] });
+  await ask();
+  expect(asked).toEqual([b]);
 });
