@@ -242,13 +242,18 @@ export class ClusterNode {
   }
 
   #schedule(ms: number): void {
-    this.#timer = this.#options.clock.after(ms, () => {
+    const { clock } = this.#options;
+    this.#timer = clock.after(ms, () => {
       this.#isSendingHeartbeat = true;
-      this.#sendHeartbeat().then(() => {
+      // The first response sets the election priorities. A server that had it early would win every election.
+      const findMs = this.#taken === null ? heartbeatMs : 0;
+      const began = clock.now();
+      this.#sendHeartbeat(findMs).then(() => {
         this.#isSendingHeartbeat = false;
         const isHurried = this.#isHurried;
         this.#isHurried = false;
-        if (!this.#stopped) this.#schedule(isHurried ? 0 : heartbeatMs);
+        if (!this.#stopped)
+          this.#schedule(isHurried ? 0 : heartbeatMs - Math.min(findMs, clock.now() - began));
       }, this.#options.onFatal);
     });
   }
@@ -264,7 +269,7 @@ export class ClusterNode {
     this.#schedule(0);
   }
 
-  async #sendHeartbeat(): Promise<void> {
+  async #sendHeartbeat(findMs = 0): Promise<void> {
     const { description, leaseMs } = this.#options;
     await this.#lookAtDisk();
     for (const id of this.#takeChanged()) {
@@ -272,7 +277,7 @@ export class ClusterNode {
       this.#unplaced.add(id);
     }
     const heartbeat = { server: description(), leaseMs, events: this.#watch.events };
-    const options = { findMs: 0, timeoutMs: rootCallMs, repeatable: true };
+    const options = { findMs, timeoutMs: rootCallMs, repeatable: true };
     try {
       await this.#sender.send(
         (op, body) => this.leaders.ask(sysTenant.id, 'the root service', op, body, options),

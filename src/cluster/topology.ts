@@ -106,6 +106,8 @@ export const topologySchema = z.object({
   root: nodeShape,
   /** The site came straight from release 0.2.0 or earlier, which bound a whole DOUBLE as an integer. */
   bindsIntegers: z.literal(true).optional(),
+  /** First elections have a tie-break (`palf/standing.ts`). It is here so that all expect the same winner. */
+  spreadsFirstLeaders: z.literal(true).optional(),
   arbitration: arbitrationSettingsSchema.default(noArbitration as z.output<typeof arbitrationSettingsSchema>),
   servers: z.array(serverEntrySchema),
   /** The tenants are ordered by id. */

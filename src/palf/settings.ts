@@ -21,6 +21,8 @@ export interface PalfSettings {
   readonly priority: number;
   /** Among equal candidates, the successor of a leader differs from stream to stream (`standing.ts`). */
   readonly spreadsSuccessors: boolean;
+  /** So does the first leader after the replicas have opened. Requires `spreadsSuccessors`. */
+  readonly spreadsFirstLeaders: boolean;
   /** A transfer to a better member is left to the layer above, which first lets its transactions finish. */
   readonly drainsBeforeTransfer: boolean;
   /**
@@ -40,6 +42,7 @@ export const palfSettingsDefault: PalfSettings = {
   canvassMs: 40,
   priority: 0,
   spreadsSuccessors: false,
+  spreadsFirstLeaders: false,
   drainsBeforeTransfer: false,
   quiesceAfterMs: null,
   arbitrationTimeoutMs: 5_000,

@@ -3,8 +3,9 @@
  * list, then tie-break, and finally name, so that the order is total.
  *
  * By name alone, one survivor would take over every stream of a dead server. So with `spreadsSuccessors`, a
- * replica has another tie-break in each term (N13). Until it has known a leader it has the best one, so the
- * first election of a new or cold stream goes by name, as the root service and the routes expect.
+ * replica has another tie-break in each term (N13). The first election of a new, restarted or cold stream must
+ * be predictable, because the routes name its winner beforehand. So until a replica has known a leader, its
+ * tie-break is the best one or, with `spreadsFirstLeaders`, one that depends on no term (N14).
  *
  * The tie-break travels in the low digits of the pre-vote's priority. Every voter compares the same numbers,
  * also one of a release up to 0.6.0, which sends its plain priority. Such a voter may win although its zone
@@ -12,7 +13,6 @@
  */
 import type { NodeId } from '../base/scalars.ts';
 import { compareVersions } from '../codec/config-record.ts';
-import type { MetaImage } from '../codec/meta-image.ts';
 import type { Standing } from '../codec/palf-message.ts';
 import type { Replica } from './replica.ts';
 import { unfitPriority } from './settings.ts';
@@ -20,20 +20,28 @@ import { unfitPriority } from './settings.ts';
 const tieBreaks = 16;
 
 /** A hash below `tieBreaks` that differs by stream, node and term. Lower is preferred. */
-function tieBreakOf({ incarnation, self, accepted }: MetaImage): number {
+export function tieBreakOf(incarnation: string, node: NodeId, term = 0): number {
   let hash = 0;
-  for (const character of `${accepted} ${self} ${incarnation}`) {
+  for (const character of `${term} ${node} ${incarnation}`) {
     hash = Math.imul(hash ^ character.charCodeAt(0), 0x9e3779b1);
     hash ^= hash >>> 15;
   }
   return (hash >>> 0) % tieBreaks;
 }
 
-/** An unfit replica keeps its plain priority, and ranks after the fit ones of every release. */
+/**
+ * An unfit replica keeps its plain priority, and ranks after the fit ones of every release. With
+ * `spreadsFirstLeaders` no earlier release is left, and it has a tie-break too: all replicas are unfit while
+ * their servers start.
+ */
 function priorityOf({ settings, meta, hasTieBreak }: Replica): number {
-  const { priority, spreadsSuccessors } = settings;
-  if (!spreadsSuccessors || priority >= unfitPriority) return priority;
-  return Math.min(priority * tieBreaks + (hasTieBreak ? tieBreakOf(meta.wanted) : 0), unfitPriority - 1);
+  const { priority, spreadsSuccessors, spreadsFirstLeaders } = settings;
+  const { incarnation, self, accepted } = meta.wanted;
+  const tieBreak =
+    hasTieBreak || spreadsFirstLeaders ? tieBreakOf(incarnation, self, hasTieBreak ? accepted : 0) : 0;
+  const spread = priority * tieBreaks + tieBreak;
+  if (priority >= unfitPriority) return spreadsFirstLeaders ? spread : priority;
+  return spreadsSuccessors ? Math.min(spread, unfitPriority - 1) : priority;
 }
 
 export const standingOf = (replica: Replica): Standing => ({

@@ -5,6 +5,7 @@
  */
 import { ObError } from '../../base/errors.ts';
 import type { NodeId } from '../../base/scalars.ts';
+import { tieBreakOf } from '../../palf/standing.ts';
 import { countOf, type Locality, type LocalityItem, type ReplicaType } from '../locality.ts';
 
 export interface PlacementServer {
@@ -89,6 +90,12 @@ export function creationWaves<Replica extends Assignment>(
   const rest = replicas.filter(replica => !majority.includes(replica));
   return { voters, waves: [majority.slice(1), majority.slice(0, 1), rest] };
 }
+
+/** Chooses a tenant's leader among equal servers, as a first election with tie-breaks does (N14). */
+export const favouriteOf = (incarnation: string, nodes: readonly NodeId[]): NodeId | undefined =>
+  nodes
+    .map(node => ({ node, tieBreak: tieBreakOf(incarnation, node) }))
+    .sort((one, other) => one.tieBreak - other.tieBreak || (one.node < other.node ? -1 : 1))[0]?.node;
 
 /** The part of a locality that reachable servers can host now. */
 export function placeable(locality: Locality, servers: readonly PlacementServer[]): Locality {

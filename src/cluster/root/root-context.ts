@@ -37,6 +37,8 @@ export interface RootServiceOptions extends ServicePorts {
   readonly sealJoinKey: () => string;
   /** The site's level of defaults, which a joining server records. */
   readonly siteDefaults?: () => DefaultsLevel | null;
+  /** See `Topology`. */
+  readonly spreadsFirstLeaders?: () => boolean;
   /** Encrypts the secret part of a command. */
   readonly seal: (value: object) => string;
   /** The block size of new logs. */
@@ -75,6 +77,7 @@ export class RootContext {
       tenants: ids => tenants.tenants(ids),
       sys,
       watch: this.watch,
+      spreadsFirstLeaders: options.spreadsFirstLeaders,
       clock,
       onChange,
     });

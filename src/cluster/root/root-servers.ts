@@ -15,7 +15,7 @@ import {
 import { parseLocality } from '../locality.ts';
 import type { ServerEntry } from '../topology.ts';
 import { transferLeader } from './leader-transfer.ts';
-import { placeReplicas } from './placement.ts';
+import { favouriteOf, placeReplicas } from './placement.ts';
 import type { RootContext } from './root-context.ts';
 
 export class RootServers {
@@ -149,15 +149,17 @@ export class RootServers {
   }
 
   /** Transfers leadership to the best other server. A stopped server's priority does the same, but later. */
-  async #moveLeader({ nodeId }: ServerEntry, { id }: StoredTenant): Promise<void> {
+  async #moveLeader({ nodeId }: ServerEntry, { id, incarnation }: StoredTenant): Promise<void> {
     const { rootState, options } = this.#context;
     const full = rootState.replicasOf(id).filter(({ type, node }) => type === 'F' && node !== nodeId);
-    const [best] = rootState
+    const able = rootState
       .seenServers(id)
-      .filter(({ node, alive }) => alive && full.some(row => row.node === node))
-      .sort((one, other) => one.priority - other.priority);
-    if (best === undefined) return;
-    const order = { tenantId: id, to: best.node };
+      .filter(({ node, alive }) => alive && full.some(row => row.node === node));
+    const first = Math.min(...able.map(({ priority }) => priority));
+    const best = able.filter(({ priority }) => priority === first).map(({ node }) => node);
+    const to = favouriteOf(incarnation, best);
+    if (to === undefined) return;
+    const order = { tenantId: id, to };
     try {
       await options.calls.request(nodeId, 'stream.transfer', order, { timeoutMs: rootCallMs });
     } catch (error) {

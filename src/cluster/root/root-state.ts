@@ -41,6 +41,7 @@ export interface RootStateOptions {
   readonly sys: StoredTenant;
   readonly watch: ServerWatch;
   readonly clock: Clock;
+  readonly spreadsFirstLeaders?: (() => boolean) | undefined;
   /** Called for each tenant whose rows were read again. */
   readonly onChange: (tenant: TenantId) => void;
 }
@@ -374,6 +375,7 @@ export class RootState {
       clusterId,
       root: self,
       ...(this.parameters.some(({ name }) => name === 'binds_integers') && { bindsIntegers: true }),
+      ...(this.#options.spreadsFirstLeaders?.() === true && { spreadsFirstLeaders: true }),
       arbitration: this.#arbitrationSettings(),
       servers: this.servers.map(server => {
         const leaseMs = watch.leaseMs(server.nodeId);

@@ -1,5 +1,6 @@
 /** What the topology says about a cold tenant: whether it may be cold, and which server reports it. Pure. */
 import type { NodeId, TenantId } from '../../base/scalars.ts';
+import { favouriteOf } from '../../cluster/root/placement.ts';
 import { replicaPriority } from '../../cluster/root/root-state.ts';
 import { allServersSupport, type Topology } from '../../cluster/topology.ts';
 import { tenantEntry } from '../../cluster/topology-copy.ts';
@@ -17,22 +18,25 @@ export function coldVoters(topology: Topology | null, id: TenantId): NodeId[] | 
 }
 
 /** By placement, which most tenants share. */
-const speakers = new WeakMap<Topology, Map<string, NodeId | null>>();
+const favourites = new WeakMap<Topology, Map<string, readonly NodeId[]>>();
 
 /** The voter that would win an election among equal logs (`palf/standing.ts`), or null without a majority. */
 export function speakerOf(topology: Topology, id: TenantId): NodeId | null {
-  const { primaryZone = '', replicas = [] } = tenantEntry(topology, id) ?? {};
+  const { primaryZone = '', replicas = [], incarnation = '' } = tenantEntry(topology, id) ?? {};
   const placement = replicas.reduce((text, { node, type }) => `${text} ${type}${node}`, primaryZone);
-  const known = speakers.get(topology) ?? new Map<string, NodeId | null>();
-  if (!known.has(placement)) speakers.set(topology, known.set(placement, bestVoter(topology, id)));
-  return known.get(placement) ?? null;
+  const known = favourites.get(topology) ?? new Map<string, readonly NodeId[]>();
+  if (!known.has(placement)) favourites.set(topology, known.set(placement, bestVoters(topology, id)));
+  const best = known.get(placement) ?? [];
+  return (topology.spreadsFirstLeaders === true ? favouriteOf(incarnation, best) : best[0]) ?? null;
 }
 
-function bestVoter(topology: Topology, id: TenantId): NodeId | null {
+/** The live voters with the best priority, ordered by name. Empty without a majority. */
+function bestVoters(topology: Topology, id: TenantId): readonly NodeId[] {
   const voters = tenantEntry(topology, id)?.replicas.filter(({ type }) => type === 'F') ?? [];
   const alive = topology.servers
     .filter(({ nodeId, status }) => status !== 'INACTIVE' && voters.some(({ node }) => node === nodeId))
-    .map(({ nodeId }) => ({ nodeId, priority: replicaPriority(topology, nodeId, id) ?? 0 }))
-    .sort((one, other) => one.priority - other.priority || (one.nodeId < other.nodeId ? -1 : 1));
-  return alive.length * 2 > voters.length ? (alive[0]?.nodeId ?? null) : null;
+    .map(({ nodeId }) => ({ nodeId, priority: replicaPriority(topology, nodeId, id) ?? 0 }));
+  if (alive.length * 2 <= voters.length) return [];
+  const best = Math.min(...alive.map(({ priority }) => priority));
+  return alive.flatMap(({ nodeId, priority }) => (priority === best ? nodeId : [])).sort();
 }

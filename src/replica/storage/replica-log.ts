@@ -1,4 +1,5 @@
 /** Opens a replica's log stream in the data directory, as a member of its cluster. */
+import { hasDefaults } from '../../base/defaults-level.ts';
 import type { ConfigVersion, LogPosition } from '../../base/log-access.ts';
 import { type LogStreamId, logStreamId, type NodeId } from '../../base/scalars.ts';
 import { LogStream } from '../../logstream/log-stream.ts';
@@ -50,6 +51,7 @@ export function openReplicaLog(
 ): Promise<LogStream> {
   const { cluster, settings } = host;
   const { initial, birth, onRole, onSuccessor, onRebuild, onCutBack } = options;
+  const spreadsFirstLeaders = stream === userLogStream && hasDefaults(settings.defaults, '0.7');
   let role: RoleChange['role'] = 'follower';
   return LogStream.open({
     disk: host.disk,
@@ -65,8 +67,12 @@ export function openReplicaLog(
     },
     self: host.self,
     key: { tenantId: tenant.id, stream },
-    ...(cluster === null ? {} : { net: cluster.links, timing: cluster.timing, services: cluster.services }),
     lastClose: cluster?.lastClose,
+    ...(cluster && {
+      net: cluster.links,
+      timing: { ...cluster.timing, spreadsFirstLeaders },
+      services: cluster.services,
+    }),
     durableEnds: host.durableEnds,
     releaseAfterMs: logReleaseMs,
     ...(initial === undefined

@@ -8,6 +8,7 @@ import type { ServerOperations } from '../../api/operations.ts';
 import type { LimitWarning } from '../../api/status/limit-warnings.ts';
 import type { AutoFailoverOperations } from '../../api/site/auto-failover-types.ts';
 import { must } from '../../base/assert.ts';
+import { hasDefaults } from '../../base/defaults-level.ts';
 import { ObError } from '../../base/errors.ts';
 import type { NodeId, TenantId } from '../../base/scalars.ts';
 import { ClusterNode, type ClusterNodeOptions } from '../../cluster/cluster-node.ts';
@@ -194,6 +195,7 @@ export class ClusterComponents implements Service {
         return sealedJoinKey(joinKey.secret, clusterId, joinKey.key, random);
       },
       siteDefaults: () => this.#options.configuration.levels?.site ?? null,
+      spreadsFirstLeaders: () => hasDefaults(this.#options.configuration.levels?.inEffect, '0.7'),
       seal: value => this.#seal(value),
       blockBytes: this.#options.blockBytes,
       reached: this.#options.reached,

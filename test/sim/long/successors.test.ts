@@ -1,8 +1,11 @@
-/** Who takes over the tenants of a lost server (N13), on whole sites with the settings of `init`. */
+/** Who leads the tenants of a cluster, and how soon (N13 to N15), on whole sites with the settings of `init`. */
 import { expect, test } from 'vitest';
+import { must } from '../../../src/base/assert.ts';
 import { unlessFailed } from '../../../src/base/errors.ts';
 import { forEach } from '../../../src/lab/bench/fleet-sites.ts';
+import { speakerOf } from '../../../src/ops/cold/placement.ts';
 import { Replica } from '../../../src/palf/replica.ts';
+import { NodeLink } from '../../../src/rpc/node-link.ts';
 import { createTable, executeAt } from '../clusters/clients.ts';
 import { SimFleet } from '../clusters/fleet.ts';
 import { Violation } from '../clusters/history.ts';
@@ -76,11 +79,135 @@ test('N13 catches the mutant that breaks every tie by name', { tags: 'shard4' },
     Replica.prototype,
     it => it.config,
     (config, replica) => {
-      replica.hasTieBreak = false;
+      Object.assign(replica.settings, { spreadsSuccessors: false });
       return config;
     },
   );
   const undo = applyPatches([byName]);
   const run = withTenants(async fleet => void (await loseFullest(fleet, 'kill')));
   await expect(run.finally(undo)).rejects.toThrow('N13');
+});
+
+function checkShares(when: string, shares: readonly string[][]): void {
+  const total = shares.flat().length;
+  if (shares.some(({ length }) => length < total / shares.length / 3))
+    throw new Violation(`N14: ${when}, the servers lead ${shares.map(({ length }) => length).join(', ')}`);
+}
+
+const untilLed = (fleet: SimFleet): Promise<void> =>
+  fleet.until(() => fleet.cluster.servers.flatMap(server => ledBy(server)).length === names.length);
+
+async function checkSpread(fleet: SimFleet): Promise<void> {
+  const { servers } = fleet.cluster;
+  const shares = (): string[][] => servers.map(server => ledBy(server));
+  checkShares('after the creation', shares());
+  for (const server of servers) server.kill();
+  for (const server of servers) server.start();
+  await untilLed(fleet);
+  checkShares('after a restart', shares());
+  const [stopped, ...others] = servers;
+  const moved = ledBy(stopped);
+  await fleet.call('cluster-stop-server', { server: stopped.clusterAddress });
+  await untilLed(fleet);
+  const taken = others.map(server => ledBy(server, moved));
+  checkShares('after a stop', taken);
+}
+
+test('N14: leaders are spread after their creation, a restart and a stop', { tags: 'shard2' }, () =>
+  withTenants(checkSpread),
+);
+
+test('N14 catches the mutant that holds first elections by name', { tags: 'shard4' }, async () => {
+  const byName = misreport(
+    Replica.prototype,
+    it => it.config,
+    (config, replica) => {
+      Object.assign(replica.settings, { spreadsFirstLeaders: false });
+      return config;
+    },
+  );
+  const undo = applyPatches([byName]);
+  await expect(withTenants(checkSpread).finally(undo)).rejects.toThrow('N14');
+});
+
+test.for(['0.6', '0.7'] as const)(
+  'N14: at the level %s, a cold tenant wakes at the server that was announced',
+  { tags: 'shard4' },
+  async level => {
+    const fleet = new SimFleet();
+    const { servers } = fleet.cluster;
+    const cold = names.slice(0, 24);
+    for (const server of servers) {
+      server.useLevel(level);
+      server.coolAfter(3_000);
+    }
+    await fleet.run(async () => {
+      await forEach(cold, 4, async name => void (await fleet.create(name, 'RANDOM')));
+      const { node } = fleet.serving[0].parts.control;
+      const idOf = (name: string) => must(node.tenantNamed(name), 'a tenant').tenantId;
+      await fleet.until(() =>
+        fleet.serving.every(({ parts }) =>
+          cold.every(name => parts.cold.local.standing(idOf(name)) !== null),
+        ),
+      );
+      const topology = must(node.topology, 'a topology');
+      const announced = fleet.serving.map(({ parts }) =>
+        cold.filter(name => speakerOf(topology, idOf(name)) === parts.host.self),
+      );
+      if (level === '0.7') checkShares('after a wake', announced);
+      else expect(announced).toContainEqual(cold);
+      for (const [index, server] of servers.entries())
+        for (const name of announced[index]) {
+          server.serving?.parts.registry.want(name, 'client');
+          await fleet.until(() => servers.some(each => ledBy(each, [name]).length > 0));
+          expect(ledBy(server, [name])).toEqual([name]);
+        }
+    });
+  },
+);
+
+/** Returns the time until the tenants of the server that leads `sys` have new leaders. */
+async function loseRoot(fleet: SimFleet, fault: 'kill' | 'cut'): Promise<number> {
+  const { servers, hosts } = fleet.cluster;
+  const lost = must(
+    servers.find(({ serving }) => serving?.parts.replicas.sys?.store),
+    'the leader of sys',
+  );
+  const survivors = servers.filter(server => server !== lost);
+  const lostAt = fleet.scheduler.now;
+  const kept = survivors.map(server => ledBy(server));
+  if (fault === 'kill') lost.kill();
+  else fleet.network.partition([lost.name], hosts);
+  await fleet.until(() => {
+    expect(survivors.map((server, index) => ledBy(server, kept[index]))).toEqual(kept);
+    return survivors.flatMap(server => ledBy(server, busy)).length === busy.length;
+  });
+  const ms = fleet.scheduler.now - lostAt;
+  lost.start();
+  fleet.network.heal();
+  await fleet.scheduler.sleep(20_000);
+  return ms;
+}
+
+async function compareLosses(fleet: SimFleet): Promise<void> {
+  await fleet.scheduler.sleep(2_000);
+  const [killMs, cutMs] = [await loseRoot(fleet, 'kill'), await loseRoot(fleet, 'cut')];
+  if (cutMs > 1.5 * killMs) throw new Violation(`N15: ${cutMs} ms after silence, ${killMs} ms after a kill`);
+}
+
+test(
+  'N15: a silent server costs only its own tenants, and little more than a dead one',
+  { tags: 'shard2' },
+  () => withTenants(compareLosses),
+);
+
+test('N15 catches the mutant that waits for a silent server', { tags: 'shard4' }, async () => {
+  const undo = applyPatches([
+    misreport(
+      NodeLink.prototype,
+      it => it.isSilent,
+      () => false,
+    ),
+  ]);
+  await expect(withTenants(compareLosses).finally(undo)).rejects.toThrow('N15');
 });
