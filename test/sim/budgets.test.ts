@@ -89,13 +89,24 @@ const dayBudgets: Record<keyof Work, Record<DayLoad, number>> = {
   timer: { rest: 80, idle: 1.5, commitEvery1s: 9.5, commitEvery10s: 33 },
 };
 
-test('an ordinary day stays within its budgets', async () => {
-  const day = new OrdinaryDay(6);
+/** The work in a second of each further server that leads warm tenants, however many. */
+const leadingBudgets: Partial<Work> = { heartbeat: 13.5, watermark: 1.2, call: 1.7, timer: 9 };
+const secondsOf: Record<DayLoad, number> = { rest: 0, idle: 1, commitEvery1s: 1, commitEvery10s: 10 };
+
+test.for([
+  ['zone1', 0],
+  ['RANDOM', 2],
+] as const)('an ordinary day stays within its budgets, with the primary zone %s', async ([zone, further]) => {
+  const tenants = 6;
+  const day = new OrdinaryDay(tenants, zone);
   await day.run();
   for (const [kind, budgets] of Object.entries(dayBudgets) as [keyof Work, Record<DayLoad, number>][]) {
     for (const [load, budget] of Object.entries(budgets) as [DayLoad, number][]) {
       const details = day.details[load].filter(line => line.startsWith(kind)).join(', ');
-      expect.soft(day.work[load][kind], `${kind} of ${load} (${details})`).toBeLessThanOrEqual(budget);
+      const fixed = (further * (leadingBudgets[kind] ?? 0) * secondsOf[load]) / tenants;
+      expect
+        .soft(day.work[load][kind], `${kind} of ${load} (${details})`)
+        .toBeLessThanOrEqual(budget + fixed);
     }
     const isCounted = day.work.rest[kind] + day.work.commitEvery1s[kind] + day.work.commitEvery10s[kind] > 0;
     expect.soft(isCounted, `${kind} is counted`).toBe(kind !== 'login');

@@ -56,11 +56,11 @@ export abstract class ColdSites extends SimSites {
   }
 
   /** Adds primaries at site A until there are `count`, and waits until all are cold at both. */
-  async populate(count: number): Promise<void> {
+  async populate(count: number, placement: { primaryZone?: string } = {}): Promise<void> {
     const added = Array.from({ length: count }, (_, index) => `t${index}`).slice(this.names.length);
     const site = this.names.length === 0 ? this.firstAndJoined[0] : this.a;
     await forEach(added, 4, async name => {
-      await this.call(site, 'tenant-create', { name, rootPassword: 'secret' });
+      await this.call(site, 'tenant-create', { name, rootPassword: 'secret', ...placement });
       must(await this.write(site, name, 10_000, createTable), 'the first commit');
     });
     this.names.push(...added);

@@ -59,10 +59,12 @@ export class OrdinaryDay extends ColdSites {
   #seen: string[] = [];
 
   readonly #tenants: number;
+  readonly #primaryZone: string;
 
-  constructor(tenants: number) {
+  constructor(tenants: number, primaryZone: string) {
     super([3, 1], new SimRandom(1));
     this.#tenants = tenants;
+    this.#primaryZone = primaryZone;
   }
 
   override async run(): Promise<Record<string, number>> {
@@ -74,7 +76,7 @@ export class OrdinaryDay extends ColdSites {
     const { a, b, scheduler } = this;
     await this.pair();
     // The last one stays cold, so that the work for cold tenants goes on in every window.
-    await this.populate(this.#tenants + 1);
+    await this.populate(this.#tenants + 1, { primaryZone: this.#primaryZone });
     // If virtual time passed during file calls, the machine's load could shift a poll to another window.
     scheduler.waitsForFiles = true;
     // The background work slows down for a while after the last change.

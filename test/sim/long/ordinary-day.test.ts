@@ -14,7 +14,7 @@ const commitBudgets = {
 };
 
 test('60 tenants pay for their commits, and nothing while idle', { tags: 'shard1' }, async () => {
-  const day = new OrdinaryDay(60);
+  const day = new OrdinaryDay(60, 'RANDOM');
   await day.run();
   for (const [kind, budget] of Object.entries(commitBudgets)) {
     for (const load of ['commitEvery1s', 'commitEvery10s'] as const)
