@@ -3,9 +3,9 @@
  * list, then tie-break, and finally name, so that the order is total.
  *
  * By name alone, one survivor would take over every stream of a dead server. So with `spreadsSuccessors`, a
- * replica has another tie-break in each term (N13). The first election of a new, restarted or cold stream must
- * be predictable, because the routes name its winner beforehand. So until a replica has known a leader, its
- * tie-break is the best one or, with `spreadsFirstLeaders`, one that depends on no term (N14).
+ * replica has another tie-break in each term (N13). The first election of a new, restarted or cold stream
+ * must be predictable, because the routes name its winner beforehand. So until a replica has known a leader,
+ * its tie-break is the best one or, with `spreadsFirstLeaders`, one that depends on no term (N14).
  *
  * The tie-break travels in the low digits of the pre-vote's priority. Every voter compares the same numbers,
  * also one of a release up to 0.6.0, which sends its plain priority. Such a voter may win although its zone
