@@ -3,6 +3,7 @@
  * An installed package has only `dist`, because Node does not strip types below `node_modules`.
  */
 import { existsSync } from 'node:fs';
+import { registerHooks } from 'node:module';
 import { homedir } from 'node:os';
 import { enablePrivateCompileCache } from './compile-cache.js';
 import { refuse } from './launcher.js';
@@ -41,5 +42,19 @@ if (main === undefined) {
 } else {
   // With cached bytecode an arbiter starts in a third of the time.
   enablePrivateCompileCache();
+  if (main.pathname.endsWith('.ts')) resolveSourcesDirectly();
   await import(main.href);
+}
+
+/**
+ * The sources import each other by exact relative paths. Node would check the file, its links and its package
+ * for each of their thousands of imports, which is a quarter of the time that a server takes to load.
+ */
+function resolveSourcesDirectly() {
+  registerHooks({
+    resolve: (specifier, context, next) =>
+      specifier.startsWith('.') && specifier.endsWith('.ts')
+        ? { url: new URL(specifier, context.parentURL).href, format: 'module-typescript', shortCircuit: true }
+        : next(specifier, context),
+  });
 }
