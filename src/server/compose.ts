@@ -13,6 +13,7 @@ import { storeVariables } from '../archive/store/variables.ts';
 import { addressText } from '../base/address.ts';
 import { must } from '../base/assert.ts';
 import type { DefaultsLevel } from '../base/defaults-level.ts';
+import type { MonoMs } from '../base/scalars.ts';
 import { serverWithout } from '../cluster/topology.ts';
 import { twoPrimariesOf } from '../ops/config-server/proxy-list.ts';
 import { audited } from '../ops/events/audit.ts';
@@ -55,6 +56,7 @@ import type { ServerConfig } from './config/schema.ts';
 import { watchConfig } from './config/watch.ts';
 import { type ClusterIdentity, clusterIdentity } from './directory/cluster-identity.ts';
 import { type DataDirectory, openDataDirectory, recordFirstDefaults } from './directory/data-directory.ts';
+import type { EarlyLock } from './directory/directory-lock.ts';
 import { Instruments } from './instruments.ts';
 import { joinCluster } from './joining/join-cluster.ts';
 import { advertisedAddresses, reachable, siteAddress } from './network/advertised.ts';
@@ -97,6 +99,8 @@ export interface StartOptions {
   readonly configPath: string | null;
   /** The level that a data directory without data records. By default, the configured one. */
   readonly firstDefaults?: DefaultsLevel | null | undefined;
+  /** The lock of the data directory, if it has been taken. */
+  readonly lock?: EarlyLock | undefined;
   /** Called as the server starts waiting for a cluster, with only the HTTP API open. `giveUp` aborts that. */
   readonly onWaiting?: (addresses: { readonly httpAddress: string }, giveUp: () => void) => void;
 }
@@ -113,6 +117,7 @@ interface Context {
   readonly clock: Clock;
   readonly version: string;
   readonly startedAt: number;
+  readonly lockedAt: MonoMs;
   readonly logger: ProcessLogger;
   readonly shutdown: Shutdown;
   readonly onFatal: (error: unknown) => void;
@@ -179,7 +184,7 @@ async function start(
       { host: config.peer.host },
       'peer.host is no address of this machine; following peer.routeTo',
     );
-  const context = await openContext(config, logger, shutdown);
+  const context = await openContext(config, logger, shutdown, options.lock);
   const { directory } = context;
   const { firstDefaults = config.defaults } = options;
   await recordFirstDefaults(directory, firstDefaults);
@@ -246,10 +251,12 @@ async function openContext(
   config: ServerConfig,
   logger: ProcessLogger,
   shutdown: Shutdown,
+  held: EarlyLock | undefined,
 ): Promise<Context> {
   const startedAt = nodeClock.now();
   const certificates = readCertificates(config);
-  const directory = await openDataDirectory(config.dataDirectory, nodeDisk, nodeRandom, Date.now());
+  const directory = await openDataDirectory(config.dataDirectory, nodeDisk, nodeRandom, Date.now(), { held });
+  const lockedAt = held?.since ?? nodeClock.now();
   shutdown.add('data directory', () => directory.release());
   shutdown.add('known names', await keepNames(directory.path));
   const { sql, libsql, peer, cluster, http } = certificates;
@@ -275,6 +282,7 @@ async function openContext(
     clock,
     version: ownVersion,
     startedAt,
+    lockedAt,
     logger,
     shutdown,
     onFatal,
@@ -360,6 +368,7 @@ function createTenants(context: Context, cluster: Cluster | null): Tenants {
   const parts: TenantComponents = new TenantComponents({
     config,
     directory,
+    lockedAt: context.lockedAt,
     settings: tenantSettings(config),
     version,
     cluster,

@@ -2,6 +2,7 @@
 import { flushCompileCache } from 'node:module';
 import type { ArchiveAudit } from '../archive/verify.ts';
 import { drawClusterSecret } from '../cluster/cluster-secret.ts';
+import { nodeClock } from '../platform/clock.ts';
 import { nodeRandom } from '../platform/random.ts';
 import type { RunningServer, StartOptions } from './compose.ts';
 import type { DumpRecord } from './dump.ts';
@@ -21,10 +22,17 @@ export const clusterSecret = (hasTls = false): string => drawClusterSecret(nodeR
  * OBS_LOG_* or OBS_TENANT_*.
  */
 export async function startServer(options: StartOptions): Promise<RunningServer | null> {
-  const server = await import('./compose.ts');
-  // Node would write the cache only on a clean exit. The write blocks, so it comes before any lease is held.
-  flushCompileCache();
-  return server.startServer(options);
+  const { lockEarly } = await import('./directory/directory-lock.ts');
+  const lock = lockEarly(options.config.dataDirectory, nodeClock);
+  try {
+    const server = await import('./compose.ts');
+    // Node would write the cache only on a clean exit. The write blocks, so it precedes every lease.
+    flushCompileCache();
+    return await server.startServer({ ...options, lock });
+  } catch (error) {
+    lock?.close();
+    throw error;
+  }
 }
 
 /** Makes a new data directory a cluster of one server. Throws OBS_SERVER_DIRECTORY_*, OBS_CLUSTER_*. */

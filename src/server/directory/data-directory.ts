@@ -23,7 +23,7 @@ import {
 import { parseJson } from '../../codec/json-bytes.ts';
 import type { Disk } from '../../platform/disk.ts';
 import type { Random } from '../../platform/random.ts';
-import { type DirectoryLock, takeLock } from './directory-lock.ts';
+import { type DirectoryLock, serverLockName, takeLock } from './directory-lock.ts';
 import { entriesOf, makeDirectory, makePrivate, unwritable } from './private-directory.ts';
 
 /** Version 2 added the node id. */
@@ -87,13 +87,14 @@ const leftOfFirstStart: ReadonlySet<string> = new Set([
 /**
  * Opens (or makes) the data directory. Throws OBS_SERVER_DIRECTORY_UNWRITABLE, OBS_SERVER_DIRECTORY_FOREIGN,
  * OBS_SERVER_DIRECTORY_LOCKED, OBS_SERVER_FORMAT_NEWER, OBS_SERVER_DEFAULTS_NEWER, OBS_CLUSTER_*.
+ * `held`: its lock, if the caller has taken it.
  */
 export async function openDataDirectory(
   path: string,
   disk: Disk,
   random: Random,
   nowMs: number,
-  purpose: 'serve' | 'recover' = 'serve',
+  { purpose = 'serve', held }: { purpose?: 'serve' | 'recover'; held?: DirectoryLock | undefined } = {},
 ): Promise<DataDirectory> {
   attempt(path, () => makeDirectory(path));
   const siteFile = join(path, 'site.json');
@@ -108,7 +109,7 @@ export async function openDataDirectory(
   }
   // Permissions are changed only once the directory is known to be ours.
   attempt(path, () => makePrivate(path));
-  const lock = lockDirectory(path);
+  const lock = held ?? lockDirectory(path);
   try {
     let site = await readOrMakeSite(path, siteFile, disk, random, nowMs);
     const clusterFile = join(path, 'cluster.json');
@@ -220,7 +221,7 @@ function attempt<Result>(path: string, change: () => Result): Result {
 }
 
 function lockDirectory(path: string): DirectoryLock {
-  const lock = attempt(path, () => takeLock(join(path, 'server.lock')));
+  const lock = attempt(path, () => takeLock(join(path, serverLockName)));
   if (lock === null) throw new ObError('OBS_SERVER_DIRECTORY_LOCKED', { path, pid: pidOf(path) });
   return lock;
 }

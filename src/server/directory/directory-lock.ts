@@ -1,9 +1,34 @@
 /** An exclusive file lock, taken through SQLite, that the kernel releases however the process exits. */
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
 import Database from 'better-sqlite3';
+import type { MonoMs } from '../../base/scalars.ts';
+import type { Clock } from '../../platform/clock.ts';
 import { requireSupportedPlatform } from '../process/platform-check.ts';
+
+export const serverLockName = 'server.lock';
 
 export interface DirectoryLock {
   close(): void;
+}
+
+export interface EarlyLock extends DirectoryLock {
+  /** No other server has run in the directory since then. */
+  readonly since: MonoMs;
+}
+
+/**
+ * Locks a data directory that a server has used before, so that the silence after a restart (E4) passes while
+ * the program loads. Returns undefined on any failure: opening the directory tries again, and reports it.
+ */
+export function lockEarly(directory: string, clock: Clock): EarlyLock | undefined {
+  const path = join(directory, serverLockName);
+  try {
+    const lock = existsSync(path) ? takeLock(path) : null;
+    return lock === null ? undefined : { since: clock.now(), close: () => lock.close() };
+  } catch {
+    return undefined;
+  }
 }
 
 /**

@@ -89,7 +89,11 @@ export class Survivor implements Disposable {
     const path = config.dataDirectory;
     if (!existsSync(join(path, isExport ? 'site.json' : 'cluster.json')))
       throw refusal(`${path} belongs to no cluster`, 'Use the configuration of a surviving cluster member');
-    return new Survivor(config, ports, await openDataDirectory(path, ports.disk, ports.random, 0, 'recover'));
+    return new Survivor(
+      config,
+      ports,
+      await openDataDirectory(path, ports.disk, ports.random, 0, { purpose: 'recover' }),
+    );
   }
 
   [Symbol.dispose](): void {

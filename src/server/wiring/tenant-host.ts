@@ -90,7 +90,7 @@ export function createHost(
 
 function clusterPorts(
   parts: Components,
-  { config, host }: TenantComponentsOptions,
+  { config, host, lockedAt }: TenantComponentsOptions,
   links: NodeLinks,
   ceiling: LeaseCeiling,
 ): ClusterPorts {
@@ -112,7 +112,7 @@ function clusterPorts(
       timing,
       logger,
     }),
-    lastClose: { at: clock.now() },
+    lastClose: { at: lockedAt },
     polls: new PollScheduler(clock),
     closedEnds: new ClosedEndRequests(links, clock),
     endpointsOf: node => parts.control.node.endpointsOf(node),

@@ -9,7 +9,7 @@ import type { GroupOutcome } from '../../api/site/group-types.ts';
 import { addressText, parseAddress } from '../../base/address.ts';
 import { must } from '../../base/assert.ts';
 import { admitWaitMs } from '../../base/limits.ts';
-import { sysTenantId, wallMicros } from '../../base/scalars.ts';
+import { type MonoMs, sysTenantId, wallMicros } from '../../base/scalars.ts';
 import { type ArbitrationSettings, noArbitration } from '../../cluster/arbitration.ts';
 import type { ClusterServer } from '../../cluster/cluster-file.ts';
 import { forgetLostServers } from '../../cluster/root/lost-servers.ts';
@@ -66,6 +66,8 @@ import { templateStager } from '../sqlite/template-copy.ts';
 export interface TenantComponentsOptions {
   readonly config: ServerConfig;
   readonly directory: DataDirectory;
+  /** When this process locked the directory. */
+  readonly lockedAt: MonoMs;
   readonly settings: TenantSettings;
   readonly version: string;
   /** Null on a standalone server. */

@@ -237,6 +237,7 @@ export class Server {
     const logger = tracingLogger(line => process.isAlive && this.#surroundings.log(`${name} ${line}`));
     const startTime = clock.wall();
     const directory = await openDataDirectory(config.dataDirectory, disk, random, 0);
+    const lockedAt = clock.now();
     process.closeAtExit({ close: () => directory.release() });
     this.site.id = directory.siteId;
     // Scripts may have changed the level's keys, so all count as explicit. The site has that level too.
@@ -269,6 +270,7 @@ export class Server {
     const parts = new TenantComponents({
       config,
       directory,
+      lockedAt,
       settings: tenantSettings(config),
       version: manifest.version,
       cluster,
