@@ -13,9 +13,10 @@ beforeAll(async () => {
   const recorder = join(directory, 'recorder.cjs');
   writeFileSync(
     recorder,
-    `require('node:module').registerHooks({
+    `const { appendFileSync } = require('node:fs');
+    require('node:module').registerHooks({
       load(url, context, next) {
-        require('node:fs').appendFileSync(${JSON.stringify(loaded)}, url + '\\n');
+        appendFileSync(${JSON.stringify(loaded)}, url + '\\n');
         return next(url, context);
       },
     });`,
