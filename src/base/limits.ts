@@ -132,6 +132,10 @@ export const degradeFoldMicros = 10_000_000;
 export const apiTokensMax = 256;
 /** How long a new tenant may take to open for writes. */
 export const tenantOpenMs = 30_000;
+/** A request for a tenant raises its rank for this long, which outlasts an election and a takeover. */
+export const askedMs = 10_000;
+/** For this long after a write, a standby or an archive may still lack it. */
+export const writtenMs = 30_000;
 export const dumpFileBytesMax = 2_147_483_647;
 
 // --- root service: servers, locality, bootstrap ---

@@ -9,10 +9,11 @@
  * slow voter would otherwise start all elections at once.
  */
 import type { MonoMs, NodeId } from '../base/scalars.ts';
+import type { Rank, Urgency } from '../base/urgency.ts';
 import type { PalfMessage } from '../codec/palf-message.ts';
 import type { PalfCore } from '../palf/core.ts';
 import type { Candidate, ElectionQueue, ElectionRank } from './election-queue.ts';
-import { askedUrgentMs, supportKeptMs, writtenOwingMs, writtenUrgentMs } from './limits.ts';
+import { supportKeptMs } from './limits.ts';
 
 export interface ElectingStream extends Pick<PalfCore, 'election' | 'activity' | 'isMisplaced'> {
   now(): MonoMs;
@@ -22,13 +23,21 @@ export interface ElectingStream extends Pick<PalfCore, 'election' | 'activity' |
   seekSuccessor(): void;
 }
 
-export type Asker = 'client' | 'standby';
+/** An idle tenant's rank depends on the course of its election. */
+const electionRanks: Record<Rank, ElectionRank | undefined> = {
+  client: 'urgent',
+  guest: 'urgent',
+  unshipped: 'owing',
+  peer: 'answered',
+  owed: 'answered',
+  idle: undefined,
+};
 
 export class ElectionTurn implements Candidate {
-  /** A standby or an archive depends on this stream having a leader. */
-  #isOwing = false;
   readonly #queue: ElectionQueue;
   readonly #stream: ElectingStream;
+  readonly #urgency: Urgency;
+  readonly #unwatch: () => void;
   readonly #isAlwaysUrgent: boolean;
   /** `misplaced`: an idle leader waits for a turn in which to move to its primary zone. */
   #state: 'out' | 'waiting' | 'misplaced' | 'running' | 'settling' = 'out';
@@ -38,12 +47,12 @@ export class ElectionTurn implements Candidate {
   /** The core asks for no other timer before it has had this one. */
   #isAlarmHeld = false;
   #supported: { readonly node: NodeId; readonly at: MonoMs } | undefined;
-  #askedAt = -Infinity;
-  #writtenAt = -Infinity;
 
-  constructor(queue: ElectionQueue, stream: ElectingStream, isUrgent: boolean) {
+  constructor(queue: ElectionQueue, stream: ElectingStream, urgency: Urgency, isUrgent: boolean) {
     this.#queue = queue;
     this.#stream = stream;
+    this.#urgency = urgency;
+    this.#unwatch = urgency.watch(() => this.#promote(this.#rank));
     this.#isAlwaysUrgent = isUrgent;
   }
 
@@ -127,20 +136,13 @@ export class ElectionTurn implements Candidate {
   }
 
   /** The log grows. What the stream costs from here on is not recovery. */
-  onWrite(now: MonoMs): void {
-    this.#writtenAt = now;
+  onWrite(): void {
     if (this.#state === 'settling') this.leave();
   }
 
-  /** A client's request is remembered, since the leader's lease may not have expired yet. */
-  want(asker: Asker): void {
-    if (asker === 'client') this.#askedAt = this.#stream.now();
-    this.#promote('answered');
-  }
-
-  setOwing(isOwing: boolean): void {
-    this.#isOwing = isOwing;
-    this.#promote(this.#rank);
+  close(): void {
+    this.#unwatch();
+    this.leave();
   }
 
   leave(): void {
@@ -172,10 +174,6 @@ export class ElectionTurn implements Candidate {
   }
 
   #rankOr(rank: ElectionRank): ElectionRank {
-    const now = this.#stream.now();
-    const idleMs = now - this.#writtenAt;
-    if (this.#isAlwaysUrgent || now - this.#askedAt < askedUrgentMs || idleMs < writtenUrgentMs)
-      return 'urgent';
-    return this.#isOwing || idleMs < writtenOwingMs ? 'owing' : rank;
+    return this.#isAlwaysUrgent ? 'urgent' : (electionRanks[this.#urgency.rank] ?? rank);
   }
 }

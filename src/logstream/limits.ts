@@ -65,11 +65,6 @@ export const settlingLeasesSlow = 2;
 export const settlingLeasesMax = 6;
 /** After a voter has supported one candidate, it ignores the first pre-vote of another for this long. */
 export const supportKeptMs = 100;
-/** A stream's election is urgent for this long after a client's request, and after a write. */
-export const askedUrgentMs = 10_000;
-export const writtenUrgentMs = 3_000;
-/** For this long after a write, a standby or an archive may still lack it. */
-export const writtenOwingMs = 30_000;
 
 // --- arbiter ---
 /** Bytes of changes in one durable write of an arbiter's journal. */

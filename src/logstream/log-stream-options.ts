@@ -10,6 +10,7 @@ import {
   type ProposalId,
   scn,
 } from '../base/scalars.ts';
+import type { Urgency } from '../base/urgency.ts';
 import type { PalfSettings } from '../palf/settings.ts';
 import type { PalfView } from '../palf/view.ts';
 import type { Clock } from '../platform/clock.ts';
@@ -88,6 +89,8 @@ export interface LogStreamOptions {
   readonly late?: LateOpen | undefined;
   /** All log streams of a process must share one, and each updates it when it closes. */
   readonly lastClose?: LastClose | undefined;
+  /** The stream notes its writes there, and its elections wait by its rank. By default it has its own. */
+  readonly urgency?: Urgency | undefined;
   /** The open file and the caches are released after this long without a write. The default is never. */
   readonly releaseAfterMs?: number;
   /** The membership of a new log. The default is this node alone. */

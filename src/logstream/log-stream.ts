@@ -26,6 +26,7 @@ import type {
   ReplicatedLog,
 } from '../base/log-access.ts';
 import { type Lsn, lsn, type MonoMs, type NodeId, type Scn, type WallMicros } from '../base/scalars.ts';
+import { type Demand, Urgency } from '../base/urgency.ts';
 import { decodeChunk, isProblem } from '../codec/clog.ts';
 import { replicasOf } from '../codec/config-record.ts';
 import { PalfCore } from '../palf/core.ts';
@@ -38,7 +39,6 @@ import { type Logger, silentLogger } from '../platform/logger.ts';
 import { ClosedScn } from './closed-scn.ts';
 import { CommitWaiters } from './commit-waiters.ts';
 import { CoreCalls } from './core-calls.ts';
-import type { Asker } from './election-turn.ts';
 import { committedListenersMax, committedWaitersMax, logHoldsMax, readBytesMax } from './limits.ts';
 import { LogFiles } from './log-files.ts';
 import { LogRoom } from './log-room.ts';
@@ -67,6 +67,7 @@ interface Parts {
 export class LogStream implements LogAccess, ReplicatedLog {
   readonly #options: LogStreamOptions;
   readonly #self: NodeId;
+  readonly urgency: Urgency;
   readonly #driver: StreamDriver;
   readonly #files: LogFiles;
   readonly #repair: RangeRepair | null;
@@ -165,6 +166,7 @@ export class LogStream implements LogAccess, ReplicatedLog {
       onFailed: error => this.#driver.fail(error),
       logger: this.#logger,
     });
+    this.urgency = options.urgency ?? new Urgency(clock);
     this.#driver = new StreamDriver({
       core: new PalfCore({
         ...palfSettingsDefault,
@@ -179,6 +181,7 @@ export class LogStream implements LogAccess, ReplicatedLog {
       endRecord: options.durableEnds?.of(options.directory),
       peers: net === undefined || net === null || key === undefined ? null : { net, key },
       services,
+      urgency: this.urgency,
       releaseAfterMs: options.releaseAfterMs,
       events: {
         committed: end => this.#onCommitted(end),
@@ -312,18 +315,10 @@ export class LogStream implements LogAccess, ReplicatedLog {
     return this.#driver.turn?.isDormant === true;
   }
 
-  /**
-   * If the stream needs an election, a client's request starts it at once. Standbys request all streams
-   * together, so their requests only get priority.
-   */
-  want(asker: Asker = 'client'): void {
-    this.#driver.turn?.want(asker);
-    if (asker === 'client' && this.isCutOff) this.stir();
-  }
-
-  /** A stream with unshipped log or synchronous protection is elected before all idle ones. */
-  setOwing(isOwing: boolean): void {
-    this.#driver.turn?.setOwing(isOwing);
+  /** Raises the tenant's rank. For a client, a leader that is cut off also looks for its followers. */
+  want(demand: Demand = 'client'): void {
+    this.urgency.ask(demand);
+    if ((demand === 'client' || demand === 'guest') && this.isCutOff) this.stir();
   }
 
   // --- appending ---

@@ -17,6 +17,9 @@ import {
   type NodeId,
   sysTenantId,
 } from '../base/scalars.ts';
+import type { Urgency } from '../base/urgency.ts';
+import { groupHeaderBytes } from '../codec/clog.ts';
+import { entryHeadBytesMax } from '../codec/clog-entry.ts';
 import type { ClosedGroup } from '../codec/group-builder.ts';
 import { type Lane, laneOf, type PalfMessage } from '../codec/palf-message.ts';
 import { decodePalfMessage, encodePalfMessage } from '../codec/palf-message-codec.ts';
@@ -46,6 +49,10 @@ const routineEvents = new Set(['candidate', 'config', 'leader', 'access-mode']);
 
 type Effect<K extends PalfEffect['kind']> = Extract<PalfEffect, { kind: K }>;
 
+/** False for a group with only the empty entry that begins a term or keeps a standby's SCN current. */
+const hasContent = ({ start, end, groups }: Effect<'appendLog'>): boolean =>
+  end.lsn - start.lsn > groups.length * (groupHeaderBytes + entryHeadBytesMax);
+
 interface DriverEvents {
   readonly committed: (end: LogPosition) => void;
   readonly replied: (reply: PalfReply) => void;
@@ -68,6 +75,7 @@ export interface DriverOptions {
   /** Null if there are no other members. */
   readonly peers: { readonly net: MemberNet; readonly key: StreamKey } | null;
   readonly services: StreamServices | undefined;
+  readonly urgency: Urgency;
   readonly releaseAfterMs: number | undefined;
   readonly events: DriverEvents;
   readonly logger: Logger;
@@ -131,7 +139,12 @@ export class StreamDriver {
       this.rest = rest;
       this.#notices = new CommitNotices(clock, services.busy, notice => this.#transmit(notice, 'log'));
       // Every other tenant needs the sys tenant to open.
-      this.turn = new ElectionTurn(services.elections, stream, peers.key.tenantId === sysTenantId);
+      this.turn = new ElectionTurn(
+        services.elections,
+        stream,
+        options.urgency,
+        peers.key.tenantId === sysTenantId,
+      );
     }
     const { turn } = this;
     this.#ring = turn === undefined ? wake : () => turn.onAlarm();
@@ -249,7 +262,7 @@ export class StreamDriver {
     this.#notices?.stop();
     this.#pushes?.stop();
     this.rest?.stop();
-    this.turn?.leave();
+    this.turn?.close();
   }
 
   /** A listener may step the core while effects are running. The new effects are queued after these. */
@@ -276,7 +289,8 @@ export class StreamDriver {
     if (this.#hasFailed) return;
     switch (effect.kind) {
       case 'appendLog':
-        this.turn?.onWrite(this.#steppedAt);
+        this.turn?.onWrite();
+        if (hasContent(effect)) this.#options.urgency.noteWrite(this.#steppedAt);
         void this.#appendLog(effect);
         return;
       case 'persistMeta':

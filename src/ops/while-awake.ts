@@ -38,6 +38,7 @@ export function wakeGate(host: TenantHost, registry: TenantRegistry): WhileAwake
       throw registry.absence(name) ?? new ObError('OBS_SERVER_NO_SUCH_TENANT', { tenant: name });
     const end = tenant.beginOperation();
     try {
+      await tenant.whenAwake(demand);
       await reach(host, tenant, stage);
       if (stage !== 'elected') tenant.lead();
       return await work(tenant);
@@ -50,13 +51,12 @@ export function wakeGate(host: TenantHost, registry: TenantRegistry): WhileAwake
 async function reach(host: TenantHost, tenant: UserTenant, stage: WakeStage): Promise<void> {
   const { replica, record } = tenant;
   const { waits } = replica;
-  await tenant.whenAwake();
-  const { wasJustWoken } = tenant;
+  const isWaking = (tenant.wake?.stage ?? null) !== null;
   await waits.until(
     tenantOpenMs,
     () => tenant.leadership !== null || !replica.leads || replica.problem !== null,
   );
-  if (stage === 'elected' || stage === 'leading' || !wasJustWoken) return;
+  if (stage === 'elected' || stage === 'leading' || !isWaking) return;
 
   const leader = tenant.lead();
   await waits.until(tenantOpenMs, () => leader.isClosed || replica.problem !== null || hasTakenRole(leader));

@@ -39,11 +39,11 @@ import type { ColdStanding } from './cold/report.ts';
 import type { GroupClock } from './group/group-clock.ts';
 import type { RetryQueue } from './leader/retry-queue.ts';
 import type { PollScheduler } from './follower/poll-scheduler.ts';
+import type { Pressure } from './pressure.ts';
 import type { SiteLease } from './sites/site-lease.ts';
 import type { SiteNames } from './sites/site-names.ts';
 import type { SiteSightings } from './sites/site-sightings.ts';
 import type { SourceContacts } from './sites/source-contacts.ts';
-import type { CallDelays } from '../sys/call-delays.ts';
 
 /** The running configuration. Read a value when it is needed, since a reload may change it. */
 export interface TenantSettings {
@@ -140,8 +140,8 @@ export interface ReplicaHost {
   readonly returns: TaskLimiter;
   readonly forkCopies: TaskLimiter;
   readonly load: LoadShedder;
+  readonly pressure: Pressure;
   readonly checkLogins: LoginLimiter;
-  readonly sysDelays: CallDelays;
   readonly roleRetries: RetryQueue;
   /** Shared by all role managers, because an outage of `sys` gives thousands of them the same failure. */
   readonly roleFailures: FailureLog;

@@ -27,8 +27,8 @@ export const followerScnsMax = 2_000;
 export const contactsSaveMs = 10_000;
 export const contactsSaveMsPerTenant = 20;
 /**
- * Log that an archive or a standby lacks for this long counts as unshipped. Below `writtenOwingMs`, which
- * covers the time until then.
+ * Log that an archive or a standby lacks for this long counts as unshipped. Below `writtenMs`, which covers
+ * the time until then.
  */
 export const shippingWaitMs = 5_000;
 /** Polls in flight from this server to one other. */
@@ -107,30 +107,27 @@ export const sweptReplicas = 50;
 /** Leaderships that one server begins at once, and leaders that it returns to their primary zone at once. */
 export const takeoversAtOnceMax = 64;
 export const returnsAtOnceMax = 16;
-/** A server with more replicas than this avoids leading any until it has opened all. */
+/** With more replicas than this, a member of a cluster, or a single server, listens before it opens them. */
 export const quickStartReplicasMax = 8;
-/** A server with more replicas than this opens them on demand, after it has started to listen. */
 export const eagerReplicasMax = 64;
-/** Replicas that a server opens at once: before it listens, and for other servers. */
-export const openingsAtOnce = { start: 8, peer: 4 } as const;
-/** A server begins a client's wake at once while fewer than the minimum run, and never beyond the maximum. */
-export const clientWakesMin = 4;
-export const clientWakesMax = 16;
-/** Between those, it begins one at this interval. */
-export const extraWakeMs = { calm: 25, busy: 2_000 } as const;
+/** Wakes for clients that a server runs at once, including those that hold no slot. */
+export const clientWakesMax = 64;
+/** Replicas that a server opens at once before it listens, or for other servers. */
+export const openingsAtOnce = 8;
+/** The wakes that each lane of `open-queue.ts` runs at once without delay, by the server's pressure. */
+export const wakeSlots = {
+  clients: { calm: 4, busy: 4, behind: 4 },
+  guests: { calm: 16, busy: 4, behind: 1 },
+  background: { calm: 1, busy: 1, behind: 0 },
+} as const;
+/** A lane that has begun no wake for this long begins one more, up to the maximum. */
+export const extraWakeMs = { calm: 25, busy: 2_000, behind: 5_000 } as const;
+export const wakeSlotsMax = 16;
 /** The time limit of one stage of a wake, and of all stages after its queue. */
 export const wakeStageMs = 5_000;
 export const wakeMsMax = 60_000;
 /** A wait for a replica also tests its condition this often, because a lease ends without an event. */
 export const waitRecheckMs = 250;
-/** An open that takes longer than this no longer counts towards `openingsAtOnce`. */
-export const openTurnMsMax = 1_000;
-/** A server that cannot keep up begins to open one replica that nobody waits for at this interval. */
-export const strainedOpenGapMs = 5_000;
-/** The same while calls to `sys` are slow. It is finite, so that replicas open even if that never ends. */
-export const slowSysOpenGapMs = 60_000;
-/** The pause after a background open: this multiple of its duration, and at least this long. */
-export const backgroundOpenPause = { factor: 2, msMin: 10 } as const;
 /**
  * A replica counts as in use before a restart if it was written this shortly before the server's last write.
  * This exceeds the minute for which the archive may lack log with the settings of `init`.
@@ -138,14 +135,8 @@ export const backgroundOpenPause = { factor: 2, msMin: 10 } as const;
 export const inUseBeforeStartMs = 75_000;
 /** Replica directories that a starting server reads at once. */
 export const startFileReadsMax = 16;
-/** A tenant's takeover and restart check go first for this long after a request for it. */
-export const wantedMs = 10_000;
-/**
- * Interval between the retries of a server's role managers, and how long a tenant that was asked for is
- * exempt.
- */
+/** Interval between the retries of a server's role managers. */
 export const roleRetryGapMs = 20;
-export const roleRetryHurryMs = 3_000;
 /** The interval at which a site renews its lease for automatic failover, and a server its share of it. */
 export const siteLeaseRenewMs = (thresholdMs: number): number => Math.min(1_000, thresholdMs / 20);
 /** The same for a server that lacks the lease, and the time limit of its request. */
@@ -158,8 +149,6 @@ export const waiverCallMs = 10_000;
 export const replayPauseMsMax = 250;
 /** Changed pages that are remembered for a columnstore. Beyond this it compares all pages. */
 export const watchedPagesMax = 1_048_576;
-/** A cold tenant that does not serve this long after its replica opened needs attention. */
-export const wakingMsMax = 10_000;
 /** `status` takes a restart check that has run this long for one that gets no response. */
 export const slowRestartCheckMs = 3_000;
 

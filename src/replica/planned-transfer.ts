@@ -70,7 +70,7 @@ export function followSuccessors(
     if (isRunning) return;
     isRunning = true;
     const transfer = async (): Promise<void> => {
-      if (mayStay && host.sysDelays.isSlow) return;
+      if (mayStay && host.pressure.sysCalls.isSlow) return;
       await transferAfterWrites(replica, node, host, { isOptional: true });
     };
     host.returns

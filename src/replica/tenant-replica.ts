@@ -12,7 +12,7 @@ import type { ReplicaFailure } from '../api/tenant-types.ts';
 import { isObError, isSurvivable, ObError } from '../base/errors.ts';
 import type { LogHold } from '../base/log-access.ts';
 import { type LogStreamId, type Lsn, lsn, type NodeId } from '../base/scalars.ts';
-import type { Asker } from '../logstream/election-turn.ts';
+import { Urgency } from '../base/urgency.ts';
 import type { LogStream } from '../logstream/log-stream.ts';
 import type { RoleChange } from '../logstream/log-stream-options.ts';
 import type { FollowerApply } from '../standby/follower-apply.ts';
@@ -22,7 +22,7 @@ import { Admission } from './admission.ts';
 import type { ReplicaHost } from './host.ts';
 import { askLastServed, type Guidance, type LeaderPolicy, LeaderPoll } from './follower/leader-poll.ts';
 import { type Leadership, LeaderTerm, type Led } from './leader-term.ts';
-import { heardLeaderMs, wantedMs } from './limits.ts';
+import { heardLeaderMs } from './limits.ts';
 import { ageMs, type Moment, momentOf } from './moment.ts';
 import { LogRecycler } from './storage/log-recycler.ts';
 import type { ReplayTap } from './storage/replay-tap.ts';
@@ -44,6 +44,7 @@ export interface ReplicaOptions {
   readonly tenant: ReplicaIdentity;
   readonly stream: LogStreamId;
   readonly birth?: ReplicaBirth;
+  readonly urgency?: Urgency | undefined;
   /** A follower's apply delay. By default a follower applies nothing until its leader reports the delay. */
   readonly delayMs?: number;
   /** Archives and standbys may need the log, so the replica keeps it all until their positions are known. */
@@ -54,6 +55,7 @@ export interface ReplicaOptions {
 
 export class TenantReplica {
   readonly tenant: ReplicaIdentity;
+  readonly urgency: Urgency;
   readonly apply: FollowerApply;
   readonly tap: ReplayTap;
   readonly scns: ReplicaScns;
@@ -77,14 +79,15 @@ export class TenantReplica {
   #changes: Promise<void> = Promise.resolve();
   #isChanging = false;
   #isDirty = false;
-  #isTakingOver = false;
+  /** Set during a takeover. */
+  #endRecovery: (() => void) | undefined;
   #closed = false;
-  #wantedUntil = Number.NEGATIVE_INFINITY;
 
   private constructor(options: ReplicaOptions) {
     const { host, tenant } = options;
     this.#options = options;
     this.tenant = tenant;
+    this.urgency = options.urgency ?? new Urgency(host.clock);
     this.waits = new ReplicaWaits(host.clock);
     this.recycler = new LogRecycler(this, host);
     this.#engine = new ReplicaEngine(this, options, {
@@ -134,6 +137,7 @@ export class TenantReplica {
     try {
       const log = await openReplicaLog(options.host, options.tenant, options.stream, {
         ...(options.birth === undefined ? {} : { birth: options.birth }),
+        urgency: replica.urgency,
         onRole: change => replica.#roleChanged(change),
         ...(options.stream === userLogStream ? { onSuccessor: followSuccessors(replica, options.host) } : {}),
         onRebuild: need => {
@@ -218,19 +222,6 @@ export class TenantReplica {
     return this.#recovery.damagesFound;
   }
 
-  /**
-   * True if a client or an operator recently requested the tenant. This outlasts an election, so that the
-   * takeover also gets priority.
-   */
-  get isWanted(): boolean {
-    return this.#options.host.clock.now() < this.#wantedUntil;
-  }
-
-  want(asker: Asker): void {
-    if (asker === 'client') this.#wantedUntil = this.#options.host.clock.now() + wantedMs;
-    this.log.want(asker);
-  }
-
   /** Sets the election priority. A damaged replica ranks behind all others. */
   setPriority(priority: number): void {
     this.#recovery.setPriority(priority);
@@ -282,6 +273,8 @@ export class TenantReplica {
 
   /** Call after a change of the leadership or the role. Followers and local waiters then look again. */
   policyMayChange(): void {
+    const { leadership } = this;
+    if (leadership !== null) this.urgency.setOwing(leadership.owes === true);
     this.waits.changed();
     this.#leaderPoll?.touch();
     this.#reviewTakeover();
@@ -362,6 +355,7 @@ export class TenantReplica {
     this.#holdLog();
     this.#leaderPoll?.close();
     this.#term?.end();
+    this.#endRecovery?.();
     await this.#changes;
     await this.#led?.leadership.close();
     this.#led = null;
@@ -380,6 +374,7 @@ export class TenantReplica {
       if (this.#term === null) return;
       this.#term.end();
       this.#term = null;
+      this.#endRecovery?.();
       this.#engine.current?.leadershipEnded();
     }
     this.#holdLog();
@@ -388,13 +383,16 @@ export class TenantReplica {
 
   /** The log stays awake during a takeover, and so keeps its turn in the election queue. */
   #setTakingOver(isRunning: boolean): void {
-    this.#isTakingOver = isRunning;
+    this.#endRecovery?.();
+    const { pressure } = this.#options.host;
+    this.#endRecovery = isRunning && !this.#closed ? pressure.beginRecovery(this.urgency) : undefined;
     this.#log?.inform({ kind: 'takeover', isRunning });
   }
 
   #reviewTakeover(): void {
     const { leadership } = this;
-    if (!this.#isTakingOver || leadership === null || (leadership.isOpening && !leadership.serves)) return;
+    if (this.#endRecovery === undefined || leadership === null) return;
+    if (leadership.isOpening && !leadership.serves) return;
     // Otherwise the next sweep would find a new policy, and wake the followers again.
     this.#leaderPoll?.notePolicy(this.#policy());
     this.#setTakingOver(false);
@@ -406,7 +404,7 @@ export class TenantReplica {
     if (serves) this.#noteServed(asked);
     // A leader has its own, newer settings.
     if (this.#term !== null) return;
-    this.log.setOwing(owes);
+    this.urgency.setOwing(owes);
     this.apply.limit.set(applyBound ?? null);
     this.apply.setDelay(delayMs);
     this.#releaseLog();

@@ -4,7 +4,7 @@
  */
 import { ObError } from '../base/errors.ts';
 import { tenantOpenMs } from '../base/limits.ts';
-import type { Asker } from '../logstream/election-turn.ts';
+import type { Demand, Urgency } from '../base/urgency.ts';
 import type { LogStream } from '../logstream/log-stream.ts';
 import { isUnfinished } from '../role/row.ts';
 import type { StoredTenant } from '../sys/sys-store.ts';
@@ -12,9 +12,7 @@ import type { TenantEngine } from '../tenant/engine.ts';
 import { stillMsMax } from './cold/limits.ts';
 import type { TenantHost } from './host.ts';
 import { TenantLeader } from './leader/tenant-leader.ts';
-import { askerOf } from './lifecycle/open-queue.ts';
 import { Wake } from './lifecycle/wake.ts';
-import { wakeMsMax, wakingMsMax } from './limits.ts';
 import { ForkState } from './rejoin/fork-state.ts';
 import type { ReplicaFile } from './storage/replica-file.ts';
 import { type ReplicaBirth, userLogStream } from './storage/replica-log.ts';
@@ -27,16 +25,8 @@ export class UserTenant {
   staysWarm: string | null = null;
   readonly #host: TenantHost;
   readonly #forkState: ForkState;
-  /** The replica was dormant, and no request has waited for it since. */
-  #isNew = false;
+  /** Null for a replica that was created or reopened by a command, until it has to wake. */
   #wake: Wake | null = null;
-  /** When a request last found it new or dormant. */
-  #wokenAt = Number.NEGATIVE_INFINITY;
-  /** When it opened on demand or in its turn. A cold replica counts as dormant here. */
-  #dormantUntil = Number.NEGATIVE_INFINITY;
-  #coldUntil = Number.NEGATIVE_INFINITY;
-  #coldLogins: string | undefined;
-  #cooledAt = Number.NEGATIVE_INFINITY;
   #closed = false;
   #usedAt: number;
   #usedEnd = -1;
@@ -62,6 +52,7 @@ export class UserTenant {
     host: TenantHost,
     record: StoredTenant,
     birth?: ReplicaBirth & Pick<ReplicaFile, 'cold'>,
+    urgency?: Urgency,
   ): Promise<UserTenant> {
     // A standalone server has no remote leader to report the delay.
     const delayMs = host.cluster === null ? await delayOf(host, record) : null;
@@ -71,6 +62,7 @@ export class UserTenant {
       tenant: record,
       stream: userLogStream,
       isArchived: true,
+      urgency,
       ...(birth === undefined ? {} : { birth }),
       ...(delayMs === null ? {} : { delayMs }),
       lead: (led, term) => {
@@ -78,22 +70,12 @@ export class UserTenant {
           term.mustLast();
           return TenantLeader.begin({ host, record, replica: led, term, forkState });
         };
-        const leading = host.takeovers.run(begin, record.id);
-        // An open database has had clients or writes lately.
-        if (led.isWanted || (led.hasEngine && !led.engine.state().isSuspended))
-          host.takeovers.hurry(record.id);
-        return leading;
+        return host.takeovers.run(begin, led.urgency);
       },
     });
     forkState.start();
     const userTenant = new UserTenant(host, record, replica, forkState);
-    userTenant.#isNew = birth?.late !== undefined;
-    if (userTenant.#isNew) userTenant.#dormantUntil = host.clock.now();
-    if (birth?.cold !== undefined) {
-      userTenant.#coldUntil = host.clock.now();
-      userTenant.#coldLogins = birth.cold.logins;
-      userTenant.#visitedAt = Number.NEGATIVE_INFINITY;
-    }
+    if (birth?.cold !== undefined) userTenant.#visitedAt = Number.NEGATIVE_INFINITY;
     return userTenant;
   }
 
@@ -119,54 +101,23 @@ export class UserTenant {
     const { name } = this.record;
     if (this.replica.leads)
       throw (
-        this.replica.problem ?? new ObError('OBS_SERVER_TENANT_BUSY', { tenant: name }, this.#wakeFailure)
+        this.replica.problem ?? new ObError('OBS_SERVER_TENANT_BUSY', { tenant: name }, this.#wake?.failure)
       );
     const { leader, noRoom } = this.log.state();
     const error = leadsElsewhere(this.#host, name, leader);
-    const cause = this.replica.problem?.message ?? noRoom ?? this.#wakeFailure?.message ?? null;
+    const cause = this.replica.problem?.message ?? noRoom ?? this.#wake?.failure?.message ?? null;
     if (leader !== null || cause === null) throw error;
     throw new ObError(error.code, { ...error.details, cause });
   }
 
-  /** The replica is or was dormant, and has no leader yet. */
+  /** It has no leader yet, and may only be waiting for its turn. */
   get isWaking(): boolean {
-    return this.log.isDormant || (this.#isNew && this.log.state().leader === null);
+    return this.log.isDormant || (this.#wake?.stage === 'electing' && this.#wake.isUnderWay);
   }
 
-  /** It was cold so recently that it may not have a leader or its source yet, and nothing has failed. */
-  get wasJustCold(): boolean {
-    return this.#host.clock.now() - this.#coldUntil <= wakingMsMax && this.replica.problem === null;
-  }
-
-  /**
-   * It was cold or dormant, and leads, but still takes its role or runs its restart check. Nothing has
-   * failed. It has no wake of its own if another member's messages have opened it.
-   */
-  get isOpeningAfterWake(): boolean {
-    const { leadership } = this;
-    if (!this.#mayBeWaking || !this.replica.leads || this.replica.problem !== null) return false;
-    if (leadership === null) return true;
-    return (leadership.isTakingRole || leadership.isOpening) && !leadership.local.writable;
-  }
-
-  get #mayBeWaking(): boolean {
-    return this.#host.clock.now() - this.#dormantUntil <= wakeMsMax;
-  }
-
-  /** `Dormancy.logins`, for as long as a wake may take. Its users may change once it serves. */
-  get coldLogins(): string | undefined {
-    return this.#mayBeWaking ? this.#coldLogins : undefined;
-  }
-
-  /** The latest wake, which may have ended. */
+  /** The latest wake, which may be over. */
   get wake(): Wake | null {
     return this.#wake;
-  }
-
-  /** Why a wake that a recent request waited for has failed. */
-  get #wakeFailure(): ObError | undefined {
-    const outcome = this.#wake?.outcome;
-    return outcome instanceof ObError && this.wasJustWoken ? outcome : undefined;
   }
 
   /**
@@ -204,48 +155,36 @@ export class UserTenant {
 
   /** Its standby is about to close. If a request interrupts the cooling, the standby must wake again. */
   noteCooling(): void {
-    this.#cooledAt = this.#host.clock.now();
+    this.follow(new Wake(this.#host, this.record.name, this.replica.urgency));
   }
 
-  /** A request has recently found it dormant or cooling, so its standbys may not have reconnected. */
-  get wasJustWoken(): boolean {
-    return this.#host.clock.now() - Math.max(this.#wokenAt, this.#cooledAt) <= tenantOpenMs;
-  }
-
-  /**
-   * The tenant is in demand: its election, its takeover and its retries do not wait behind others. Other
-   * sites may ask for all tenants together, so their requests only go before the tenants that nobody asks
-   * for.
-   */
-  want(asker: Asker = 'client'): void {
+  /** Raises the tenant's rank in every queue, and keeps it warm. */
+  want(demand: Demand = 'client'): void {
     this.#usedAt = this.#host.clock.now();
-    if (this.leadership === null && this.replica.leads) this.#host.takeovers.hurry(this.record.id);
-    if (asker === 'client') this.leadership?.want();
-    this.replica.want(asker);
+    this.#wake?.want(demand);
+    this.log.want(demand);
   }
 
   /** Takes over the wake for which the replica was opened. */
-  continueWake(wake: Wake): void {
+  follow(wake: Wake): void {
+    this.#wake?.end(this.replica.leads ? 'leading' : 'following');
     this.#wake = wake;
-    this.want(askerOf(wake.demand));
     wake.follow(this.replica);
   }
 
   /**
    * Wants the tenant, and waits for the end of its wake: a request would otherwise be refused, or be checked
-   * against the users of the last checkpoint. Requests share one wake, and do not wait out a longer outage.
+   * against the users of the last checkpoint.
    */
-  async whenAwake(): Promise<void> {
-    const now = this.#host.clock.now();
-    const needsWake = (this.#isNew || this.log.isDormant) && now - this.#wokenAt > tenantOpenMs;
-    this.#isNew = false;
-    if (needsWake) this.#wokenAt = now;
-    if (needsWake && this.#wake?.outcome !== null)
-      this.continueWake(new Wake(this.#host, this.record.name, 'client'));
-    else this.want();
-    if (needsWake) this.#wake?.renew();
-    this.#wake?.want('client');
-    await this.#wake?.ended;
+  async whenAwake(demand: Demand = 'client'): Promise<void> {
+    const last = this.#wake;
+    if (last?.isSpentFor(this.replica) ?? this.log.isDormant) {
+      const wake = new Wake(this.#host, this.record.name, this.replica.urgency);
+      if (last?.failure !== undefined) Object.assign(wake, { wasCold: last.wasCold, logins: last.logins });
+      this.follow(wake);
+    }
+    this.want(demand);
+    await this.#wake?.wait();
   }
 
   /** Waits for a leader term that is starting here. If there is none, it throws the same errors as `lead`. */

@@ -51,7 +51,7 @@ export function sqlDirectory(parts: Parts): TenantDirectory {
       },
       // During a failover of the site, a statement at a standby waits for its promotion.
       admit: () => replica.admit()?.then(() => demand?.wait(access.name)?.then(() => replica.admit())),
-      pace: () => (replica.tenant.name === 'sys' ? undefined : host.load.pace()),
+      pace: () => (replica.tenant.name === 'sys' ? undefined : host.pressure.pace(replica.urgency)),
       inheritedWholeDoubles() {
         const { topology } = parts.control.node;
         return topology === null ? null : inheritedRule(topology);
@@ -70,18 +70,16 @@ export function sqlDirectory(parts: Parts): TenantDirectory {
     async wake(name, isOpenSession = false) {
       // The queue of wakes paces the logins of dormant tenants, and refuses none.
       const replica = registry.replica(name);
-      const isQueued = (replica?.dormant ?? replica?.wake) !== undefined;
+      const isQueued = replica?.dormant !== undefined || replica?.wake?.outcome === null;
       if (name !== 'sys' && !isOpenSession && !isQueued) await host.load.admit('logins');
       await registry.whenAwake(name);
     },
     noteVisit: name => registry.find(name)?.noteVisit(),
     waking(name) {
       const replica = registry.replica(name);
-      // A wake ends before the restart check, and a leader that another member has woken has none.
-      if (!replica?.wake && replica?.userTenant?.isOpeningAfterWake !== true) return undefined;
-      const logins = replica.dormant?.logins ?? replica.userTenant?.coldLogins;
+      if (replica?.wake?.isUnderWay !== true) return undefined;
       const waitMsMax = hasDefaults(host.settings.defaults, '0.6') ? wakeWaitMsMax : earlierWakeWaitMsMax;
-      return { identity: replica.file.tenant.incarnation, logins, waitMsMax };
+      return { identity: replica.file.tenant.incarnation, logins: replica.wake.logins, waitMsMax };
     },
     find(name, interest = 'use') {
       if (name === 'sys') {
@@ -265,7 +263,7 @@ const waking = ({ host }: Parts, tenant: string): ObError =>
     tenant,
     why: 'it is being opened',
     isWaking: true,
-    ...(host.sysDelays.repliesLate && { isBehind: true }),
+    ...(host.pressure.sysCalls.repliesLate && { isBehind: true }),
   });
 
 /** The sys tenant has no role that changes: it is primary in its cluster, for ever. */

@@ -34,7 +34,7 @@ export interface TenantAccess {
    * Rejects with who leads.
    */
   admit(): Promise<void> | undefined;
-  /** `LoadShedder.pace`. */
+  /** `Pressure.pace`. */
   pace?(): Promise<void> | undefined;
   /** Runs a query on a columnstore replica at this site. Absent where the tenant can have none. */
   queryColumnstore?(

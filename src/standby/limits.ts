@@ -99,11 +99,6 @@ export const dormantLoginGapMs = 500;
 /** A leader calls the standbys that are not connected after this long. */
 export const standbyCallMs = { afterTakeover: 1_500, afterCommit: 10_000 } as const;
 /**
- * A standby has reconnection priority for this long after its last commit, or after a request from its
- * source, a client or an operator.
- */
-export const pullUrgentMs = 30_000;
-/**
  * A tunnel opens when this many tenants log in at one server within `tunnelIdleMs`. It is not used after
  * being idle for that long.
  */

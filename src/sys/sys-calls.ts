@@ -90,6 +90,22 @@ export type SysParameters<Method extends SysMethod> =
   Parameters<Run<Method>> extends [unknown, ...infer Rest] ? Rest : never;
 export type SysValue<Method extends SysMethod> = Awaited<ReturnType<Run<Method>>>;
 
+/** The calls that a recovery makes for one tenant, whose id is their first parameter. */
+const tenantCalls: ReadonlySet<SysMethod> = new Set([
+  'role',
+  'unitState',
+  'compareAndSet',
+  'writeJournal',
+  'readJournal',
+  'setRestoreSource',
+  'setSourceEnd',
+  'followers',
+  'rememberFollower',
+]);
+
+export const tenantOf = (method: SysMethod, [first]: readonly unknown[]): TenantId | undefined =>
+  tenantCalls.has(method) ? (first as TenantId) : undefined;
+
 export const isRepeatable = (method: SysMethod): boolean => calls[method].repeatable;
 
 /** Runs a call on a store of this process. */

@@ -8,7 +8,9 @@
  */
 import { isObError, type ObError } from '../base/errors.ts';
 import { sysCallMs, sysCallRetryMs } from '../base/limits.ts';
+import type { TenantId } from '../base/scalars.ts';
 import { TaskLimiter } from '../base/task-limiter.ts';
+import type { Urgency } from '../base/urgency.ts';
 import { type Clock, sleep } from '../platform/clock.ts';
 import type { RoleRow } from '../role/row.ts';
 import type { SecretBox } from '../rpc/secret-box.ts';
@@ -21,6 +23,7 @@ import {
   type SysValue,
   sealSysRequest,
   sysMethods,
+  tenantOf,
 } from './sys-calls.ts';
 import type { SysStore } from './sys-store.ts';
 import type { CallDelays } from './call-delays.ts';
@@ -35,6 +38,8 @@ export interface SysClientOptions {
   readonly box: SecretBox;
   readonly clock: Clock;
   readonly delays?: CallDelays;
+  /** Calls that have to wait go by their tenants' ranks. */
+  readonly urgencyOf?: (id: TenantId) => Urgency | undefined;
   /** Called when a role row change made by this server is durable. */
   readonly onRoleRow?: (before: RoleRow, after: RoleRow) => void;
 }
@@ -110,17 +115,19 @@ class SysCaller {
     parameters: SysParameters<Method>,
     deadline: number,
   ): Promise<SysValue<Method>> {
-    const { local, remote, box, clock } = this.#options;
+    const { local, remote, box, clock, urgencyOf } = this.#options;
     const store = local();
     if (store !== null) return runSysCall(store, method, parameters);
-    const body = await this.#remoteCalls.run(async () => {
+    const send = async (): Promise<unknown> => {
       // While the leader responds, time in the queue does not count. Otherwise a long queue would leave no
       // call the time to finish, and their repetitions would keep it long.
       const leftMs = Math.max(deadline, this.#respondedAt + sysCallMs) - clock.now();
       const reply = await remote(sealSysRequest(box, method, parameters), Math.max(sysCallRetryMs, leftMs));
       this.#respondedAt = clock.now();
       return reply;
-    });
+    };
+    const id = tenantOf(method, parameters);
+    const body = await this.#remoteCalls.run(send, id === undefined ? undefined : urgencyOf?.(id));
     // A method without a result is answered with null.
     return (openSysReply(box, body) ?? undefined) as SysValue<Method>;
   }

@@ -1,27 +1,24 @@
 /** What the layers above tell the election queue, on the real components under virtual time. */
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { LogStream } from '../../src/logstream/log-stream.ts';
+import { writtenMs } from '../../src/base/limits.ts';
 import { shippingWaitMs } from '../../src/replica/limits.ts';
-import { pullUrgentMs } from '../../src/standby/limits.ts';
-import { SourceServers } from '../../src/standby/network/source-servers.ts';
+import { mayLoginWait, SourceServers } from '../../src/standby/network/source-servers.ts';
 import { SimFleet } from './clusters/fleet.ts';
 
 test('followers know of unshipped log, and a takeover with nothing to do goes quiet at once and stays so', async () => {
-  const setOwing = vi.spyOn(LogStream.prototype, 'setOwing');
-  onTestFinished(() => void vi.restoreAllMocks());
   const fleet = new SimFleet();
   const { scheduler } = fleet;
-  const replicas = () => fleet.serving.map(({ parts }) => parts.registry.get('shop').replica);
+  const replicas = () => fleet.serving.map(({ parts }) => parts.registry.find('shop').replica);
   const leader = () => replicas().find(({ leadership }) => leadership?.serves === true);
   const owing = () =>
     replicas()
       .filter(({ leads }) => !leads)
-      .map(({ log }) => setOwing.mock.calls[setOwing.mock.contexts.lastIndexOf(log)]?.[0]);
+      .map(({ urgency }) => urgency.rank === 'unshipped');
   const writeAndWait = async (table: string) => {
     const session = leader().engine.openSession();
     await session.execute({ sql: `CREATE TABLE ${table} (a)`, parameters: [], rowsMax: 1 });
     await session.close();
-    await scheduler.sleep(4 * shippingWaitMs);
+    await scheduler.sleep(writtenMs + shippingWaitMs);
   };
 
   await fleet.run(async () => {
@@ -53,12 +50,11 @@ test('a new leader calls a standby that waits behind others for its login', asyn
   await fleet.run(async () => {
     await fleet.create('shop', 'zone2');
     await fleet.protect('shop');
-    await fleet.scheduler.sleep(2 * pullUrgentMs);
-    const hurried = Promise.withResolvers();
+    await fleet.scheduler.sleep(2 * writtenMs);
     const { login } = SourceServers.prototype;
-    vi.spyOn(SourceServers.prototype, 'hurry').mockImplementation(hurried.resolve);
     vi.spyOn(SourceServers.prototype, 'login').mockImplementation(async function (...parameters) {
-      await hurried.promise;
+      const [, , urgency] = parameters;
+      await fleet.scheduler.until(() => !mayLoginWait(urgency?.rank), 60_000);
       return login.apply(this, parameters);
     });
     fleet.cluster.servers[1].kill();

@@ -205,7 +205,7 @@ test.for([true, false])(
   async isLate => {
     const directory = peerDirectory({
       registry: { replica: () => undefined, find: () => ({ leadership: null, replica: {}, isWaking: true }) },
-      host: { sysDelays: { repliesLate: isLate } },
+      host: { pressure: { sysCalls: { repliesLate: isLate } } },
     });
     const { address } = await serve(testTenant(null), { directory });
     const host = hostFor(address);
@@ -213,6 +213,6 @@ test.for([true, false])(
     await expect(link.connect(routeTo(address), roleEpoch(1))).rejects.toMatchObject({
       code: 'OBS_PEER_NOT_READY',
     });
-    expect(host.sysDelays.isLateAtOtherSite).toBe(isLate);
+    expect(host.pressure.sysCalls.isLateAtOtherSite).toBe(isLate);
   },
 );

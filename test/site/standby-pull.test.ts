@@ -6,6 +6,7 @@ import { expect, test, vi } from 'vitest';
 import { addressText } from '../../src/base/address.ts';
 import { ObError } from '../../src/base/errors.ts';
 import { roleEpoch, scn, scnUnlimited } from '../../src/base/scalars.ts';
+import { Urgency } from '../../src/base/urgency.ts';
 import { TenantHandlers } from '../../src/ops/tenant-handlers.ts';
 import { silentLogger } from '../../src/platform/logger.ts';
 import { nodeRandom } from '../../src/platform/random.ts';
@@ -39,6 +40,7 @@ test('a standby that shall lead does not wait for an archive that does not answe
       tenant: 'shop',
       incarnation: 'i',
       log: new MemoryClog(),
+      urgency: new Urgency(new ManualClock()),
       apply: { setDelay: () => {}, onApplied: () => () => {} },
       source: { service: null, location, delayMs: 0 },
       sourceEnd: null,

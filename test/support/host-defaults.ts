@@ -9,12 +9,12 @@ import { silentLogger } from '../../src/platform/logger.ts';
 import { nodeRandom } from '../../src/platform/random.ts';
 import { RetryQueue } from '../../src/replica/leader/retry-queue.ts';
 import { returnsAtOnceMax, takeoversAtOnceMax } from '../../src/replica/limits.ts';
+import { Pressure } from '../../src/replica/pressure.ts';
 import { ArchiveIds } from '../../src/replica/sites/archive-ids.ts';
 import { SiteLease } from '../../src/replica/sites/site-lease.ts';
 import { SiteSightings } from '../../src/replica/sites/site-sightings.ts';
 import { LoginLimiter } from '../../src/standby/network/login-limiter.ts';
 import { SiteMoves } from '../../src/standby/site-moves.ts';
-import { CallDelays } from '../../src/sys/call-delays.ts';
 
 /** The parts that `server/compose.ts` supplies. The load shedder takes no samples, so it is never busy. */
 export function processDefaults(clock: Clock) {
@@ -56,15 +56,16 @@ export const withoutFailedStores = {
 
 /** For a server without a root service, groups, cold tenants or a catalogue. */
 export function hostDefaults(clock: Clock, onFatal: (error: unknown) => void) {
+  const process = processDefaults(clock);
   return {
-    ...processDefaults(clock),
+    ...process,
     archiveIds: withoutArchiveIds(clock),
     failedStores: withoutFailedStores,
     durableEnds: undefined,
     takeovers: new TaskLimiter(takeoversAtOnceMax),
     returns: new TaskLimiter(returnsAtOnceMax),
     forkCopies: new TaskLimiter(1),
-    sysDelays: new CallDelays(clock),
+    pressure: new Pressure(clock, process.load),
     checkLogins: new LoginLimiter(),
     roleRetries: new RetryQueue(clock),
     roleFailures: new FailureLog({ clock, logger: silentLogger }, 'role manager'),

@@ -8,6 +8,7 @@ import { blobValue, DOUBLE, type DuckDBConnection, type DuckDBInstance } from '@
 import type { UnavailableTable } from '../../api/columnstore-types.ts';
 import { isObError, messageOf, ObError } from '../../base/errors.ts';
 import { TaskLimiter } from '../../base/task-limiter.ts';
+import { Urgency } from '../../base/urgency.ts';
 import { growthFactor, interruptGraceMs, queryPollMs, runningQueriesMax } from '../limits.ts';
 import type { EncodedResult, Query } from '../messages.ts';
 import { checkQuery } from './query-check.ts';
@@ -22,7 +23,7 @@ export class QueryRunner {
   readonly #memoryBytes: number;
   readonly #unavailable: () => readonly UnavailableTable[];
   readonly #turns = new TaskLimiter(runningQueriesMax);
-  readonly #queries = new Map<number, AbortController>();
+  readonly #queries = new Map<number, { readonly abort: AbortController; readonly urgency: Urgency }>();
 
   constructor(instance: DuckDBInstance, memoryBytes: number, unavailable: () => readonly UnavailableTable[]) {
     this.#instance = instance;
@@ -31,10 +32,10 @@ export class QueryRunner {
   }
 
   async run(id: number, query: Query): Promise<EncodedResult> {
-    const abort = new AbortController();
-    this.#queries.set(id, abort);
+    const [abort, urgency] = [new AbortController(), new Urgency(performance)];
+    this.#queries.set(id, { abort, urgency });
     try {
-      return await this.#turns.run(() => this.#runWatched(query, abort), id);
+      return await this.#turns.run(() => this.#runWatched(query, abort), urgency);
     } catch (error) {
       throw abort.signal.aborted ? abort.signal.reason : this.#explained(error);
     } finally {
@@ -43,9 +44,10 @@ export class QueryRunner {
   }
 
   cancel(id: number): void {
-    this.#queries.get(id)?.abort(new ObError('OBS_SQL_INTERRUPTED'));
+    const query = this.#queries.get(id);
+    query?.abort.abort(new ObError('OBS_SQL_INTERRUPTED'));
     // It leaves the queue at the next turn, so cancelled queries do not pile up behind live ones.
-    this.#turns.hurry(id);
+    query?.urgency.ask('client');
   }
 
   async #runWatched(query: Query, abort: AbortController): Promise<EncodedResult> {

@@ -104,7 +104,6 @@ export class MemberProgress implements GroupProgress {
         node: null,
       });
     const { pull, role } = tenant.lead();
-    pull.hurry();
     if (reviews === true) await role.command({ kind: 'membership' });
     return {
       scn: tenant.record.incarnation === incarnation ? tenant.replica.scns.end.scn : scn(0),

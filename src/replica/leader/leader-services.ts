@@ -139,7 +139,7 @@ export abstract class LeaderServices {
       onChange: () => host.routeChanged(options.record.id),
     });
     this.sharedProbe = new SharedProbe(host.clock, () => pull.contact().time, host.sightings);
-    this.retries = new RetryTimer(host.clock, host.roleRetries);
+    this.retries = new RetryTimer(host.clock, host.roleRetries, replica.urgency);
   }
 
   /** Null unless the tenant was cold until just now, and its log still ended where the record said. */
@@ -152,14 +152,6 @@ export abstract class LeaderServices {
 
   get role(): RoleDriver {
     return must(this.#role, 'a role manager that has started');
-  }
-
-  /** Prioritises the tenant's retries, restart check and pull, because a client or an operator needs it. */
-  want(): void {
-    this.retries.hurry();
-    if (this.local.writable) return;
-    this.#peers.hurry();
-    this.pull.hurry();
   }
 
   async startRole(onChange: (view: RoleView) => void): Promise<void> {
@@ -224,6 +216,7 @@ export abstract class LeaderServices {
       log: replica.log,
       apply: replica.apply,
       link: this.#link,
+      urgency: replica.urgency,
       source: this.#stored.restoreSource,
       sourceEnd: this.#stored.sourceEnd,
       recoveryUntil: () => (this.#row ?? this.#stored).recoveryUntilScn,
@@ -258,7 +251,7 @@ export abstract class LeaderServices {
         isShort: true,
         isRemote: route => this.pull.isRemoteSource(route),
       }),
-      isWanted: () => replica.isWanted,
+      urgency: replica.urgency,
       checkLogins: host.checkLogins,
       source: () => this.pull.source?.service ?? null,
       sourceNodes: () => this.pull.sourceNodes,

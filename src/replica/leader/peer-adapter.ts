@@ -91,9 +91,9 @@ export function peerAdapter(leader: TenantLeader, options: TenantLeaderOptions):
       if (!openOps.has(op) && !isForwarded && !(await host.mayChangeRoles(replica.engine, peer.user))) {
         throw new ObError('OBS_PEER_NOT_PRIVILEGED', { user: peer.user, tenant: record.name, op });
       }
-      // A primary refuses to be pulled from until it has the response to its restart check.
-      if (op !== 'vouch') leader.pull.hurry();
-      return role.control(op, body).finally(() => leader.pull.hurry());
+      // The request may be the first of this connection for a long time.
+      replica.urgency.ask('peer');
+      return role.control(op, body);
     },
     epochSeen: (epoch, peer) =>
       role.epochSeen({
@@ -116,7 +116,7 @@ async function rememberPeer(
 ): Promise<void> {
   leader.sharedProbe.noteLogin();
   host.sightings.heard(peer.site, 'login');
-  leader.retries.hurry();
+  replica.urgency.ask('peer');
   host.siteNames.learn(peer.site, peer.cluster);
   if (peer.address === null) return;
   const { address, site, localTenant } = peer;

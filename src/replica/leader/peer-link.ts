@@ -6,10 +6,12 @@
  */
 import type { NetAddress } from '../../base/address.ts';
 import { isObError, ObError } from '../../base/errors.ts';
+import type { Ranked } from '../../base/ranked-queue.ts';
 import type { RoleEpoch } from '../../base/scalars.ts';
 import { pinsOf } from '../../codec/pinned-user.ts';
 import { connectLeader } from '../../standby/network/leader-connect.ts';
 import type { PeerConnection } from '../../standby/network/peer-connection.ts';
+import { mayLoginWait } from '../../standby/network/source-servers.ts';
 import { type NetworkSourceOptions, PeerNetworkSource } from '../../standby/network-source.ts';
 import { isSameSite, parseSiteAddress } from '../../standby/site-address.ts';
 import type { PeerRoute } from '../../sys/peer-route.ts';
@@ -100,27 +102,21 @@ export class PeerLink {
 
   /**
    * Returns the route as a source to pull from. `nodes` has the nodes reported earlier, and listeners for new
-   * reports. `isUrgent`: the tenant is in use, so it reconnects before others and wakes a dormant source.
+   * reports. Its logins wait by the rank of `urgency`, and wake a dormant source unless that rank is low.
    */
   source(
     route: PeerRoute,
     nodes: Pick<NetworkSourceOptions, 'told' | 'onTold'> = {},
-    isUrgent: () => boolean = () => true,
+    urgency?: Ranked,
   ): PeerNetworkSource {
     const { sourceServers } = this.#options.host;
     return new PeerNetworkSource({
       ...this.#identity(route),
       addresses: this.current(route).addresses,
       ...nodes,
-      mayWait: () => !isUrgent(),
-      inTurn: (address, login) =>
-        sourceServers.login(address, isUrgent(), login, this, pinsOf(route.credential.user)),
+      mayWait: () => mayLoginWait(urgency?.rank),
+      inTurn: (address, login) => sourceServers.login(address, login, urgency, pinsOf(route.credential.user)),
     });
-  }
-
-  /** Makes a waiting login of `source` urgent. */
-  hurry(): void {
-    this.#options.host.sourceServers.hurry(this);
   }
 
   #identity(route: PeerRoute) {
@@ -141,7 +137,7 @@ export class PeerLink {
       credential: route.credential,
       incarnation,
       mayWait: () => mayWait === true,
-      onBehind: () => host.sysDelays.noteReport(),
+      onBehind: () => host.pressure.sysCalls.noteReport(),
       onPeer: (peer: { readonly site: string; readonly cluster: string }) => {
         host.siteNames.learn(peer.site, peer.cluster, route.addresses);
         host.sightings.heard(peer.site, 'login');

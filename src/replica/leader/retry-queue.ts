@@ -5,8 +5,9 @@
  *
  * The queue only delays. A tenant that a client, an operator or another site asks for does not wait in it.
  */
+import type { Urgency } from '../../base/urgency.ts';
 import { type Clock, sleep, type Timer } from '../../platform/clock.ts';
-import { roleRetryGapMs, roleRetryHurryMs } from '../limits.ts';
+import { roleRetryGapMs } from '../limits.ts';
 
 type Start = () => void;
 
@@ -50,30 +51,27 @@ export class RetryQueue {
 /** The timer port of one role manager. */
 export class RetryTimer {
   readonly #clock: Clock;
-  readonly #queue: RetryQueue | undefined;
+  readonly #queue: RetryQueue;
+  readonly #urgency: Urgency;
   readonly #queued = new Set<Start>();
-  #hurriedUntil = Number.NEGATIVE_INFINITY;
   #isPaced = true;
 
-  constructor(clock: Clock, queue: RetryQueue | undefined) {
+  constructor(clock: Clock, queue: RetryQueue, urgency: Urgency) {
     this.#clock = clock;
     this.#queue = queue;
+    this.#urgency = urgency;
   }
 
   async sleep(ms: number): Promise<void> {
     await sleep(this.#clock, ms);
-    if (this.#queue === undefined || !this.#isPaced || this.#clock.now() < this.#hurriedUntil) return;
+    if (!this.#isPaced || this.#urgency.isAwaited) return;
     const { promise, resolve } = Promise.withResolvers<void>();
     this.#queued.add(resolve);
     this.#queue.enter(resolve);
+    const unwatch = this.#urgency.watch(() => this.#urgency.isAwaited && this.#release());
     await promise;
+    unwatch();
     this.#queued.delete(resolve);
-  }
-
-  /** Bypasses the queue now and for the next few seconds. */
-  hurry(): void {
-    this.#hurriedUntil = this.#clock.now() + roleRetryHurryMs;
-    this.#release();
   }
 
   /** Pacing is off during a role change, and when the manager has closed. */
@@ -84,7 +82,7 @@ export class RetryTimer {
 
   #release(): void {
     for (const start of this.#queued) {
-      this.#queue?.leave(start);
+      this.#queue.leave(start);
       start();
     }
   }

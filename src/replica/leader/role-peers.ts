@@ -6,6 +6,7 @@
 import { isObError, ObError } from '../../base/errors.ts';
 import type { RoleEpoch } from '../../base/scalars.ts';
 import { isSilence } from '../../base/silence.ts';
+import type { Urgency } from '../../base/urgency.ts';
 import {
   type ControlReply,
   type ControlRequest,
@@ -21,8 +22,7 @@ import { noRouteTo, type PeerLink, type PeerLogin } from './peer-link.ts';
 export interface RolePeersOptions {
   readonly link: PeerLink;
   readonly checkLogins?: LoginLimiter | undefined;
-  /** True if a client or an operator has just asked for the tenant, so that its restart check goes first. */
-  readonly isWanted?: () => boolean;
+  readonly urgency?: Urgency;
   readonly source: () => PeerRoute | null;
   /** Returns the nodes that the source's site last reported. */
   readonly sourceNodes: () => string | null;
@@ -86,11 +86,6 @@ export class RolePeers implements Peers {
     const [route] = await routesTo(follower.address);
     if (route === undefined) throw noRouteTo(follower.address);
     await storeFollower({ ...follower, route });
-  }
-
-  /** Moves a waiting restart check to the front. */
-  hurry(): void {
-    this.#options.checkLogins?.hurry(this);
   }
 
   /** A request that only makes the site hurry. */
@@ -165,7 +160,7 @@ export class RolePeers implements Peers {
   }
 
   async #login(link: PeerLink, address: string, op: ControlRequest['op']): Promise<PeerConnection> {
-    const { checkLogins, knownEpoch, connectMs, routesTo, redial } = this.#options;
+    const { checkLogins, knownEpoch, connectMs, routesTo, redial, urgency } = this.#options;
     // Routes are read from the sys tenant, and most notices to a dead site are never dialled.
     const routes = op === 'fence-notice' ? null : await routesTo(address);
     // A notice that is not dialled counts too, or it would take long until one allows for a slow link.
@@ -179,8 +174,7 @@ export class RolePeers implements Peers {
       );
     const login = op === 'fence-notice' && redial !== undefined ? () => redial(address, dial) : dial;
     const isCheck = op === 'vouch' && checkLogins !== undefined;
-    const loggedIn = isCheck ? checkLogins.run(address, login, this) : login();
-    if (isCheck && this.#options.isWanted?.() === true) this.hurry();
+    const loggedIn = isCheck ? checkLogins.run(address, login, urgency) : login();
     try {
       const { connection } = await loggedIn;
       this.#options.onLogin?.(address);

@@ -12,9 +12,11 @@ import { ArchiveReader } from '../../archive/restore-reader.ts';
 import { publicLocation } from '../../archive/store/location.ts';
 import { hasDefaults } from '../../base/defaults-level.ts';
 import { isObError, ObError } from '../../base/errors.ts';
+import { writtenMs } from '../../base/limits.ts';
 import type { LogAccess } from '../../base/log-access.ts';
 import type { Lsn, RoleEpoch, Scn } from '../../base/scalars.ts';
 import { SerialQueue } from '../../base/serial-queue.ts';
+import { precedes, type Rank, type Urgency } from '../../base/urgency.ts';
 import type { Timer } from '../../platform/clock.ts';
 import type { ObjectStore } from '../../platform/object-store.ts';
 import type { SourceContact } from '../../role/row.ts';
@@ -32,7 +34,7 @@ import {
   type StandbyStatus,
 } from '../../standby/puller.ts';
 import { isSameSite, joinAddresses, parseSiteAddress, siteAddressText } from '../../standby/site-address.ts';
-import { fallbackAfterMs, pullUrgentMs } from '../../standby/limits.ts';
+import { fallbackAfterMs } from '../../standby/limits.ts';
 import { type SourceEnd, staleSince } from '../../standby/sync-status.ts';
 import type { PeerRoute } from '../../sys/peer-route.ts';
 import type { SourceSite, StoredRestoreSource, StoredSourceEnd } from '../../sys/sys-store.ts';
@@ -55,6 +57,7 @@ export interface StandbyPullOptions {
   readonly log: LogAccess;
   readonly apply: LocalApply;
   readonly link: PeerLink;
+  readonly urgency: Urgency;
   readonly source: StoredRestoreSource | null;
   readonly sourceEnd: StoredSourceEnd | null;
   readonly recoveryUntil: () => Scn;
@@ -88,7 +91,8 @@ export class StandbyPull implements TenantPull {
   readonly #inherited: LastMessage | null;
   #awaitsSource = false;
   #keepsSourceAwake = false;
-  #urgentUntil = Number.NEGATIVE_INFINITY;
+  /** The end of the log when this leadership began, which may have been a write. */
+  readonly #firstScn: Scn;
   #untrack: (() => void) | undefined;
   #storing: Promise<void> = Promise.resolve();
   #storedEnd: SourceEnd | null = null;
@@ -105,6 +109,7 @@ export class StandbyPull implements TenantPull {
   constructor(options: StandbyPullOptions) {
     this.#options = options;
     this.#source = options.source;
+    this.#firstScn = options.log.state().end.scn;
     options.apply.setDelay(this.delayMs);
     this.#sourceEnd = options.host.sourceContacts.latest(options.contactKey, options.sourceEnd);
     this.#inherited = this.#sourceEnd && { at: null, scn: this.#sourceEnd.scn };
@@ -183,19 +188,13 @@ export class StandbyPull implements TenantPull {
     return this.#awaitsSource;
   }
 
-  /** The source, a client or an operator has asked for the tenant, so a lost connection is restored first. */
-  hurry(): void {
-    const { host, link } = this.#options;
-    this.#urgentUntil = host.clock.now() + pullUrgentMs;
-    if (this.#puller !== null && this.#connection?.open !== true) link.hurry();
-  }
-
-  /** A source that was committing when it was last heard may have log that this site lacks. */
-  get #isUrgent(): boolean {
-    const { host, log, isProtecting } = this.#options;
+  /** A source that was being written to when it was last heard may have log that this site lacks. */
+  get #rank(): Rank {
+    const { host, urgency, isProtecting } = this.#options;
     const { time } = this.contact();
-    if (time === null || time - log.state().end.scn < pullUrgentMs * 1_000) return true;
-    return isProtecting?.() === true || host.clock.now() < this.#urgentUntil;
+    const writtenAt = Math.max(this.#firstScn, host.clock.wall() - urgency.writtenAgoMs * 1_000);
+    const mayLack = time === null || time - writtenAt < writtenMs * 1_000 || isProtecting?.() === true;
+    return mayLack && precedes('unshipped', urgency.rank) ? 'unshipped' : urgency.rank;
   }
 
   /** Null while the tenant does not pull. */
@@ -449,6 +448,7 @@ export class StandbyPull implements TenantPull {
   }
 
   #linkSource(service: PeerRoute): NetworkSource {
+    const rankOf = (): Rank => this.#rank;
     return this.#options.link.source(
       service,
       {
@@ -463,7 +463,12 @@ export class StandbyPull implements TenantPull {
           this.#site = nodes === null || source === null ? null : { source, nodes, id };
         },
       },
-      () => this.#isUrgent,
+      {
+        get rank() {
+          return rankOf();
+        },
+        watch: listener => this.#options.urgency.watch(listener),
+      },
     );
   }
 

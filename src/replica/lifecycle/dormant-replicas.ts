@@ -9,18 +9,17 @@
  *
  * A dormant replica must never vote, acknowledge log, or be reported as missing.
  */
-import { join } from 'node:path';
 import { pipelined } from '../../archive/store/pipeline.ts';
 import { isObError, isSurvivable, ObError } from '../../base/errors.ts';
 import { type NodeId, type TenantId, tenantId } from '../../base/scalars.ts';
-import { blockIdOfFileName } from '../../codec/block-header.ts';
+import type { Demand } from '../../base/urgency.ts';
 import { decodePalfMessage } from '../../codec/palf-message-codec.ts';
 import { sleep } from '../../platform/clock.ts';
 import { fingerprintOf } from '../cold/files.ts';
 import type { TenantHost } from '../host.ts';
 import { type Dormancy, type HostedReplica, newDormancy } from './hosted-replica.ts';
 import { inUseBeforeStartMs, leadRetryMs, startFileReadsMax } from '../limits.ts';
-import { type Demand, OpenQueue } from './open-queue.ts';
+import { type Opening, OpenQueue } from './open-queue.ts';
 import { Wake } from './wake.ts';
 import type { ReplicaFile } from '../storage/replica-file.ts';
 import { type ReplicaBirth, userLogStream } from '../storage/replica-log.ts';
@@ -32,7 +31,7 @@ export interface DormantOptions {
   readonly host: TenantHost;
   readonly replicas: ReadonlyMap<TenantId, HostedReplica>;
   /** Opens the log, or records why that failed. */
-  readonly open: (file: ReplicaFile & ReplicaBirth) => Promise<void>;
+  readonly open: (file: ReplicaFile & ReplicaBirth, wake: Wake) => Promise<void>;
 }
 
 export class DormantReplicas {
@@ -53,23 +52,9 @@ export class DormantReplicas {
   #isClosed = false;
 
   constructor(options: DormantOptions) {
-    const { clock, onFatal } = options.host;
+    const { clock, pressure } = options.host;
     this.#options = options;
-    this.#queue = new OpenQueue({
-      clock,
-      isBusy: () => options.host.load.isBusy,
-      isStrained() {
-        const { load, takeovers } = options.host;
-        return load.wasSaturated || (load.isBusy && takeovers.running > 0);
-      },
-      backlog() {
-        const { sysDelays, checkLogins } = options.host;
-        if (sysDelays.isSlow) return 'sys';
-        return sysDelays.isLateAtOtherSite || checkLogins.hasBacklog ? 'other site' : null;
-      },
-      open: id => this.#open(id).catch(onFatal),
-      wakeEnded: id => this.#dormancyOf(id)?.wake?.ended ?? Promise.resolve(),
-    });
+    this.#queue = new OpenQueue({ clock, pressure, open: id => this.#beginOpen(id) });
   }
 
   /** Takes the replicas that a starting server has found, and begins to open those that were not cold. */
@@ -88,18 +73,15 @@ export class DormantReplicas {
     }
     const ids = files.flatMap(({ tenant, cold }) => (cold === undefined ? tenant.id : []));
     if (ids.length === 0) return;
-    this.#urgentRoles = this.#readRoles();
-    Promise.all([this.#openInBackground(ids), this.#urgentRoles]).catch(host.onFatal);
+    this.#openInBackground(ids).catch(host.onFatal);
   }
 
   /** Has a dormant replica opened and its leader elected. Resolves when it is no longer dormant. */
   async want(replica: HostedReplica, demand: Demand): Promise<void> {
-    const { id, file, kind, dormant } = replica;
+    const { id, dormant, urgency } = replica;
     if (dormant === undefined) return;
-    this.#noteLogins(replica);
-    dormant.wake ??= new Wake(this.#options.host, file.tenant.name, demand);
-    dormant.wake.want(demand);
-    if (kind === 'opening') dormant.wake.beginOpening();
+    urgency.ask(demand);
+    this.#wakeOf(replica, dormant).want(demand);
     this.#queue.want(id, demand);
     if (demand === 'owed' && this.#unranked.delete(id)) this.#rankSoon(id);
     await dormant.opened.promise;
@@ -140,13 +122,16 @@ export class DormantReplicas {
     if (cluster !== null)
       dormancy.leaveNet = cluster.links.onMessages(key, (from, bytes) => this.#receive(id, from, bytes));
     this.#queue.add(id);
-    if (dormancy.wake !== null) this.#queue.want(id, dormancy.wake.demand);
+    if (dormancy.wake?.demand) this.#queue.want(id, dormancy.wake.demand);
   }
 
-  /** Without its record, the tenant may have woken elsewhere and changed its users. */
-  #noteLogins({ id, cold, dormant }: HostedReplica): void {
-    if (cold === undefined || dormant === undefined || dormant.logins !== undefined) return;
-    if (this.#options.host.cold().standing(id) !== null) dormant.logins = cold.logins;
+  #wakeOf({ id, file, cold, urgency }: HostedReplica, dormant: Dormancy): Wake {
+    const { host } = this.#options;
+    dormant.wake ??= new Wake(host, file.tenant.name, urgency);
+    // Without its record, the tenant may have woken elsewhere and changed its users.
+    if (cold !== undefined && dormant.wake.logins === undefined && host.cold().standing(id) !== null)
+      dormant.wake.logins = cold.logins;
+    return dormant.wake;
   }
 
   #dormancyOf(id: TenantId): Dormancy | undefined {
@@ -165,40 +150,44 @@ export class DormantReplicas {
     this.#queue.want(id, kind === 'renew' ? 'owed' : 'peer');
   }
 
-  /** Resolves when the database has opened too, or has failed to. */
-  async #open(id: TenantId): Promise<void> {
+  #beginOpen(id: TenantId): Opening {
+    const { host, replicas } = this.#options;
+    const replica = replicas.get(id);
+    if (replica?.dormant === undefined) return { opened: Promise.resolve(false), ended: Promise.resolve() };
+    const wake = this.#wakeOf(replica, replica.dormant);
+    wake.beginOpening();
+    const opened = this.#open(replica, wake).catch((error: unknown) => {
+      host.onFatal(error);
+      return false;
+    });
+    return { opened, ended: wake.ended };
+  }
+
+  /** Resolves with whether the tenant was cold until now. */
+  async #open(replica: HostedReplica, wake: Wake): Promise<boolean> {
+    const { id } = replica;
     this.#unranked.delete(id);
     const wasWarm = this.#foundCold.delete(id) && (await this.#hasWokenSinceMark(id));
-    if (this.#isClosed) return;
-    for (let read = this.#reads.get(id); read !== undefined; read = this.#reads.get(id)) {
+    for (let read = this.#reads.get(id); read !== undefined && !this.#isClosed; read = this.#reads.get(id)) {
       read.abort.abort();
       await read.ended;
-      if (this.#isClosed) return;
     }
-    const replica = this.#options.replicas.get(id);
-    if (replica?.dormant === undefined) return;
     const { dormant, file } = replica;
+    if (this.#isClosed || dormant === undefined) {
+      wake.end(new ObError('OBS_SERVER_CLOSING'));
+      return false;
+    }
     const { messages, priority, closedSince, leaveNet } = dormant;
-    dormant.wake?.beginOpening();
-    this.#noteLogins(replica);
-    const mark = file.cold && { cold: { ...file.cold, logins: dormant.logins } };
+    wake.wasCold = file.cold !== undefined;
     try {
-      await this.#options.open({
-        ...file,
-        ...mark,
-        priority,
-        late: { closedSince, messages, onListening: leaveNet },
-      });
-      const { userTenant, failure } = replica;
-      if (wasWarm) userTenant?.noteVisit();
-      if (userTenant === undefined || this.#isClosed)
-        dormant.wake?.end(failure ?? new ObError('OBS_SERVER_CLOSING'));
-      else if (dormant.wake !== null) userTenant.continueWake(dormant.wake);
+      const late = { closedSince, messages, onListening: leaveNet };
+      await this.#options.open({ ...file, priority, late }, wake);
+      if (wasWarm) replica.userTenant?.noteVisit();
     } finally {
       leaveNet();
       dormant.opened.resolve();
     }
-    if (!this.#isClosed) await replica.userTenant?.replica.engineAttempted();
+    return wake.wasCold && !wasWarm;
   }
 
   /** A wake leaves the mark on disk, so only the files show that a tenant was warm before the restart. */
@@ -209,14 +198,24 @@ export class DormantReplicas {
   }
 
   /**
-   * The first server to open a tenant usually wins its election, so each server starts with the idle tenants
-   * that it should lead.
+   * The idle tenants wait until `sys` has responded. None could serve before, and the clients of the others
+   * have had time to ask by then. The first server to open a tenant usually wins its election, so each server
+   * starts with those that it should lead.
    */
   async #openInBackground(ids: readonly TenantId[]): Promise<void> {
+    this.#urgentRoles = this.#readRoles();
     const { inUse, idle } = await this.#byLastWrite(ids);
+    for (const id of inUse) this.#openSoon(id);
+    await this.#urgentRoles;
     const priorityOf = (id: TenantId): number => this.#dormancyOf(id)?.priority ?? 0;
     idle.sort((one, other) => priorityOf(one) - priorityOf(other));
-    this.#queue.openInBackground(idle, inUse);
+    for (const id of idle) this.#queue.want(id, 'idle');
+  }
+
+  /** For a tenant whose log may be unshipped, or whose protection the restart has interrupted (N5). */
+  #openSoon(id: TenantId): void {
+    this.#options.replicas.get(id)?.urgency.setOwing(true);
+    this.#queue.want(id, 'unshipped');
   }
 
   /** The first read of the cold records reveals most stale marks together, so they are ranked together. */
@@ -235,11 +234,11 @@ export class DormantReplicas {
     for await (const ids of pipelined(marked, startFileReadsMax, ifWarm)) warm.push(...ids);
     const { inUse, idle } = await this.#byLastWrite(warm);
     // A replica may have opened meanwhile, and even have cooled again.
-    for (const id of inUse) if (this.#foundCold.has(id)) this.#queue.hurry(id);
+    for (const id of inUse) if (this.#foundCold.has(id)) this.#openSoon(id);
     if (idle.length === 0) return;
     this.#urgentRoles ??= this.#readRoles();
     const urgent = await this.#urgentRoles;
-    for (const id of idle) if (urgent.has(id) && this.#foundCold.has(id)) this.#queue.hurry(id);
+    for (const id of idle) if (urgent.has(id) && this.#foundCold.has(id)) this.#openSoon(id);
   }
 
   /** Both lists begin with the latest write. A replica that has opened since the start is left out. */
@@ -256,20 +255,20 @@ export class DormantReplicas {
   }
 
   /**
-   * Notes the size of the database, and returns when the last log block was written. A replica that cannot be
-   * read goes first, so that its failure is reported soon.
+   * Notes the size of the database, and returns when it was last written. The log cannot tell that, because
+   * every election writes to it. A replica without a readable database goes first, so that its failure is
+   * reported soon.
    */
   async #inspect(id: TenantId): Promise<number> {
     const { disk, dataDirectory } = this.#options.host;
-    const { log, databaseFile } = tenantPaths(dataDirectory, id);
+    const { databaseFile } = tenantPaths(dataDirectory, id);
+    const stat = async (path: string) => disk.stat?.(path).catch(() => undefined);
+    const [database, wal] = await Promise.all([stat(databaseFile), stat(`${databaseFile}-wal`)]);
     const dormancy = this.#dormancyOf(id);
-    if (dormancy) dormancy.databaseBytes = (await disk.stat?.(databaseFile).catch(() => undefined))?.bytes;
-    try {
-      const last = (await disk.list(log)).findLast(name => blockIdOfFileName(name) !== undefined);
-      return (await disk.stat?.(join(log, last ?? '')))?.modifiedMs ?? 0;
-    } catch {
-      return unreadableMs;
-    }
+    if (dormancy) dormancy.databaseBytes = database?.bytes;
+    if (database === undefined) return unreadableMs;
+    // Opening a database creates an empty WAL.
+    return Math.max(database.modifiedMs, wal !== undefined && wal.bytes > 0 ? wal.modifiedMs : 0);
   }
 
   /** Returns the tenants with protection or an unfinished role change. Opens those without a cold mark. */
@@ -287,10 +286,7 @@ export class DormantReplicas {
           if (replica?.dormant === undefined || replica.cold !== undefined) continue;
           replica.dormant.role = role;
           if (role.switchoverStatus !== 'NORMAL') void this.want(replica, 'peer');
-          else if (role.isProtected) {
-            void this.want(replica, 'owed');
-            this.#queue.hurry(role.id);
-          }
+          else if (role.isProtected) this.#openSoon(role.id);
         }
       } catch (error) {
         if (!isSurvivable(error)) throw error;

@@ -5,6 +5,7 @@
 import { assert } from '../../base/assert.ts';
 import type { ObError } from '../../base/errors.ts';
 import type { MonoMs, NodeId, TenantId } from '../../base/scalars.ts';
+import type { Urgency } from '../../base/urgency.ts';
 import type { RoleSummary } from '../../sys/sys-store.ts';
 import type { FailedTenant } from './failed-tenant.ts';
 import type { ColdSnapshot } from '../cold/report.ts';
@@ -20,10 +21,8 @@ export interface Dormancy {
   role: RoleSummary | null;
   /** The size of its database file, once that has been read. */
   databaseBytes?: number | undefined;
-  /** Null until its leader is wanted. The background and other members' messages open it without a wake. */
+  /** Null until it is wanted, or begins to open. */
   wake: Wake | null;
-  /** `ColdMark.logins`, once the replica has been wanted or opened while its cold record stood. */
-  logins?: string | undefined;
   /** It has granted no lease since this time (E4). */
   closedSince: MonoMs;
   /** The last pre-vote of each other member. */
@@ -47,11 +46,13 @@ type ReplicaState =
 
 export class HostedReplica {
   file: ReplicaFile;
+  readonly urgency: Urgency;
   #state: ReplicaState = { kind: 'stored' };
   #coldLog: ColdSnapshot['log'] | undefined;
 
-  constructor(file: ReplicaFile) {
+  constructor(file: ReplicaFile, urgency: Urgency) {
     this.file = file;
+    this.urgency = urgency;
   }
 
   get id(): TenantId {
@@ -70,10 +71,9 @@ export class HostedReplica {
     return 'dormancy' in this.#reported ? this.#reported.dormancy : undefined;
   }
 
-  /** The wake that is queued or running. */
-  get wake(): Wake | undefined {
-    const wake = this.dormant?.wake ?? this.userTenant?.wake;
-    return wake?.outcome === null ? wake : undefined;
+  /** The latest wake, which may be over. */
+  get wake(): Wake | null {
+    return this.dormant?.wake ?? this.userTenant?.wake ?? null;
   }
 
   get cold(): ColdMark | undefined {

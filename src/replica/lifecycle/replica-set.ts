@@ -234,9 +234,9 @@ function localReplica(hosted: HostedReplica, host: ReplicaHost): LocalReplica {
     return { ...closed, cold, state: () => hosted.coldLog ?? closed.state() };
   }
   if (userTenant === undefined) return closedReplica(file, failure);
-  const { replica, wasJustCold } = userTenant;
+  const { replica, wake } = userTenant;
   const open = openReplica(id, file.replicaId, replica, to => transferAfterWrites(replica, to, host));
-  return { ...open, wasJustCold };
+  return { ...open, wasJustCold: wake?.wasCold === true && wake.isUnderWay };
 }
 
 function openReplica(

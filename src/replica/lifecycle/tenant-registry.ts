@@ -15,6 +15,7 @@ import { must } from '../../base/assert.ts';
 import { isObError, ObError } from '../../base/errors.ts';
 import { isTight } from '../../base/resource-plan.ts';
 import type { TenantId } from '../../base/scalars.ts';
+import { type Demand, Urgency } from '../../base/urgency.ts';
 import type { Timer } from '../../platform/clock.ts';
 import { isNoRoom } from '../../platform/disk.ts';
 import type { RoleRow } from '../../role/row.ts';
@@ -28,7 +29,6 @@ import type { TenantHost } from '../host.ts';
 import { HostedReplica, newDormancy } from './hosted-replica.ts';
 import { eagerReplicasMax, openingsAtOnce, quickStartReplicasMax } from '../limits.ts';
 import type { ReplicaSpec } from './local-replicas.ts';
-import { askerOf, type Demand } from './open-queue.ts';
 import { findReplicas } from '../storage/found-replicas.ts';
 import {
   type ColdMark,
@@ -41,9 +41,7 @@ import {
 import type { ReplicaBirth } from '../storage/replica-log.ts';
 import { tenantPaths } from '../storage/tenant-paths.ts';
 import { UserTenant } from '../user-tenant.ts';
-
-/** A server that is starting ranks with a stopped one. */
-const startingPriority = 1_000;
+import { Wake } from './wake.ts';
 
 /** A replica that is being made from a copy. */
 interface Copying {
@@ -77,7 +75,7 @@ export class TenantRegistry {
     this.#dormant = new DormantReplicas({
       host,
       replicas: this.#replicas,
-      open: file => this.#openFirst(file),
+      open: (file, wake) => this.#openFirst(file, wake),
     });
   }
 
@@ -139,7 +137,7 @@ export class TenantRegistry {
     if (replica === undefined) return;
     if (demand === 'peer') this.#host.cold().noteProbe(replica.id);
     void this.#dormant.want(replica, demand);
-    replica.userTenant?.want(askerOf(demand));
+    replica.userTenant?.want(demand);
   }
 
   /** Wants the tenant for a client, and waits for the end of its wake (`wake.ts`). */
@@ -198,23 +196,23 @@ export class TenantRegistry {
     const files = found.filter(({ cold }) => cold === undefined);
     const { budget } = this.#host.pool;
     const isCrowded = budget !== undefined && files.length > 0 && isTight(budget.resources, files.length);
-    if (files.length > eagerReplicasMax || isCrowded) return this.#dormant.start(found);
+    // A member of a cluster may be elected as soon as it is open, and clients must then be able to reach it.
+    const filesMax = this.#host.cluster === null ? eagerReplicasMax : quickStartReplicasMax;
+    if (files.length > filesMax || isCrowded) return this.#dormant.start(found);
     this.#dormant.start(found.filter(({ cold }) => cold !== undefined));
-    // Clients could not reach a leader here until all replicas are open. The first heartbeat sets the real
-    // priorities.
-    const penalty =
-      this.#host.cluster !== null && files.length > quickStartReplicasMax ? startingPriority : 0;
     const open = async (): Promise<void> => {
       for (let file = files.shift(); file !== undefined && !this.#isClosed; file = files.shift()) {
-        await this.#openFirst({ ...file, priority: file.priority + penalty });
-        await this.replica(file.tenant.id)?.userTenant?.replica.engineAttempted();
+        const replica = must(this.replica(file.tenant.id), 'a replica that was found');
+        const wake = new Wake(this.#host, file.tenant.name, replica.urgency);
+        await this.#openFirst(file, wake);
+        await replica.userTenant?.replica.engineAttempted();
       }
     };
-    await Promise.all(Array.from({ length: openingsAtOnce.start }, open));
+    await Promise.all(Array.from({ length: openingsAtOnce }, open));
   }
 
-  async #openFirst(file: ReplicaFile & ReplicaBirth): Promise<void> {
-    await this.#step(() => this.#open(file));
+  async #openFirst(file: ReplicaFile & ReplicaBirth, wake: Wake): Promise<void> {
+    await this.#step(() => this.#open(file, wake));
     this.#busy.delete(file.tenant.id);
   }
 
@@ -402,7 +400,7 @@ export class TenantRegistry {
   // --- opening ---
 
   /** Opens a replica, or records why it failed. A broken invariant is rethrown and ends the process. */
-  async #open(file: ReplicaFile & ReplicaBirth): Promise<void> {
+  async #open(file: ReplicaFile & ReplicaBirth, wake?: Wake): Promise<void> {
     const { cluster, disk, dataDirectory, logger } = this.#host;
     const { id, name } = file.tenant;
     const record: StoredTenant = { ...file.tenant, status: 'NORMAL' };
@@ -415,15 +413,17 @@ export class TenantRegistry {
       // The engine would fail the same way. If no other replica needs the log, this check avoids opening the
       // log at every retry.
       if (cluster === null) refuseForeignHolders(databasePath(tenantPaths(dataDirectory, id).directory));
-      userTenant = await UserTenant.open(this.#host, record, file);
+      userTenant = await UserTenant.open(this.#host, record, file, replica.urgency);
       if (!file.hasLog) await this.#write({ ...replica.file, hasLog: true });
       if (before !== null) logger.info({ tenant: name }, 'tenant opened after an earlier failure');
+      if (wake !== undefined) userTenant.follow(wake);
       replica.becomeOpen(userTenant);
       this.#watch(userTenant);
     } catch (error) {
       if (!isObError(error) || error.kind === 'bug') throw error;
       await userTenant?.close();
       replica.becomeFailed({ record, row: await this.#lastRow(id), failure: error });
+      wake?.end(error);
       if (before?.code !== error.code)
         logger.error(
           { tenant: name, ...error.toJSON() },
@@ -487,7 +487,7 @@ export class TenantRegistry {
 
   #learn(file: ReplicaFile): void {
     const { id, name } = file.tenant;
-    const replica = this.replica(id) ?? new HostedReplica(file);
+    const replica = this.replica(id) ?? new HostedReplica(file, new Urgency(this.#host.clock));
     replica.file = file;
     this.#replicas.set(id, replica);
     this.announce(id);

@@ -1,5 +1,5 @@
 /**
- * One wake of a cold or dormant replica, from the first request for it until it leads or follows.
+ * One wake of a stored replica, from the first request for it, or from its open, until it serves.
  *
  * | Stage | Waits for | Done by |
  * |---|---|---|
@@ -8,19 +8,23 @@
  * | `electing` | A leader, here or elsewhere | `logstream/election-queue.ts` |
  * | `taking-role` | The leader's database, its role row, and any deferred role change | `tenant-leader.ts` |
  * | `replaying` | The log that was committed when the leader became known | `replica-engine.ts` |
+ * | `checking` | A primary's restart check | `role/fencing/restart-check.ts` |
+ * | `reconnecting` | The connections to other sites | `standby-pull.ts`, `standby-call.ts` |
  *
- * A replica that is open but awaits its turn for an election begins at `electing`. The end of a wake admits
- * no statement: `admission.ts` decides that.
+ * A replica that is open but awaits its turn for an election begins at `electing`.
  *
- * Must always end once it has left the queue, because it holds a slot that other tenants need.
+ * Slots and logins wait only until `ended`, which comes before the last two stages or when a stage is late.
+ * That must always come once the wake has left the queue, because other tenants need the slot. It admits no
+ * statement: `admission.ts` decides that. For `tenantOpenMs` afterwards, the wake still reports its stage.
  */
 import { ObError } from '../../base/errors.ts';
+import { tenantOpenMs } from '../../base/limits.ts';
 import type { Lsn, MonoMs } from '../../base/scalars.ts';
+import { type Demand, precedes, type Urgency } from '../../base/urgency.ts';
 import type { Timer } from '../../platform/clock.ts';
 import type { ReplicaHost } from '../host.ts';
 import { wakeMsMax, wakeStageMs } from '../limits.ts';
 import type { TenantReplica } from '../tenant-replica.ts';
-import type { Demand } from './open-queue.ts';
 
 /** What each stage waits for, in the words of an error message. */
 const awaited = {
@@ -31,38 +35,68 @@ const awaited = {
   replaying: 'its database to open and apply the log',
 } as const;
 
-type Stage = keyof typeof awaited;
+type TimedStage = keyof typeof awaited;
+type Stage = TimedStage | 'checking' | 'reconnecting';
 type Outcome = 'leading' | 'following' | ObError;
-type WakeHost = Pick<ReplicaHost, 'clock' | 'cluster' | 'load' | 'logger' | 'onFatal'>;
+type WakeHost = Pick<ReplicaHost, 'clock' | 'cluster' | 'pressure' | 'logger' | 'onFatal'>;
 
 export class Wake {
+  /** The replica had a cold mark when it opened. */
+  wasCold = false;
+  /** `ColdMark.logins`, if the cold record still stood. The users may change once the tenant serves. */
+  logins: string | undefined;
   readonly #host: WakeHost;
   readonly #tenant: string;
+  readonly #urgency: Urgency;
   readonly #ended = Promise.withResolvers<Outcome>();
-  #demand: Demand;
-  #stage: Stage = 'queued';
+  #demand: Demand | null = null;
+  #stage: TimedStage = 'queued';
   #outcome: Outcome | null = null;
   #leftQueueAt: MonoMs | undefined;
-  #stageSince: MonoMs;
+  /** When the current stage began, or the wake ended. */
+  #since: MonoMs;
   #timer: Timer | undefined;
+  #endRecovery: (() => void) | undefined;
   #replica: TenantReplica | undefined;
   /** The end of the log when the leader became known. */
   #replayTo: Lsn | undefined;
   /** As of the last check of the time. */
   #roleRevision: number | undefined;
+  #wasAwaited = false;
 
-  constructor(host: WakeHost, tenant: string, demand: Demand) {
+  constructor(host: WakeHost, tenant: string, urgency: Urgency) {
     this.#host = host;
     this.#tenant = tenant;
-    this.#demand = demand;
-    this.#stageSince = host.clock.now();
+    this.#urgency = urgency;
+    this.#since = host.clock.now();
   }
 
-  get stage(): Stage {
-    return this.#stage;
+  /** Null once the wake is over. */
+  get stage(): Stage | null {
+    const replica = this.#replica;
+    if (this.#outcome === null) return this.#stage;
+    if (replica?.problem !== null || this.#host.clock.now() - this.#since > tenantOpenMs) return null;
+    const stage = this.#outcome instanceof ObError ? this.#stageOf(replica) : null;
+    if (stage !== null) return stage;
+    const { leadership } = replica;
+    const isOpening = leadership === null || leadership.isTakingRole === true || leadership.isOpening;
+    return replica.leads && isOpening && leadership?.serves !== true ? 'checking' : 'reconnecting';
   }
 
-  get demand(): Demand {
+  /** Why the wake is stuck, for as long as it stays in the stage that was late. */
+  get failure(): ObError | undefined {
+    return this.#outcome instanceof ObError && this.stage === this.#stage ? this.#outcome : undefined;
+  }
+
+  /** Clients have reason to wait. A leader that is late still does, because it has its majority. */
+  get isUnderWay(): boolean {
+    const { stage } = this;
+    if (stage === null || stage === 'reconnecting') return false;
+    return this.failure === undefined || this.#replica?.leads === true;
+  }
+
+  /** The most urgent one so far. Null if the replica opens in its turn, or for another member. */
+  get demand(): Demand | null {
     return this.#demand;
   }
 
@@ -76,14 +110,20 @@ export class Wake {
     return this.#outcome;
   }
 
-  /** A client's demand is never lowered. */
   want(demand: Demand): void {
-    if (this.#demand !== 'client') this.#demand = demand;
+    if (this.#demand === null || precedes(demand, this.#demand)) this.#demand = demand;
   }
 
-  /** Gives the current stage its full time again, for a request that has only now begun to wait. */
-  renew(): void {
-    this.#stageSince = this.#host.clock.now();
+  /** Whether a request that comes now needs a wake of its own. Requests do not wait out a longer outage. */
+  isSpentFor({ log }: TenantReplica): boolean {
+    return this.failure === undefined ? this.#outcome !== null && log.isDormant : !this.#wasAwaited;
+  }
+
+  /** The first request that waits gives the current stage its full time again. */
+  wait(): Promise<Outcome> {
+    if (!this.#wasAwaited && this.#outcome === null) this.#since = this.#host.clock.now();
+    this.#wasAwaited = true;
+    return this.ended;
   }
 
   beginOpening(): void {
@@ -102,7 +142,9 @@ export class Wake {
   end(outcome: Outcome): void {
     if (this.#outcome !== null) return;
     this.#outcome = outcome;
+    this.#since = this.#host.clock.now();
     this.#timer?.cancel();
+    this.#endRecovery?.();
     this.#ended.resolve(outcome);
     this.#replica?.waits.changed();
   }
@@ -114,12 +156,13 @@ export class Wake {
       const stage = this.#stageOf(replica);
       if (stage === null) this.end(replica.leads ? 'leading' : 'following');
       else this.#enter(stage);
+      if (stage === 'replaying' && replica.hasEngine) replica.apply.hurry();
     } else this.end(replica.problem);
     return this.#outcome !== null;
   }
 
-  /** Null when nothing is left to wait for. */
-  #stageOf(replica: TenantReplica): Stage | null {
+  /** Null when the replica leads or follows. */
+  #stageOf(replica: TenantReplica): TimedStage | null {
     const { log, apply } = replica;
     const { leader, end } = log.state();
     if (leader !== null && !log.isDormant) this.#replayTo ??= end.lsn;
@@ -127,18 +170,19 @@ export class Wake {
     if (replica.leads && replica.leadership?.isTakingRole !== false) return 'taking-role';
     if (!replica.hasEngine) return 'replaying';
     const isHeldBack = apply.isLimited || (apply.delayMs > 0 && Number.isFinite(apply.delayMs));
-    if (apply.applied.lsn >= this.#replayTo || isHeldBack) return null;
-    apply.hurry();
-    return 'replaying';
+    return apply.applied.lsn >= this.#replayTo || isHeldBack ? null : 'replaying';
   }
 
-  #enter(stage: Stage): void {
+  #enter(stage: TimedStage): void {
     if (stage === this.#stage || this.#outcome !== null) return;
-    const { clock } = this.#host;
+    const { clock, pressure } = this.#host;
     this.#stage = stage;
-    this.#stageSince = clock.now();
-    this.#leftQueueAt ??= this.#stageSince;
+    this.#since = clock.now();
+    this.#leftQueueAt ??= this.#since;
     this.#timer ??= clock.after(wakeStageMs, () => this.#checkTime());
+    this.#endRecovery ??= pressure.beginRecovery(this.#urgency);
+    // The request may be older than an urgency remembers.
+    if (this.#demand !== null) this.#urgency.ask(this.#demand);
   }
 
   /**
@@ -146,8 +190,8 @@ export class Wake {
    * them all. This is not so for an election without a majority, or a replay that waits for a lost leader.
    */
   #isOnlySlow(): boolean {
-    const { cluster, load } = this.#host;
-    if (!load.isBusy || this.#stage === 'replaying') return false;
+    const { cluster, pressure } = this.#host;
+    if (!(pressure.loop.isBusy || pressure.sysCalls.repliesLate) || this.#stage === 'replaying') return false;
     if (this.#stage !== 'electing' || cluster === null) return true;
     const others = this.#replica?.otherMembers ?? [];
     return 2 * others.filter(node => cluster.isConnected(node)).length >= others.length;
@@ -162,9 +206,10 @@ export class Wake {
     const roleRevision = this.#replica?.leadership?.roleRevision;
     const hasAdvanced = stage === 'taking-role' && roleRevision !== this.#roleRevision;
     this.#roleRevision = roleRevision;
-    if (hasAdvanced || this.#isOnlySlow()) this.renew();
-    const leftMs = Math.min(this.#stageSince + wakeStageMs - now, wakeMsMax - ms);
+    if (hasAdvanced || this.#isOnlySlow()) this.#since = now;
+    const leftMs = Math.min(this.#since + wakeStageMs - now, wakeMsMax - ms);
     if (leftMs > 0) {
+      if (this.#demand !== null) this.#urgency.ask(this.#demand);
       this.#timer = clock.after(leftMs, () => this.#checkTime());
       return;
     }

@@ -129,7 +129,7 @@ function withLocalFacts<State extends LedState | FollowingState>(
 }
 
 function coolingInfo(
-  { wasJustCold, staysWarm, leadership }: UserTenant,
+  { wake, staysWarm, leadership }: UserTenant,
   { kind, report, advice }: LedState | FollowingState,
 ): Pick<TenantInfo, 'waking' | 'staysWarm'> {
   const standby = kind === 'following' ? null : report.standby;
@@ -137,6 +137,7 @@ function coolingInfo(
   // While the restart check runs, the advice is only to wait.
   const isChecking = report.settling && leadership !== null && isConfirming(leadership.role.view());
   const isUnderWay = isChecking || (advice === null && (report.settling || isConnecting));
+  const wasJustCold = wake?.wasCold === true && wake.stage !== null && wake.failure === undefined;
   if (wasJustCold && isUnderWay) return { waking: true };
   return staysWarm === null ? {} : { staysWarm };
 }

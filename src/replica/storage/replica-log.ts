@@ -2,6 +2,7 @@
 import { hasDefaults } from '../../base/defaults-level.ts';
 import type { ConfigVersion, LogPosition } from '../../base/log-access.ts';
 import { type LogStreamId, logStreamId, type NodeId } from '../../base/scalars.ts';
+import type { Urgency } from '../../base/urgency.ts';
 import { LogStream } from '../../logstream/log-stream.ts';
 import type { LateOpen, RebuildNeed, RoleChange } from '../../logstream/log-stream-options.ts';
 import type { InitialLog } from '../../standby/create-standby.ts';
@@ -37,6 +38,7 @@ export interface ReplicaLogOptions {
   /** Set for a new log that does not begin at LSN 0. */
   readonly initial?: InitialLog;
   readonly birth?: ReplicaBirth;
+  readonly urgency?: Urgency;
   readonly onRole?: (change: RoleChange) => void;
   readonly onSuccessor?: (node: NodeId, mayStay: boolean) => void;
   readonly onRebuild?: (need: RebuildNeed) => void;
@@ -74,6 +76,7 @@ export function openReplicaLog(
       services: cluster.services,
     }),
     durableEnds: host.durableEnds,
+    urgency: options.urgency,
     releaseAfterMs: logReleaseMs,
     ...(initial === undefined
       ? {}

@@ -11,6 +11,7 @@ type WiredLater =
   | 'dataDirectory'
   | 'forkCopies'
   | 'groups'
+  | 'pressure'
   | 'returns'
   | 'roleFailures'
   | 'roleRetries'
@@ -23,7 +24,6 @@ type WiredLater =
   | 'siteMoves'
   | 'sourceContacts'
   | 'store'
-  | 'sysDelays'
   | 'takeovers';
 
 export type ProcessHost = Omit<TenantHost, WiredLater>;

@@ -18,6 +18,7 @@ import { FailureLog } from '../../platform/failure-log.ts';
 import { RetryQueue } from '../../replica/leader/retry-queue.ts';
 import { returnsAtOnceMax, takeoversAtOnceMax } from '../../replica/limits.ts';
 import { PollScheduler } from '../../replica/follower/poll-scheduler.ts';
+import { Pressure } from '../../replica/pressure.ts';
 import { ArchiveIds } from '../../replica/sites/archive-ids.ts';
 import { FailedStores } from '../../replica/sites/failed-stores.ts';
 import { SiteLease } from '../../replica/sites/site-lease.ts';
@@ -29,10 +30,12 @@ import { sysClient } from '../../sys/sys-client.ts';
 import { catalogueCalls } from './catalogue.ts';
 import { toLeader } from './encrypted-calls.ts';
 import type { TenantComponents, TenantComponentsOptions } from './tenants.ts';
-import { CallDelays } from '../../sys/call-delays.ts';
 
 /** Only `box` exists when the host is created. */
-type Components = Pick<TenantComponents, 'box' | 'cold' | 'control' | 'events' | 'groups' | 'replicas'>;
+type Components = Pick<
+  TenantComponents,
+  'box' | 'cold' | 'control' | 'events' | 'groups' | 'registry' | 'replicas'
+>;
 
 /** How long one call to the root service looks for its leader before its caller looks again. */
 const sysFindMs = 1_000;
@@ -49,9 +52,10 @@ export function createHost(
       op,
       body,
     );
-  const sysDelays = new CallDelays(options.host.clock);
+  const pressure = new Pressure(options.host.clock, options.host.load);
   const store = sysClient({
-    delays: sysDelays,
+    delays: pressure.sysCalls,
+    urgencyOf: id => parts.registry.replica(id)?.urgency,
     local: () => parts.replicas.sys?.store ?? null,
     remote: (body, timeoutMs) => askSysStore(parts.control.node, self, body, timeoutMs),
     box: parts.box,
@@ -82,7 +86,7 @@ export function createHost(
     durableEnds: new DurableEnds({ ...options.host, dataDirectory: config.dataDirectory }),
     sourceContacts: new SourceContacts({ ...options.host, dataDirectory: config.dataDirectory }),
     store,
-    sysDelays,
+    pressure,
     archiveIds: new ArchiveIds({ ...options.host, store }),
     failedStores: new FailedStores({ ...options.host, store, settings }),
   };

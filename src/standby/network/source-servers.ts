@@ -13,7 +13,9 @@
 import { addressText, type NetAddress } from '../../base/address.ts';
 import { isObError, ObError } from '../../base/errors.ts';
 import { Pacer } from '../../base/pacer.ts';
+import { type Ranked, RankedQueue } from '../../base/ranked-queue.ts';
 import { isSilence } from '../../base/silence.ts';
+import type { Rank } from '../../base/urgency.ts';
 import type { Timer } from '../../platform/clock.ts';
 import {
   dormantLoginGapMs,
@@ -35,6 +37,9 @@ export interface SourceServersOptions extends Omit<SourceLinkOptions, 'address'>
   readonly onFatal: (error: unknown) => void;
 }
 
+/** Nobody waits for the standby, and it has all the log of which it knows. */
+export const mayLoginWait = (rank: Rank | undefined): boolean => rank === 'owed' || rank === 'idle';
+
 export class SourceServers {
   readonly #options: SourceServersOptions;
   readonly #servers = new Map<string, SourceServer>();
@@ -43,23 +48,14 @@ export class SourceServers {
     this.#options = options;
   }
 
-  /**
-   * Runs `login` in its turn, and lets its session use that server's links. Urgent logins go first. `pull`
-   * identifies the standby.
-   */
+  /** Runs `login` in its turn, and lets its session use that server's links. */
   login(
     address: NetAddress,
-    isUrgent: boolean,
     login: () => Promise<PeerConnection>,
-    pull: object = {},
+    urgency?: Ranked,
     pins?: readonly string[],
   ): Promise<PeerConnection> {
-    return this.#serverAt(address, pins).login(isUrgent, login, pull);
-  }
-
-  /** Makes that standby's waiting login urgent. */
-  hurry(pull: object): void {
-    for (const server of this.#servers.values()) server.hurry(pull);
+    return this.#serverAt(address, pins).login(login, urgency);
   }
 
   /** `TunnelSlot.take`. */
@@ -90,12 +86,10 @@ class SourceServer implements ServerLinks {
   readonly #options: SourceLinkOptions;
   #shared: SourceLink | null = null;
   #opening: Promise<SourceLink> | null = null;
-  readonly #urgent = new Set<Waiter>();
-  readonly #waiting = new Set<Waiter>();
-  readonly #waiters = new WeakMap<object, Waiter>();
+  readonly #waiting = new RankedQueue<Waiter>(() => this.#admit());
   #logins = 0;
   readonly #pacer = new Pacer(pullLoginBurst * pullLoginGapMs);
-  /** The gap after a login that is not urgent, and the end of the current one. */
+  /** The gap after a login that may wait, and the end of the current one. */
   #gapMs = 0;
   #gapUntil = 0;
   #timer: Timer | null = null;
@@ -113,7 +107,7 @@ class SourceServer implements ServerLinks {
   }
 
   async open(isShared: boolean): Promise<SourceLink> {
-    if (!isShared) return this.#inTurn(this.#waiting, {}, () => SourceLink.open(this.#options, false));
+    if (!isShared) return this.#inTurn(() => SourceLink.open(this.#options, false));
     if (this.#shared?.open === true) return this.#shared;
     this.#opening ??= SourceLink.open(this.#options, true).finally(() => {
       this.#opening = null;
@@ -122,14 +116,10 @@ class SourceServer implements ServerLinks {
     return this.#shared;
   }
 
-  async login(
-    isUrgent: boolean,
-    login: () => Promise<PeerConnection>,
-    pull: object,
-  ): Promise<PeerConnection> {
+  async login(login: () => Promise<PeerConnection>, urgency: Ranked | undefined): Promise<PeerConnection> {
     try {
-      const connection = await this.#inTurn(isUrgent ? this.#urgent : this.#waiting, pull, login);
-      if (!isUrgent) this.#gapMs /= 2;
+      const connection = await this.#inTurn(login, urgency);
+      if (mayLoginWait(urgency?.rank)) this.#gapMs /= 2;
       connection.useLinks(this);
       return connection;
     } catch (error) {
@@ -139,15 +129,8 @@ class SourceServer implements ServerLinks {
     }
   }
 
-  hurry(pull: object): void {
-    const waiter = this.#waiters.get(pull);
-    if (waiter === undefined || !this.#waiting.delete(waiter)) return;
-    this.#urgent.add(waiter);
-    this.#admit();
-  }
-
-  async #inTurn<Value>(queue: Set<Waiter>, pull: object, connect: () => Promise<Value>): Promise<Value> {
-    await this.#turn(queue, pull);
+  async #inTurn<Value>(connect: () => Promise<Value>, urgency?: Ranked): Promise<Value> {
+    await this.#turn(urgency);
     const responses = this.#responses;
     try {
       const value = await connect();
@@ -164,17 +147,16 @@ class SourceServer implements ServerLinks {
     }
   }
 
-  #turn(queue: Set<Waiter>, pull: object): Promise<void> {
+  #turn(urgency: Ranked | undefined): Promise<void> {
     const silence = this.#silence;
     if (silence !== null && (this.#logins > 0 || this.#options.clock.now() - silence.at < silentProbeGapMs))
       return Promise.reject(silence.error);
-    if (queue.size >= pullLoginsWaitingMax) {
+    if (this.#waiting.size >= pullLoginsWaitingMax) {
       const what = 'the number of standbys waiting to connect';
       return Promise.reject(new ObError('OBS_PEER_BUSY', { what, limit: pullLoginsWaitingMax }));
     }
     const waiter = Promise.withResolvers<void>();
-    queue.add(waiter);
-    this.#waiters.set(pull, waiter);
+    this.#waiting.add(waiter, urgency);
     this.#admit();
     return waiter.promise;
   }
@@ -182,12 +164,10 @@ class SourceServer implements ServerLinks {
   #admit(): void {
     const { clock } = this.#options;
     this.#timer?.cancel();
-    while (this.#logins < pullLoginsMax) {
-      const queue = this.#urgent.size > 0 ? this.#urgent : this.#waiting;
-      const [next] = queue;
-      if (next === undefined) return;
+    const queue = this.#waiting;
+    while (queue.size > 0 && this.#logins < pullLoginsMax) {
       const now = clock.now();
-      const isSlowed = queue === this.#waiting && queue.size > pullLoginBurst;
+      const isSlowed = mayLoginWait(queue.firstRank) && queue.size > pullLoginBurst;
       const waitMs = Math.max(this.#pacer.waitMs(now), isSlowed ? Math.ceil(this.#gapUntil - now) : 0);
       if (waitMs > 0) {
         this.#timer = clock.after(waitMs, () => this.#admit());
@@ -196,8 +176,7 @@ class SourceServer implements ServerLinks {
       this.#pacer.spend(now, pullLoginGapMs);
       if (isSlowed) this.#gapUntil = now + Math.floor(this.#gapMs);
       this.#logins += 1;
-      queue.delete(next);
-      next.resolve();
+      for (const next of queue.take()) next.resolve();
     }
   }
 
@@ -208,9 +187,6 @@ class SourceServer implements ServerLinks {
 
   #fellSilent(error: ObError): void {
     this.#silence = { error, at: this.#options.clock.now() };
-    for (const queue of [this.#urgent, this.#waiting]) {
-      for (const waiter of queue) waiter.reject(error);
-      queue.clear();
-    }
+    for (const waiter of this.#waiting.take(this.#waiting.size)) waiter.reject(error);
   }
 }

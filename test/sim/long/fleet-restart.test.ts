@@ -3,11 +3,12 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { attention } from '../../../src/api/status/tenant-attention.ts';
 import { isObError, ObError } from '../../../src/base/errors.ts';
 import { forEach } from '../../../src/lab/bench/fleet-sites.ts';
+import { writtenMs } from '../../../src/base/limits.ts';
 import { logStart } from '../../../src/logstream/log-stream-options.ts';
 import { PeerLink } from '../../../src/replica/leader/peer-link.ts';
 import { RolePeers } from '../../../src/replica/leader/role-peers.ts';
 import { eagerReplicasMax } from '../../../src/replica/limits.ts';
-import { peerSnapshotsMax, pullUrgentMs } from '../../../src/standby/limits.ts';
+import { peerSnapshotsMax } from '../../../src/standby/limits.ts';
 import { Tunnel } from '../../../src/standby/network/tunnel.ts';
 import { executeAt } from '../clusters/clients.ts';
 import { SimFleet } from '../clusters/fleet.ts';
@@ -52,7 +53,7 @@ test('after both sites restart, a tenant that is asked for serves while most are
   const list = site => fleet.call('tenant-list', {}, site);
   await fleet.run(async () => {
     await populate(fleet, names);
-    await fleet.scheduler.sleep(pullUrgentMs);
+    await fleet.scheduler.sleep(writtenMs);
     for (const server of servers) server.kill();
     // A slow disk keeps the background busy for a while.
     for (const server of servers) server.ioMsMax = 8;

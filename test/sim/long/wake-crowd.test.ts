@@ -5,7 +5,7 @@ import { forEach } from '../../../src/lab/bench/fleet-sites.ts';
 import { LoadShedder } from '../../../src/platform/load-shedder.ts';
 import { TenantLeader } from '../../../src/replica/leader/tenant-leader.ts';
 import { Wake } from '../../../src/replica/lifecycle/wake.ts';
-import { clientWakesMax } from '../../../src/replica/limits.ts';
+import { wakeSlotsMax } from '../../../src/replica/limits.ts';
 import { createTable, executeAt } from '../clusters/clients.ts';
 import { type ColdSites, servingAt } from '../clusters/cold-sites.ts';
 import { ProbingProxy } from '../clusters/probing-proxy.ts';
@@ -29,6 +29,7 @@ function slowDown({ scheduler }: ColdSites, { process, parts }: Serving, operati
   const { clock } = process;
   const load = new LoadShedder({ ...clock, after: (ms, run) => clock.after(ms + backlogMs(), run) }, 2_000);
   Object.assign(parts.host, { load });
+  Object.assign(parts.host.pressure, { loop: load });
   return load;
 }
 
@@ -36,7 +37,7 @@ test('N9: a crowd of cold tenants waits, and gets no error', { tags: 'shard3' },
   withSites(async sites => {
     const { a, scheduler } = sites;
     const servers = servingAt(a);
-    const names = Array.from({ length: 2 * clientWakesMax }, (_, index) => `t${index}`);
+    const names = Array.from({ length: 2 * wakeSlotsMax }, (_, index) => `t${index}`);
     await forEach(names, 4, async name => {
       await sites.call(a, 'tenant-create', { name, rootPassword: 'secret' });
       must(await sites.write(a, name, 10_000, createTable), 'the first commit');
@@ -143,9 +144,8 @@ test(
 
       /** Whether there is a moment at which the tenant's leader neither accepts writes nor reports a wake. */
       const hasGap = async (name: string): Promise<boolean> => {
-        // As when a follower has been asked, and its messages have opened the replica that wins the election.
-        for (const { parts } of servers) parts.registry.want(name, 'client');
-        for (const { parts } of servers) parts.registry.replica(name).wake.end('following');
+        // The messages of the replica that is asked open the others, one of which may win the election.
+        servers[0].parts.registry.want(name, 'client');
         let isSilent = false;
         const isWritable = (): boolean => {
           const leader = servers.find(({ parts }) => parts.registry.find(name)?.replica.leads);

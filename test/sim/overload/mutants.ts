@@ -1,6 +1,6 @@
 /** Mistakes that make recovery slow or endless on a server with many tenants. The seed chooses the outage. */
+import { Urgency } from '../../../src/base/urgency.ts';
 import { ElectionQueue } from '../../../src/logstream/election-queue.ts';
-import { ElectionTurn } from '../../../src/logstream/election-turn.ts';
 import { LeaseCeiling } from '../../../src/logstream/lease-ceiling.ts';
 import { StreamDriver } from '../../../src/logstream/stream-driver.ts';
 import { StreamRest } from '../../../src/logstream/stream-rest.ts';
@@ -86,7 +86,7 @@ const mutants: readonly Mutant[] = [
   },
   {
     mistake: 'a request does not start an election',
-    patches: [skip(ElectionTurn.prototype, it => it.want)],
+    patches: [skip(Urgency.prototype, it => it.ask)],
     caughtBy: /^N4:/,
     seed: 1,
   },
@@ -104,7 +104,7 @@ const mutants: readonly Mutant[] = [
   },
   {
     mistake: 'a tenant with unshipped log waits like an idle one',
-    patches: [skip(ElectionTurn.prototype, it => it.setOwing)],
+    patches: [skip(Urgency.prototype, it => it.setOwing)],
     caughtBy: /^N5:/,
     seed: 1,
   },

@@ -13,6 +13,7 @@ import {
   scn,
   tenantId,
 } from '../../../src/base/scalars.ts';
+import { Urgency } from '../../../src/base/urgency.ts';
 import { firstRecord, noVersion } from '../../../src/codec/config-record.ts';
 import type { ClosedGroup } from '../../../src/codec/group-builder.ts';
 import type { MetaImage } from '../../../src/codec/meta-image.ts';
@@ -91,6 +92,7 @@ class ChargedCore extends PalfCore {
 }
 
 export class LoadedReplica {
+  readonly urgency: Urgency;
   readonly driver: StreamDriver;
   readonly #server: LoadedServer;
   /** Counts role changes, so that a takeover notices the end of its term. */
@@ -101,6 +103,7 @@ export class LoadedReplica {
     const { cpu, clock, net, services, world, id } = server;
     const key = { tenantId: tenantId(firstTenant + tenant), stream };
     this.#server = server;
+    this.urgency = new Urgency(clock);
     this.driver = new StreamDriver({
       core: new ChargedCore(cpu, world.priorityOf(tenant, id)),
       clock,
@@ -114,6 +117,7 @@ export class LoadedReplica {
       } as MetaFile,
       peers: { net, key },
       services,
+      urgency: this.urgency,
       releaseAfterMs: undefined,
       logger: world.logger,
       events: {
@@ -158,7 +162,7 @@ export class LoadedReplica {
 
   /** Returns the end of the entry. */
   write(): Lsn {
-    const entry = { kind: 'redo', body: [Buffer.from('row')] } as const;
+    const entry = { kind: 'redo', body: [Buffer.alloc(32)] } as const;
     this.driver.step({ kind: 'propose', entry, wall: scn(this.#server.clock.wall()), token: 0 });
     return this.driver.view.maxLsn;
   }

@@ -151,7 +151,7 @@ export class OverloadWorld {
   #runOutage(): Record<string, number> {
     const { tenants } = this.options;
     for (const server of this.#live)
-      for (const tenant of this.#owing) server.replica(tenant).driver.turn?.setOwing(true);
+      for (const tenant of this.#owing) server.replica(tenant).urgency.setOwing(true);
     this.#pass(3_000 + this.#random.between(0, 1_000));
 
     const [workBefore, before] = [this.#workMs, { ...this.counts }];
@@ -253,7 +253,7 @@ export class OverloadWorld {
       const server = this.#random.pick(this.#running);
       let isServed = false;
       const request = (): void => {
-        server.replica(tenant).driver.turn?.want('client');
+        server.replica(tenant).urgency.ask('client');
         if (!isServed) server.cpu.after(retryMs, request);
       };
       server.cpu.after(0, request);
@@ -342,7 +342,7 @@ export class OverloadWorld {
       server.cpu.after(0, () => {
         const at = server.replica(tenant);
         if (at.serves) this.#writes.set(tenant, { at, end: at.write(), began: this.loop.now });
-        else at.driver.turn?.want('client');
+        else at.urgency.ask('client');
       });
     const pauseMs = leader === undefined ? 4 * retryMs : this.#random.between(writeEveryMs / 2, writeEveryMs);
     this.loop.after(pauseMs, () => this.#keepWriting(tenant));

@@ -4,7 +4,7 @@
  */
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { must } from '../../../src/base/assert.ts';
 import { forEach } from '../../../src/lab/bench/fleet-sites.ts';
 import type { Disk } from '../../../src/platform/disk.ts';
@@ -44,7 +44,7 @@ export class Fleet extends ColdSites {
   readonly machine: Machine;
   readonly tenants: Record<keyof FleetSize, readonly string[]>;
   readonly #threads = new Map<Server, Threads>();
-  /** By path. A restart ranks replicas by these times, so they must be virtual. */
+  /** By tenant. A restart ranks replicas by the times of their databases, so those must be virtual. */
   readonly #writtenAt: Map<string, number>;
   readonly #script: (fleet: Fleet) => Promise<void>;
 
@@ -137,9 +137,19 @@ export class Fleet extends ColdSites {
     const serves = (name: string): boolean =>
       servers.every(({ parts }) => {
         const replica = parts.registry.replica(name);
-        return replica?.kind === 'cold' && replica.wake === undefined;
+        return replica?.kind === 'cold' && replica.wake === null;
       }) || this.leaderAt(primary, name)?.leadership?.serves === true;
     return servers.length > 0 && Object.values(this.tenants).flat().every(serves);
+  }
+
+  override async write(...parameters: Parameters<ColdSites['write']>): ReturnType<ColdSites['write']> {
+    const commit = await super.write(...parameters);
+    this.noteWrite(parameters[1]);
+    return commit;
+  }
+
+  noteWrite(name: string): void {
+    this.#writtenAt.set(name, Math.floor(this.scheduler.clocks.skewMicros / 1_000 + this.scheduler.now));
   }
 
   note(text: string): void {
@@ -177,21 +187,18 @@ export class Fleet extends ColdSites {
     }
   }
 
-  #withVirtualTimes({ disk, clock }: SimProcess): Disk {
-    const touch = (path: string): unknown => this.#writtenAt.set(path, Math.floor(clock.wall() / 1_000));
+  /** Only the databases of tenants that can stay warm have times, because a cold replica's must not change. */
+  #withVirtualTimes({ disk }: SimProcess): Disk {
+    const timeOf = (path: string): number => {
+      if (!path.endsWith('.db')) return 0;
+      const { name } = JSON.parse(readFileSync(join(dirname(path), '../replica.json'), 'utf8')).tenant;
+      return name.startsWith('cold') ? 0 : (this.#writtenAt.get(name) ?? 0);
+    };
     return {
       ...disk,
-      async open(path, options) {
-        const file = await disk.open(path, options);
-        return {
-          ...file,
-          writeDurable: (...write) => file.writeDurable(...write).finally(() => touch(path)),
-        };
-      },
-      replaceFile: (path, bytes) => disk.replaceFile(path, bytes).finally(() => touch(path)),
       stat: async path => ({
         ...must(await disk.stat?.(path), 'a disk with sizes'),
-        modifiedMs: this.#writtenAt.get(path) ?? 0,
+        modifiedMs: timeOf(path),
       }),
     };
   }

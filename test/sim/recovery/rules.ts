@@ -15,34 +15,33 @@ const limiter = (tasksMax: number): Rule => [
 
 const rulesByFile: Record<string, Record<string, Rule>> = {
   'replica/lifecycle/tenant-registry.ts': {
-    'start-dormant': ['«files.length > eagerReplicasMax» ||', 'false'],
-    'start-eager': ['«files.length > eagerReplicasMax» ||', 'true'],
-    'start-penalty': ['«files.length > quickStartReplicasMax» ?', 'false'],
+    'start-dormant': ['«files.length > filesMax» ||', 'false'],
+    'start-eager': ['«files.length > filesMax» ||', 'true'],
+  },
+  'base/ranked-queue.ts': { 'queues-by-rank': ["rank: «urgency?.rank» ?? 'client'", "'client'"] },
+  'replica/pressure.ts': {
+    'background-yields': ["«this.isRecovering» ? 'behind'", 'false'],
+    'statements-yield': ['«this.loop.isBusy && this.isRecovering» &&', 'false'],
+    'behind-with-sys': ['|| «sysCalls.isSlow» ||', 'false'],
+    'behind-with-other-sys': ['«sysCalls.isLateAtOtherSite»)', 'false'],
   },
   'replica/lifecycle/open-queue.ts': {
-    'open-client-slots': ['if («this.#clientWakes >= clientWakesMin») break', 'false'],
-    'open-slower-when-busy': ['«isBusy()» ? extraWakeMs.busy', 'false'],
-    'open-guest-slots': ['«this.#guestWakes >= this.#guestSlots»', 'false'],
-    'open-hurry': ['if («!this.#waiting.has(id)») return;\n    this.#hurried', 'true'],
-    'open-hurry-yields': ['if («this.#options.backlog() !== null») break', 'false'],
-    'open-peer-slots': ['«this.#peerOpens < openingsAtOnce.peer»', 'this.#peerOpens < 1e6'],
-    'open-peer-newest': [
-      'const id = «this.#isOldestNext» ?',
-      'this.#isOldestNext || this.#peersByAge.size > 1',
+    'open-client-slots': [
+      'if («taken» < wakeSlots',
+      'isForClients && taken >= wakeSlots[name][level] ? 0 : taken',
     ],
-    'open-stop-for-sys': ["«backlog === 'sys' && sinceMs < slowSysOpenGapMs»", 'false'],
-    'open-trickle-backlog': ['(«backlog !== null» || isStrained())', 'false'],
-    'open-trickle-strain': ['|| «isStrained()») &&', 'false'],
-    'open-background-yields': ['«this.#clients.size > 0 || this.#peerOpens >= openingsAtOnce.peer»', 'false'],
-    'open-background-pause': ['«Math.max(msMin, factor * tookMs)»', '0'],
-    'open-turn-limit': ['clock.after(«openTurnMsMax», limit.resolve)', '1e9'],
+    'open-background-slots': ['«wakeSlots[name][level]»', 'isForClients ? wakeSlots[name][level] : 1e6'],
+    'open-extra-slot': ['«clock.now() - beganAt >= extraWakeMs[level]»', 'false'],
+    'open-warm-without-slot': ['(«isForClient && !wasCold» ?', 'false'],
+    'open-warm-limit': ['«this.#clientWakes >= clientWakesMax»', 'false'],
+    'open-lanes-in-order': ['if («areOthersWaiting»)', 'false'],
+    'open-peer-slots': ['«this.#peerOpens < openingsAtOnce»', 'this.#peerOpens < 1e6'],
+    'open-peer-newest': ['if («this.#isOldestNext»)', 'this.#isOldestNext || peer.size > 1'],
   },
   'replica/lifecycle/dormant-replicas.ts': {
     'open-in-use-first': ['«writtenMs > this.#lastWriteMs - inUseBeforeStartMs»', 'false'],
     'open-own-first': ['«priorityOf(one) - priorityOf(other)»', '0'],
     'open-renewal-waits': ["«kind === 'renew'» ? 'owed'", 'false'],
-    'backlog-of-other-sys': ['«sysDelays.isLateAtOtherSite»', 'false'],
-    'backlog-of-logins': ['«checkLogins.hasBacklog»', 'false'],
   },
   'replica/lifecycle/wake.ts': { 'wake-keeps-slot': ['«hasAdvanced || this.#isOnlySlow()»', 'false'] },
   'server/wiring/cold.ts': {
@@ -60,40 +59,33 @@ const rulesByFile: Record<string, Record<string, Rule>> = {
     'election-no-starving': ['«(this.#servedAt.get(rank) ?? 0) < starvedAt»', 'false'],
   },
   'logstream/election-turn.ts': {
-    'election-asked-first': ['«now - this.#askedAt < askedUrgentMs»', 'false'],
-    'election-written-first': ['«idleMs < writtenUrgentMs»', 'false'],
-    'election-owing-next': ['«this.#isOwing || idleMs < writtenOwingMs»', 'false'],
+    'election-by-rank': ['(«electionRanks[this.#urgency.rank]» ??', 'undefined'],
     'election-one-support': ['«this.#stream.now() - last.at < supportKeptMs»', 'false'],
   },
   'palf/patience.ts': { patience: ['«delayMs < this.#delayMsMin» ? 0', 'true'] },
   // The limiters are told apart by their sizes.
   'base/task-limiter.ts': {
     'takeover-limit': limiter(64),
-    'takeover-hurry': ['if («index > 0»)', 'index > 0 && this.#tasksMax !== 64'],
     'sys-call-limit': limiter(96),
     'poll-limit': limiter(32),
   },
-  'replica/planned-transfer.ts': { 'return-waits-for-sys': ['«mayStay && host.sysDelays.isSlow»', 'false'] },
+  'replica/planned-transfer.ts': {
+    'return-waits-for-sys': ['«mayStay && host.pressure.sysCalls.isSlow»', 'false'],
+  },
   'sys/sys-client.ts': {
     'sys-queue-time-free': ['«Math.max(deadline, this.#respondedAt + sysCallMs)»', 'deadline'],
   },
   'standby/network/login-limiter.ts': {
     'check-login-limit': ['«line.running < checkLoginsMax»', 'true'],
-    'check-login-hurry': ['if («index > 0»)', 'false'],
   },
   'replica/leader/retry-queue.ts': {
-    'retry-gap': ['«this.#queue === undefined» ||', 'true'],
-    'retry-hurry': ['«this.#clock.now() < this.#hurriedUntil»', 'false'],
+    'retry-gap': ['«!this.#isPaced» ||', 'true'],
+    'retry-when-awaited': ['|| «this.#urgency.isAwaited») return', 'false'],
   },
   'standby/network/source-servers.ts': {
     'pull-login-limit': ['«this.#logins < pullLoginsMax»', 'true'],
     'pull-login-rate': ['«this.#pacer.waitMs(now)»', '0'],
-    'pull-login-backoff': ['«queue === this.#waiting && queue.size > pullLoginBurst»', 'false'],
-    'pull-login-urgent': ['this.#inTurn(«isUrgent» ?', 'false'],
-    'pull-login-hurry': [
-      'if («waiter === undefined» ||',
-      'waiter === undefined || this.#waiting.has(waiter)',
-    ],
+    'pull-login-backoff': ['«mayLoginWait(queue.firstRank) && queue.size > pullLoginBurst»', 'false'],
     'pull-login-one-probe': ['if («silence !== null» &&', 'false'],
   },
   'replica/leader/standby-call.ts': { 'standby-call': ['(«isNeeded()» ?', 'false'] },
@@ -104,7 +96,7 @@ const rulesByFile: Record<string, Record<string, Rule>> = {
   'ops/role-change/site-change.ts': { 'idle-after-urgent': ['«left.length > 0»', 'false'] },
   'platform/load-shedder.ts': {
     'shed-admissions': ['«!this.isSaturated && !this.#queues.has(kind)»', 'true'],
-    'shed-statements': ['if («!this.wasSaturated») return undefined', 'true'],
+    'shed-statements': ['if («!this.wasSaturated» &&', 'true'],
   },
   'archive/archiver/core.ts': { 'archive-gathers-longer': ['«isOverloaded» ? overloadedCollectMs', 'false'] },
 };

@@ -182,6 +182,7 @@ async function measure(fleet: Fleet, options: TrialOptions): Promise<Outcome> {
       ? scheduler.now - began
       : Number.POSITIVE_INFINITY;
   options.onFault?.();
+  for (const name of fleet.tenants.busy) fleet.noteWrite(name);
   fleet.note(`the fault: ${options.fault}`);
   machine.chargedMs.clear();
   const areShipped = (ends: ReadonlyMap<string, number>) => (): boolean =>

@@ -3,14 +3,18 @@ import { expect, test } from 'vitest';
 import { ChangeCursor } from '../../../src/base/change-cursor.ts';
 import { coalesced } from '../../../src/base/coalesced.ts';
 import { TaskLimiter } from '../../../src/base/task-limiter.ts';
+import { Urgency } from '../../../src/base/urgency.ts';
 
-test('a limiter starts a hurried task first, and a failure frees its place', async () => {
+test('a limiter starts the task of a tenant that is asked for first, and a failure frees its place', async () => {
   const limiter = new TaskLimiter(2);
   const running = new Map<number, PromiseWithResolvers<void>>();
   const start = (key: number) => running.set(key, Promise.withResolvers()).get(key).promise;
-  const all = Promise.allSettled([1, 2, 3, 4, 5].map(key => limiter.run(() => start(key), key)));
-  limiter.hurry(5);
-  limiter.hurry(1);
+  const urgencies = new Map([1, 2, 3, 4, 5].map(key => [key, new Urgency({ now: () => 0 })]));
+  const all = Promise.allSettled(
+    [...urgencies].map(([key, urgency]) => limiter.run(() => start(key), urgency)),
+  );
+  urgencies.get(5).ask('client');
+  urgencies.get(1).ask('client');
   running.get(1).reject(new Error('failed'));
   await setImmediate();
   expect([...running.keys()]).toEqual([1, 2, 5]);

@@ -40,20 +40,23 @@ test('a standby that is away does not stop a transfer', async () => {
 /** A leader whose log has just named a better member, while calls to `sys` are slow. */
 async function namedWhileSysIsSlow({ mayStay }) {
   const transfer = vi.fn(async () => {});
-  const sysDelays = { isSlow: true };
-  const follow = followSuccessors({ log: { transfer } }, { returns: { run: work => work() }, sysDelays });
+  const sysCalls = { isSlow: true };
+  const follow = followSuccessors(
+    { log: { transfer } },
+    { returns: { run: work => work() }, pressure: { sysCalls } },
+  );
   const name = async () => {
     follow('n2', mayStay);
     await new Promise(setImmediate);
   };
   await name();
-  return { transfer, sysDelays, name };
+  return { transfer, sysCalls, name };
 }
 
 test('a leader returns to its primary zone only once sys keeps up', async () => {
-  const { transfer, sysDelays, name } = await namedWhileSysIsSlow({ mayStay: true });
+  const { transfer, sysCalls, name } = await namedWhileSysIsSlow({ mayStay: true });
   expect(transfer).not.toHaveBeenCalled();
-  sysDelays.isSlow = false;
+  sysCalls.isSlow = false;
   await name();
   expect(transfer).toHaveBeenCalledOnce();
 });

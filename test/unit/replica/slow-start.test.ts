@@ -4,29 +4,25 @@ import { join } from 'node:path';
 import { setImmediate as turn } from 'node:timers/promises';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { ObError } from '../../../src/base/errors.ts';
+import { tenantOpenMs } from '../../../src/base/limits.ts';
 import { encodePalfMessage } from '../../../src/codec/palf-message-codec.ts';
 import { createMetrics } from '../../../src/ops/metrics.ts';
 import { servingRole } from '../../../src/ops/probes.ts';
 import { TenantHandlers } from '../../../src/ops/tenant-handlers.ts';
-import { unfitPriority } from '../../../src/palf/settings.ts';
-import { sleep } from '../../../src/platform/clock.ts';
 import { nodeDisk } from '../../../src/platform/disk.ts';
 import { silentLogger } from '../../../src/platform/logger.ts';
 import { flushArchives } from '../../../src/replica/lifecycle/final-flush.ts';
 import { LeaderTerm } from '../../../src/replica/leader-term.ts';
 import {
-  clientWakesMax,
-  clientWakesMin,
   eagerReplicasMax,
   extraWakeMs,
-  openingsAtOnce,
-  openTurnMsMax,
+  quickStartReplicasMax,
   wakeMsMax,
+  wakeSlots,
+  wakeSlotsMax,
   wakeStageMs,
-  slowSysOpenGapMs,
-  strainedOpenGapMs,
 } from '../../../src/replica/limits.ts';
-import { OpenQueue } from '../../../src/replica/lifecycle/open-queue.ts';
+import { Pressure } from '../../../src/replica/pressure.ts';
 import { writeReplicaFile } from '../../../src/replica/storage/replica-file.ts';
 import { ReplicaSet } from '../../../src/replica/lifecycle/replica-set.ts';
 import { ReplicaWaits } from '../../../src/replica/replica-waits.ts';
@@ -42,12 +38,11 @@ import { until } from '../../support/wait.ts';
 import { hostDefaults } from '../../support/host-defaults.ts';
 
 const firstId = 1_002;
-const newest = 40;
-const endless = () => new Promise(() => {});
+const coldMark = { number: 1, proposalId: 1, snapshot: '{}' };
 
 /**
  * A restarted server with the replicas `t0` and up. It has opened `t40`, which was written last, and its
- * clock stands still.
+ * clock stands still. Without `roles`, `sys` has not responded.
  */
 async function restarted(
   count = eagerReplicasMax + 1,
@@ -58,6 +53,7 @@ async function restarted(
 ) {
   const dataDirectory = mkdtempSync(join(tmpdir(), 'obstandby-start-'));
   onTestFinished(() => rmSync(dataDirectory, { recursive: true }));
+  const newest = Math.min(40, count - 1);
   const write = (_, n) => {
     const tenant = { id: firstId + n, name: `t${n}`, incarnation: 'i', createTime: 1, pageBytes: 4096 };
     const { log, database, databaseFile } = tenantPaths(dataDirectory, tenant.id);
@@ -65,7 +61,7 @@ async function restarted(
     writeFileSync(databaseFile, Buffer.alloc(4096));
     mkdirSync(log, { recursive: true });
     writeFileSync(join(log, '000000000000.clog'), '');
-    utimesSync(join(log, '000000000000.clog'), 0, n === newest ? 10_003 : 10_000 - n * 30);
+    utimesSync(databaseFile, 0, n === newest ? 10_100 : 10_000 - 100 * n);
     const birth = { members: ['a'], learners: [] };
     const file = {
       replicaId: n + 1,
@@ -81,11 +77,11 @@ async function restarted(
   };
   await Promise.all(Array.from({ length: count }, write));
   const births = new Map();
-  const hurried = new Set();
+  const ranks = new Map();
   const wakes = new Map();
   /** The state in which the next replicas open. By default they follow a leader and have applied its log. */
   const next = { leader: 'b', leads: false };
-  vi.spyOn(UserTenant, 'open').mockImplementation(async ({ clock }, record, birth) => {
+  vi.spyOn(UserTenant, 'open').mockImplementation(async ({ clock }, record, birth, urgency) => {
     births.set(record.name, birth);
     const { leader, leads } = next;
     const log = {
@@ -93,7 +89,7 @@ async function restarted(
       onCommitted: () => {},
       state: () => ({ leader, end: { lsn: 0 } }),
     };
-    const [want, nothing] = [() => hurried.add(record.name), async () => {}];
+    const nothing = async () => {};
     const replica = {
       log,
       leads,
@@ -105,8 +101,8 @@ async function restarted(
       notOpen: () => new ObError('OBS_TENANT_NOT_OPEN'),
       engineAttempted: nothing,
     };
-    const continueWake = wake => {
-      want();
+    const follow = wake => {
+      ranks.set(record.name, urgency.rank);
       wakes.set(record.name, wake);
       wake.follow(replica);
     };
@@ -114,26 +110,30 @@ async function restarted(
       log,
       record,
       leadership: null,
-      want,
-      continueWake,
+      want: demand => urgency.ask(demand),
+      follow,
       noteVisit: () => {},
       whenAwake: nothing,
       close: nothing,
       replica,
     };
   });
+  const sysResponds = Promise.withResolvers();
+  if (roles.length > 0) sysResponds.resolve();
   const handlers = new Map();
   const onMessages = ({ tenantId }, handler) => {
     handlers.set(tenantId, handler);
     return () => handlers.delete(tenantId);
   };
   const clock = new ManualClock();
+  const load = { isBusy: false, admit: async () => {} };
   const host = {
     ...hostDefaults(clock, expect.unreachable),
     cluster: { links: { onMessages }, isConnected: () => false },
-    store: { roleSummaries: async after => roles.filter(({ id }) => id > after) },
+    store: { roleSummaries: after => sysResponds.promise.then(() => roles.filter(({ id }) => id > after)) },
     pool,
-    load: { isBusy: false, admit: async () => {} },
+    load,
+    pressure: new Pressure(clock, load),
     clock,
     disk: nodeDisk,
     logger: silentLogger,
@@ -142,38 +142,42 @@ async function restarted(
   };
   const registry = new TenantRegistry(host);
   onTestFinished(() => registry.closeAll());
+  // The background would open the idle tenants as soon as `sys` has responded.
+  load.wasSaturated = roles.length > 0;
   await registry.openAll();
   const opened = name => until(() => expect(registry.find(name)).toBeDefined());
   await opened(`t${newest}`);
   const replicas = new ReplicaSet({ host, registry });
-  return { host, registry, births, hurried, wakes, next, handlers, opened, replicas };
+  return { host, registry, births, ranks, wakes, next, handlers, opened, replicas, sysResponds };
 }
 
-test('a server with few replicas opens all before it listens, and attracts no leader meanwhile', async () => {
-  const { registry, births } = await restarted(eagerReplicasMax);
-  expect(registry.userTenants).toHaveLength(eagerReplicasMax);
-  expect(births.get('t0').priority).toBeGreaterThan(unfitPriority);
+test('a server with few replicas opens all before it listens, each with a wake', async () => {
+  const { registry, wakes } = await restarted(quickStartReplicasMax);
+  expect([registry.userTenants.length, wakes.size]).toEqual([quickStartReplicasMax, quickStartReplicasMax]);
 });
 
 test('without descriptors for all, it listens before it has opened even a few', async () => {
-  const resources = { descriptors: { used: 60, limit: 256 }, memory: { used: 0, limit: 1 } };
-  const { births } = await restarted(eagerReplicasMax, [], undefined, { budget: { resources } });
-  expect([...births.keys()]).toEqual(['t40']);
+  const resources = { descriptors: { used: 60, limit: 72 }, memory: { used: 0, limit: 1 } };
+  const { births } = await restarted(quickStartReplicasMax, [], undefined, { budget: { resources } });
+  expect([...births.keys()]).toEqual(['t7']);
 });
 
-test('with many, it opens them in the background: those that were in use, then those that it should lead', async () => {
-  const { host, registry, births, hurried } = await restarted(undefined, [], n => n % 3);
+test('with many, it opens them in the background: those in use, and once sys responds those that it should lead', async () => {
+  const { host, registry, births, ranks, sysResponds } = await restarted(undefined, [], n => n % 3);
+  host.clock.advance(wakeMsMax);
+  await turn();
   expect([...births.keys()]).toEqual(['t40']);
+  sysResponds.resolve();
   while (registry.userTenants.length <= eagerReplicasMax) {
     host.clock.advance(10);
     await turn();
   }
-  expect([...births.keys()].slice(0, 6)).toEqual(['t40', 't0', 't1', 't2', 't3', 't6']);
-  expect(hurried.size).toBe(0);
+  expect([...births.keys()].slice(0, 6)).toEqual(['t40', 't0', 't3', 't6', 't9', 't12']);
+  expect([ranks.get('t40'), ranks.get('t0')]).toEqual(['unshipped', 'idle']);
 });
 
-test('a login, a probe, an operation and another site each open and hurry their tenant', async () => {
-  const { host, registry, replicas, births, hurried, opened } = await restarted();
+test('a login, a probe, an operation and another site each open their tenant, and raise its rank', async () => {
+  const { host, registry, replicas, births, ranks, opened } = await restarted();
   const sql = sqlDirectory({ host, registry, replicas, control: { node: {} } });
   await sql.wake('t1');
   expect(registry.find('t1')).toBeDefined();
@@ -183,16 +187,19 @@ test('a login, a probe, an operation and another site each open and hurry their 
   peerDirectory({ registry }).want('t5', { incarnation: null });
   await Promise.all(['t2', 't3', 't4', 't5'].map(opened));
   await turn();
-  expect([...hurried].map(String).sort()).toEqual(['t1', 't2', 't3', 't4', 't5']);
+  expect(['t1', 't2', 't3', 't4', 't5'].map(name => ranks.get(name))).toEqual([
+    ...Array(4).fill('client'),
+    'peer',
+  ]);
   expect(births.size).toBe(6);
 });
 
-test("a load balancer's probe opens and hurries its tenant, because no client can reach it before", async () => {
-  const { registry, hurried, opened } = await restarted();
+test("a load balancer's probe opens its tenant, because no client can reach it before", async () => {
+  const { registry, ranks, opened } = await restarted();
   expect(servingRole(registry, 't1')).toBeNull();
   await opened('t1');
   await turn();
-  expect([...hurried]).toEqual(['t1']);
+  expect(ranks.get('t1')).toBe('peer');
 });
 
 test('a pre-vote opens a replica and is kept for it, with the priority that the replica has by then', async () => {
@@ -213,45 +220,27 @@ test.for([
   ['have never been cold', undefined],
   ['have woken since their cold marks', { number: 1, proposalId: 1, snapshot: '{}', fingerprint: 1 }],
 ])(
-  'of tenants that %s, a saturated server holds back none that is protected or was in use',
+  'of tenants that %s, a saturated server opens only those that are protected or were in use',
   async ([, mark]) => {
     const roles = [{ id: firstId + 30, role: 'PRIMARY', switchoverStatus: 'NORMAL', isProtected: true }];
-    const { host, registry, births } = await restarted(undefined, roles, undefined, {}, n =>
-      n === newest ? undefined : mark,
+    const { registry, births } = await restarted(undefined, roles, undefined, {}, n =>
+      n === 40 ? undefined : mark,
     );
-    host.load.wasSaturated = true;
     if (mark) for (let n = eagerReplicasMax; n >= 0; n -= 1) registry.want(`t${n}`, 'owed');
-    const urgent = ['t0', 't1', 't2', 't30', 't40'];
-    await until(() => {
-      if (!mark) host.clock.advance(20);
-      expect([...births.keys()]).toEqual(expect.arrayContaining(urgent));
-    });
-    expect(births.size).toBeLessThanOrEqual(urgent.length + 1);
+    // Of the marked ones, `t0` was written last.
+    const urgent = [...(mark ? ['t0'] : []), 't30', 't40'];
+    await until(() => expect([...births.keys()].map(String).toSorted()).toEqual(urgent));
   },
 );
 
-test('a calm server opens no crowd of idle tenants while restart checks queue for the other site', async () => {
-  const { host, registry, births, opened } = await restarted();
-  const response = Promise.withResolvers();
-  const logins = Array.from({ length: 10 }, () => host.checkLogins.run('oslo', () => response.promise));
-  for (let n = 10; n < 30; n += 1) registry.want(`t${n}`, 'owed');
-  registry.want('t50', 'client');
-  await opened('t50');
-  expect([...births.keys()]).toEqual(['t40', 't10', 't50']);
-  response.resolve();
-  await Promise.all(logins);
-  host.clock.advance(openTurnMsMax);
-  await opened('t29');
-});
-
 test('a calm server opens no crowd of idle tenants while the other site reports that it is behind', async () => {
   const { host, registry, births, opened } = await restarted();
-  host.sysDelays.noteReport();
+  host.pressure.sysCalls.noteReport();
   for (let n = 10; n < 30; n += 1) registry.want(`t${n}`, 'owed');
   registry.want('t50', 'client');
   await opened('t50');
-  expect([...births.keys()]).toEqual(['t40', 't10', 't50']);
-  host.clock.advance(3 * strainedOpenGapMs);
+  expect([...births.keys()]).toEqual(['t40', 't50']);
+  host.clock.advance(3 * extraWakeMs.behind);
   await opened('t29');
 });
 
@@ -303,133 +292,14 @@ test('a dormant replica can be dropped, one that fails is listed, and a shutdown
   expect(handlers.size).toBe(0);
 });
 
-test('clients do not wait behind other servers, whose newest and oldest requests take turns, and the background yields to both', async () => {
-  const clock = new ManualClock();
-  const begun = [];
-  const queue = new OpenQueue({
-    backlog: () => null,
-    clock,
-    isStrained: () => false,
-    isBusy: () => false,
-    open: id => new Promise(() => begun.push(id)),
-    wakeEnded: endless,
-  });
-  const ids = Array.from({ length: 100 }, (_, n) => n);
-  for (const id of ids) queue.add(id);
-  for (const id of ids.slice(0, 20)) queue.want(id, 'owed');
-  for (const id of [30, 31, 32, 33, 34, 32]) queue.want(id, 'peer');
-  queue.want(50, 'client');
-  queue.openInBackground([99]);
-  expect(begun.splice(0)).toEqual([...ids.slice(0, openingsAtOnce.peer), 50]);
-  clock.advance(openTurnMsMax);
-  await turn();
-  expect(begun).toEqual([32, 30, 34, 31]);
-});
-
-test.for(['calm', 'busy'] as const)('a %s server adds wakes one at a time, up to the maximum', state => {
-  const [clock, begun] = [new ManualClock(), []];
-  const open = async id => void begun.push(id);
-  const queue = new OpenQueue({
-    backlog: () => null,
-    clock,
-    isStrained: () => false,
-    isBusy: () => state === 'busy',
-    open,
-    wakeEnded: endless,
-  });
-  for (let id = 0; id < 2 * clientWakesMax; id += 1) {
-    queue.add(id);
-    queue.want(id, 'client');
-  }
-  clock.advance(extraWakeMs[state] - 1);
-  expect(begun).toHaveLength(clientWakesMin);
-  clock.advance(1);
-  expect(begun).toHaveLength(clientWakesMin + 1);
-  for (let n = 0; n < clientWakesMax; n += 1) clock.advance(extraWakeMs[state]);
-  expect(begun).toHaveLength(clientWakesMax);
-});
-
-test.for(['owed', 'background'])('a strained server opens only a trickle of %s replicas', async lane => {
-  const [clock, begun, idle] = [new ManualClock(), [], [0, 1, 2, 3]];
-  let isStrained = true;
-  const queue = new OpenQueue({
-    backlog: () => null,
-    clock,
-    isBusy: () => true,
-    isStrained: () => isStrained,
-    open: async id => void begun.push(id),
-    wakeEnded: endless,
-  });
-  const begunWithin = async ms => {
-    for (let passed = 0; passed < ms; passed += 100) await turn().then(() => clock.advance(100));
-    return begun.splice(0);
-  };
-  for (const id of [...idle, 8, 9]) queue.add(id);
-  if (lane === 'owed') for (const id of idle) queue.want(id, 'owed');
-  else queue.openInBackground(idle);
-  queue.want(8, 'peer');
-  queue.want(9, 'client');
-  expect(await begunWithin(strainedOpenGapMs / 2)).toEqual([0, 8, 9]);
-  expect(await begunWithin(strainedOpenGapMs)).toEqual([1]);
-  isStrained = false;
-  expect(await begunWithin(strainedOpenGapMs / 4)).toEqual([2, 3]);
-});
-
-test.for([
-  ['sys', slowSysOpenGapMs],
-  ['other site', strainedOpenGapMs],
-])('a backlog (%s) allows one open in %i ms, and hurried replicas get each', async ([backlog, gapMs]) => {
-  const [clock, begun] = [new ManualClock(), []];
-  const open = async id => void begun.push(id);
-  const queue = new OpenQueue({
-    clock,
-    isBusy: () => false,
-    isStrained: () => false,
-    backlog: () => backlog,
-    open,
-    wakeEnded: endless,
-  });
-  for (const id of [0, 1, 2, 3, 4]) queue.add(id);
-  queue.openInBackground([0, 1]);
-  queue.want(2, 'owed');
-  queue.hurry(3);
-  queue.hurry(4);
-  for (let passed = 0; passed < 2.5 * gapMs; passed += 100) await turn().then(() => clock.advance(100));
-  expect(begun).toEqual([0, 3, 4]);
-});
-
-test('guests take no slot of a client, and wake one at a time while clients do', async () => {
-  const [begun, ends] = [[], new Map()];
-  const queue = new OpenQueue({
-    backlog: () => null,
-    clock: new ManualClock(),
-    isStrained: () => false,
-    isBusy: () => true,
-    open: async id => void begun.push(id),
-    wakeEnded: id => new Promise(resolve => ends.set(id, resolve)),
-  });
-  for (let id = 0; id < 20; id += 1) {
-    queue.add(id);
-    queue.want(id, 'guest');
-  }
-  queue.want(19, 'client');
-  expect(begun.splice(0)).toEqual([0, 1, 2, 3, 19]);
-  for (const id of [0, 1, 2, 3]) ends.get(id)();
-  await turn();
-  expect(begun.splice(0)).toEqual([4]);
-  ends.get(19)();
-  await turn();
-  expect(begun).toEqual([5, 6, 7]);
-});
-
 /** Fills every slot with a wake that stays in the given state, and queues `t60` behind them. */
 async function stuck(state) {
-  const server = await restarted();
+  const server = await restarted(undefined, [], undefined, {}, n => (n === 40 ? undefined : coldMark));
   const { host, registry, next } = server;
   Object.assign(next, state);
-  for (let n = 0; n < clientWakesMax; n += 1) {
+  for (let n = 0; n < wakeSlotsMax; n += 1) {
     const awake = registry.whenAwake(`t${n}`);
-    host.clock.advance(n < clientWakesMin ? 0 : extraWakeMs.calm);
+    host.clock.advance(n < wakeSlots.clients.calm ? 0 : extraWakeMs.calm);
     await awake;
   }
   registry.want('t60', 'client');
@@ -473,7 +343,7 @@ test.for(['the server calms down', 'its time is up'])(
     const { host, registry, wakes, opened, pass } = await stuck({ leader: 'a', leads: true });
     host.load.isBusy = true;
     await pass(3 * wakeStageMs);
-    expect(registry.replica('t60').kind).toBe('dormant');
+    expect(registry.replica('t60').kind).toBe('cold');
     host.load.isBusy = until === 'its time is up';
     await pass(host.load.isBusy ? wakeMsMax : wakeStageMs);
     await opened('t60');
@@ -510,28 +380,27 @@ test('a change of the replica ends its wake while the clock stands still', async
   await opened('t60');
 });
 
-test('the background pauses for longer when opens take longer', async () => {
-  const clock = new ManualClock();
-  const begunAt = [];
-  const open = async tookMs => {
-    begunAt.push(clock.now());
-    await sleep(clock, tookMs);
-  };
-  const queue = new OpenQueue({
-    backlog: () => null,
-    clock,
-    isStrained: () => false,
-    isBusy: () => false,
-    open,
-    wakeEnded: endless,
-  });
-  for (const id of [10, 100, 1]) queue.add(id);
-  queue.openInBackground([10, 100, 1]);
-  while (begunAt.length < 3) {
-    await turn();
-    clock.advance(10);
-  }
-  expect([begunAt[1] - begunAt[0], begunAt[2] - begunAt[1]]).toEqual([30, 300]);
+test('a wake reports the restart check and the reconnection after its end, and then nothing', async () => {
+  const { registry, wakes, pass } = await stuck({ leader: 'a', leads: true });
+  const [{ replica }, wake] = [registry.find('t0'), wakes.get('t0')];
+  replica.leadership = { isTakingRole: false, isOpening: true, serves: false };
+  replica.waits.changed();
+  await wake.ended;
+  expect([wake.stage, wake.isUnderWay]).toEqual(['checking', true]);
+  replica.leadership.serves = true;
+  expect([wake.stage, wake.isUnderWay]).toEqual(['reconnecting', false]);
+  await pass(tenantOpenMs + 1);
+  expect(wake.stage).toBeNull();
+});
+
+test('a late wake is under way again when its stage has passed', async () => {
+  const { registry, wakes, pass } = await stuck({ leader: null });
+  const [{ replica }, wake] = [registry.find('t0'), wakes.get('t0')];
+  await pass(wakeStageMs);
+  expect([wake.failure?.code, wake.isUnderWay]).toEqual(['OBS_SERVER_WAKE_TIMEOUT', false]);
+  replica.log.state = () => ({ leader: 'a', end: { lsn: 0 } });
+  replica.leads = true;
+  expect([wake.stage, wake.failure, wake.isUnderWay]).toEqual(['taking-role', undefined, true]);
 });
 
 test('a term of the sys tenant can end while its server is still opening replicas', async () => {

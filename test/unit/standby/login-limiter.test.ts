@@ -1,6 +1,7 @@
 import { setImmediate as turn } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { ObError } from '../../../src/base/errors.ts';
+import { Urgency } from '../../../src/base/urgency.ts';
 import { checkLoginsMax } from '../../../src/standby/limits.ts';
 import { LoginLimiter } from '../../../src/standby/network/login-limiter.ts';
 
@@ -31,20 +32,6 @@ test('a response lets one more login begin, and other sites do not wait', async 
 });
 
 const timeout = () => new ObError('OBS_PEER_TIMEOUT', { address: 'one', what: 'the login', timeoutMs: 1 });
-
-test('logins that queue are a backlog only while the site responds', async () => {
-  expect(rig(checkLoginsMax).limiter.hasBacklog).toBe(false);
-  const { started, limiter } = rig(1_000);
-  expect(limiter.hasBacklog).toBe(true);
-  for (let round = 0; round < 2; round++) {
-    for (const login of started) login.reject(timeout());
-    await turn();
-  }
-  expect(limiter.hasBacklog).toBe(false);
-  started.at(-1).resolve();
-  await turn();
-  expect(limiter.hasBacklog).toBe(true);
-});
 
 test('at a dead site, a thousand logins have all begun after four timeouts', async () => {
   const { started } = rig(1_000);
@@ -77,12 +64,15 @@ test('a site that responds after a stall gets no new login until the extra ones 
 
 test('the restart check of a tenant that is asked for goes before those that wait', async () => {
   const limiter = new LoginLimiter();
-  const tenants = Array.from({ length: 50 }, (_, index) => ({ index }));
+  const tenants = Array.from({ length: 50 }, (_, index) => ({
+    index,
+    urgency: new Urgency({ now: () => 0 }),
+  }));
   const order = [];
   const all = Promise.all(
-    tenants.map(tenant => limiter.run('a', async () => order.push(tenant.index), tenant)),
+    tenants.map(tenant => limiter.run('a', async () => order.push(tenant.index), tenant.urgency)),
   );
-  limiter.hurry(tenants[40]);
+  tenants[40].urgency.ask('client');
   await all;
   expect(order.indexOf(40)).toBe(checkLoginsMax);
 });

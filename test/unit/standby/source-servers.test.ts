@@ -1,6 +1,7 @@
 /** The queue of logins at one source server. */
 import { expect, test } from 'vitest';
 import { ObError } from '../../../src/base/errors.ts';
+import { Urgency } from '../../../src/base/urgency.ts';
 import {
   dormantLoginGapMs,
   pullLoginBurst,
@@ -18,17 +19,21 @@ test('a thousand logins are paced and bounded, and an urgent one overtakes them'
   const servers = new SourceServers({ clock });
   const order = [];
   let [running, runningMax] = [0, 0];
-  const login = (name, isUrgent = false) =>
-    servers.login(address, isUrgent, async () => {
+  const login = (name, demand = 'owed') => {
+    const urgency = new Urgency(clock);
+    urgency.ask(demand);
+    const connect = async () => {
       order.push(name);
       running += 1;
       runningMax = Math.max(runningMax, running);
       await clock.pause(2);
       running -= 1;
       return connection;
-    });
+    };
+    return servers.login(address, connect, urgency);
+  };
   await clock.until(
-    Promise.all([...Array.from({ length: 1_000 }, (_, index) => login(index)), login('urgent', true)]),
+    Promise.all([...Array.from({ length: 1_000 }, (_, index) => login(index)), login('urgent', 'client')]),
   );
   expect(runningMax).toBe(pullLoginsMax);
   expect(order.indexOf('urgent')).toBe(pullLoginsMax);
@@ -45,7 +50,7 @@ test('a server that does not respond fails all who wait, and is then probed by o
     throw new ObError('OBS_PEER_UNREACHABLE', { address: 'a:1', why: 'ETIMEDOUT' });
   };
   const many = login =>
-    clock.until(Promise.allSettled(Array.from({ length: 100 }, () => servers.login(address, false, login))));
+    clock.until(Promise.allSettled(Array.from({ length: 100 }, () => servers.login(address, login))));
   expect(new Set((await many(silent)).map(({ reason }) => reason.code))).toEqual(
     new Set(['OBS_PEER_UNREACHABLE']),
   );
@@ -54,16 +59,16 @@ test('a server that does not respond fails all who wait, and is then probed by o
   await many(silent);
   expect(attempts).toBe(pullLoginsMax + 1);
   await clock.run(100);
-  await servers.login(address, false, () => Promise.resolve(connection));
+  await servers.login(address, () => Promise.resolve(connection));
   expect((await many(() => Promise.resolve(connection))).every(({ status }) => status === 'fulfilled')).toBe(
     true,
   );
 });
 
-test('logins slow down while they find dormant tenants, but not one that is hurried, nor those after a success', async () => {
+test('logins slow down while they find dormant tenants, but not one that is asked for, nor those after a success', async () => {
   const clock = new VirtualTime();
   const servers = new SourceServers({ clock });
-  const pulls = Array.from({ length: 1_000 }, (_, index) => ({ index }));
+  const pulls = Array.from({ length: 1_000 }, (_, index) => ({ index, urgency: new Urgency(clock) }));
   const tried = [];
   let isDormant = true;
   const login = async pull => {
@@ -71,10 +76,10 @@ test('logins slow down while they find dormant tenants, but not one that is hurr
     if (isDormant) throw new ObError('OBS_PEER_NOT_READY', { isWaking: true });
     return connection;
   };
-  const all = Promise.allSettled(pulls.map(pull => servers.login(address, false, () => login(pull), pull)));
+  const all = Promise.allSettled(pulls.map(pull => servers.login(address, () => login(pull), pull.urgency)));
   await clock.run(20 * dormantLoginGapMs);
   expect(tried.length).toBeLessThan(40);
-  servers.hurry(pulls[900]);
+  pulls[900].urgency.ask('peer');
   await clock.run(1);
   expect(tried).toContain(900);
   isDormant = false;

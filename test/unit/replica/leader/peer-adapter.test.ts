@@ -8,7 +8,6 @@ test('the role manager hears of the login of a standby that has not moved', asyn
     pull: { hasMoved: () => false },
     neededLog: { noteLogin: () => {} },
     sharedProbe: { noteLogin() {} },
-    retries: { hurry() {} },
     loginDeadlines: { loggedIn() {} },
   };
   const host = {
@@ -16,7 +15,11 @@ test('the role manager hears of the login of a standby that has not moved', asyn
     siteNames: new SiteNames(),
     store: { async rememberFollower() {} },
   };
-  const adapter = peerAdapter(leader, { host, record: {}, replica: { engine: { state: () => ({}) } } });
+  const adapter = peerAdapter(leader, {
+    host,
+    record: {},
+    replica: { urgency: { ask() {} }, engine: { state: () => ({}) } },
+  });
   const standby = { site: 'b', address: 'b:2882' };
   await adapter.peerSeen({ ...standby, cluster: 'site-b' }, {});
   expect(leader.role.standbySeen).toHaveBeenCalledWith(standby);

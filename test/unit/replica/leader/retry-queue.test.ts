@@ -1,5 +1,7 @@
 import { setImmediate as turn } from 'node:timers/promises';
 import { expect, test } from 'vitest';
+import { askedMs } from '../../../../src/base/limits.ts';
+import { Urgency } from '../../../../src/base/urgency.ts';
 import { RetryQueue, RetryTimer } from '../../../../src/replica/leader/retry-queue.ts';
 import { roleRetryGapMs } from '../../../../src/replica/limits.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
@@ -8,7 +10,8 @@ import { ManualClock } from '../../../support/manual-clock.ts';
 async function dueRetries(count: number) {
   const clock = new ManualClock();
   const queue = new RetryQueue(clock);
-  const timers = Array.from({ length: count }, () => new RetryTimer(clock, queue));
+  const urgencies = Array.from({ length: count }, () => new Urgency(clock));
+  const timers = urgencies.map(urgency => new RetryTimer(clock, queue, urgency));
   const woken: number[] = [];
   const sleep = (index: number) => void timers[index].sleep(1_000).then(() => woken.push(index));
   const advance = async (ms: number) => {
@@ -17,7 +20,7 @@ async function dueRetries(count: number) {
   };
   for (const index of timers.keys()) sleep(index);
   await advance(1_000);
-  return { clock, queue, timers, woken, sleep, advance };
+  return { clock, queue, urgencies, timers, woken, sleep, advance };
 }
 
 test('one retry starts in each gap, in order, and an empty queue has no timer', async () => {
@@ -30,16 +33,16 @@ test('one retry starts in each gap, in order, and an empty queue has no timer', 
   expect(clock.dueWithin(60_000)).toBe(0);
 });
 
-test('a hurried tenant leaves the queue, and bypasses it only for a while', async () => {
-  const { timers, woken, sleep, advance } = await dueRetries(1_000);
+test('a tenant that is asked for leaves the queue, and bypasses it only for a while', async () => {
+  const { urgencies, woken, sleep, advance } = await dueRetries(1_000);
   const wakes = () => woken.filter(index => index === 999).length;
-  timers[999].hurry();
+  urgencies[999].ask('peer');
   await advance(0);
   expect(wakes()).toBe(1);
   sleep(999);
   await advance(1_000);
   expect(wakes()).toBe(2);
-  await advance(5_000);
+  await advance(askedMs);
   sleep(999);
   await advance(1_000);
   expect(wakes()).toBe(2);

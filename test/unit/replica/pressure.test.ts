@@ -1,0 +1,52 @@
+import { setImmediate as turn } from 'node:timers/promises';
+import { expect, test, vi } from 'vitest';
+import { Urgency } from '../../../src/base/urgency.ts';
+import { waitRecheckMs, wakeMsMax } from '../../../src/replica/limits.ts';
+import { Pressure } from '../../../src/replica/pressure.ts';
+import { ManualClock } from '../../support/manual-clock.ts';
+
+/** A server on which a client waits for a recovery. */
+function recovering() {
+  const clock = new ManualClock();
+  const loop = { isBusy: false, wasSaturated: false, pace: vi.fn() };
+  const pressure = new Pressure(clock, loop);
+  const awaited = new Urgency(clock);
+  awaited.ask('client');
+  return { clock, loop, pressure, awaited, end: pressure.beginRecovery(awaited) };
+}
+
+test('only a recovery that a client waits for holds back the background', () => {
+  const { clock, pressure, end } = recovering();
+  pressure.beginRecovery(new Urgency(clock));
+  expect([pressure.level, pressure.backgroundLevel]).toEqual(['calm', 'behind']);
+  end();
+  expect(pressure.backgroundLevel).toBe('calm');
+  pressure.sysCalls.noteReport();
+  expect(pressure.level).toBe('behind');
+});
+
+test('statements yield to a recovery only on a busy server, and not those of the recovering tenant', () => {
+  const { clock, loop, pressure, awaited, end } = recovering();
+  const serving = new Urgency(clock);
+  void pressure.pace(serving);
+  loop.isBusy = true;
+  void pressure.pace(serving);
+  void pressure.pace(awaited);
+  end();
+  void pressure.pace(serving);
+  expect(loop.pace.mock.calls.flat()).toEqual([false, true, false, false]);
+});
+
+test.for(['the recovery ends', 'its time is up'])('background work waits until %s', async until => {
+  const { clock, loop, pressure, end } = recovering();
+  const begin = vi.fn();
+  void pressure.caughtUp().then(begin);
+  clock.advance(waitRecheckMs);
+  await turn();
+  expect(begin).not.toHaveBeenCalled();
+  end();
+  loop.wasSaturated = until === 'its time is up';
+  clock.advance(loop.wasSaturated ? wakeMsMax : waitRecheckMs);
+  await turn();
+  expect(begin).toHaveBeenCalled();
+});
