@@ -11,6 +11,7 @@ import type { TenantEngine } from '../tenant/engine.ts';
 import type { ReplicaHost } from './host.ts';
 import type { Leadership, LeaderTerm } from './leader-term.ts';
 import { leadRetryMs } from './limits.ts';
+import { recoveryFromNow } from './put-off.ts';
 import { type ReplicaBirth, type ReplicaIdentity, sysLogStream } from './storage/replica-log.ts';
 import { TenantReplica } from './tenant-replica.ts';
 
@@ -27,6 +28,8 @@ export interface RootTerm {
   readonly epoch: number;
   /** Resolves when this server has opened its other replicas. Rejects if the term ends first. */
   readonly replicasOpened: () => Promise<void>;
+  /** Whether work that can be put off should wait (`put-off.ts`). */
+  readonly isRecovering: () => boolean;
 }
 
 export interface SysTenantOptions {
@@ -114,9 +117,16 @@ class SysLeadership implements Leadership {
     // That can take minutes, and the next term cannot begin before this one is closed.
     const replicasOpened = (): Promise<void> => this.#term.race(this.#options.replicasOpened);
     const epoch = replica.log.state().proposalId;
+    const isRecovering = recoveryFromNow(host);
     while (!this.#term.over && this.#work === null) {
       try {
-        this.#work = await work({ engine: replica.engine, store: this.store, epoch, replicasOpened });
+        this.#work = await work({
+          engine: replica.engine,
+          store: this.store,
+          epoch,
+          replicasOpened,
+          isRecovering,
+        });
       } catch (error) {
         if (!isSurvivable(error)) throw error;
         if (this.#term.over) return;

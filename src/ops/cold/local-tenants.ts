@@ -19,6 +19,7 @@ export interface LocalColdTenantsOptions {
   readonly view: ColdView;
   readonly topology: () => Topology | null;
   readonly isEnabled: boolean;
+  readonly isRecovering: () => boolean;
 }
 
 export class LocalColdTenants implements ColdReports {
@@ -27,6 +28,8 @@ export class LocalColdTenants implements ColdReports {
   #conditions = '';
   readonly #failures: FailureLog;
   readonly #archives: StandbyArchives;
+  /** Each announcement has the replica reported to the root service and to the proxies again. */
+  readonly #unannounced = new Set<TenantId>();
   readonly #removingRecords = new Set<TenantId>();
 
   constructor(options: LocalColdTenantsOptions) {
@@ -89,9 +92,10 @@ export class LocalColdTenants implements ColdReports {
   /**
    * Wakes the cold replicas whose records are gone or due, and announces that their status may have changed.
    * It visits only `changed`, unless a condition has changed on which the status of every tenant depends.
+   * Those change several times during a recovery, so the announcements wait for its end.
    */
   review(changed: Iterable<TenantId>): void {
-    const { host, registry, view, topology, isEnabled } = this.#options;
+    const { host, registry, view, topology, isEnabled, isRecovering } = this.#options;
     const { head } = view;
     const conditions = JSON.stringify([
       topology()?.servers.map(({ status, stopTime }) => [status, stopTime]),
@@ -116,8 +120,11 @@ export class LocalColdTenants implements ColdReports {
       const entry = view.entries.get(id);
       const isOver = head !== null && (entry?.number !== mark.number || entry.isDue === true);
       if (isOver || !isEnabled) registry.want(id, 'owed');
-      registry.announce(id);
+      this.#unannounced.add(id);
     }
+    if (isRecovering()) return;
+    for (const id of this.#unannounced) registry.announce(id);
+    this.#unannounced.clear();
   }
 }
 

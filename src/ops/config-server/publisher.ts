@@ -38,6 +38,8 @@ export interface PublisherOptions {
   readonly topology: () => Topology | null;
   /** Returns null unless this server leads the tenant. */
   readonly leaderState: (tenant: TenantEntry) => LeaderState | null;
+  /** Whether the tenant's first report may wait. Its route names all replicas meanwhile. */
+  readonly isPutOff?: (tenantId: number) => boolean;
   /** How far a replica lags behind this server's, or null if unknown. */
   readonly replicaLagMs: (tenantId: number, server: string) => number | null;
   /** Measures the replica lag of the tenants in `led`, and discards that of `others`. */
@@ -57,6 +59,7 @@ export class RoutePublisher {
   readonly #cursor = new ChangeCursor(() => this.#tenants.keys(), sweptTenants, { slowsDown: true });
   /** The recently changed tenants, each with its next sample. */
   readonly #changing = new Map<number, { readonly index: number; readonly timer: Timer }>();
+  readonly #putOff = new Set<number>();
   #stopped = false;
 
   constructor(options: PublisherOptions) {
@@ -100,7 +103,8 @@ export class RoutePublisher {
 
   /** Samples the tenants that may have changed, and a few others. Resolves with their number. */
   async sampleTenants(): Promise<number> {
-    const { self, feed, clock, measureLag } = this.#options;
+    const { self, feed, clock, measureLag, isPutOff } = this.#options;
+    for (const id of this.#putOff) if (!isPutOff?.(id) && this.#putOff.delete(id)) this.#cursor.mark(id);
     // Nothing announces the changes of the sys tenant.
     this.#cursor.mark(sysTenantId);
     const { marked } = this.#cursor;
@@ -159,10 +163,14 @@ export class RoutePublisher {
 
   /** True if the route changed. */
   #sample(tenantId: number, notify: 'always' | 'if changed' = 'always'): boolean {
-    const { self, feed, leaderState, replicaLagMs, onLeading } = this.#options;
+    const { self, feed, leaderState, replicaLagMs, onLeading, isPutOff } = this.#options;
     const tenant = this.#tenants.get(tenantId);
     if (tenant === undefined || this.#topology === null) return false;
     const known = feed.routes.route(tenantId);
+    if (known?.epoch === 0 && isPutOff?.(tenantId) === true) {
+      this.#putOff.add(tenantId);
+      return false;
+    }
     const state = leaderState(tenant);
     if (state === null) {
       if (known?.leader !== self) return false;

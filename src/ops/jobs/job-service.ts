@@ -100,6 +100,7 @@ export class JobService {
   async lead(
     openSession: () => SysSession,
     tenants: SchedulerOptions['tenants'],
+    isRecovering: () => boolean,
   ): Promise<() => Promise<void>> {
     const { settings, clock, logger, onFatal } = this.#options;
     const scheduler = new Scheduler({
@@ -107,6 +108,7 @@ export class JobService {
       store: new JobStore(openSession()),
       tenants,
       holds: (node, runId) => this.#holds(nodeId(node), runId),
+      isRecovering,
       concurrency: settings.concurrency,
       defaults: settings,
       clock,

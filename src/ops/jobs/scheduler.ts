@@ -55,6 +55,8 @@ export interface SchedulerOptions extends ServicePorts {
   readonly tenants: () => readonly StoredTenant[];
   /** Whether that server still executes the run. False if it does not answer. */
   readonly holds: (node: string, runId: number) => Promise<boolean>;
+  /** The schedules of all tenants are not read during a recovery, unless an operation needs them. */
+  readonly isRecovering?: () => boolean;
   readonly concurrency: number;
   readonly defaults?: JobDefaults | undefined;
   readonly onFinished: (run: JobRun) => void;
@@ -192,7 +194,8 @@ export class Scheduler {
   }
 
   async #step(): Promise<void> {
-    const { store, logger, clock } = this.#options;
+    const { store, logger, clock, isRecovering } = this.#options;
+    if (this.#core === null && isRecovering?.() === true) return;
     try {
       const dispatched = await this.#withCore(async (core, now) => {
         const offsetMs = now / 1_000 - clock.now();

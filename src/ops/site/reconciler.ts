@@ -1,6 +1,7 @@
 /**
  * Drives `reconcile-core.ts` on the root service's leader: polls both sites and runs the tasks. At rest, most
  * polls ask only for a revision. They must go on, because the other site takes them for signs of life (W13).
+ * While either site recovers, a comparison waits until the status is asked for: it lists every tenant twice.
  */
 import type { ServerOperations } from '../../api/operations.ts';
 import { unlistedProblem } from '../../api/status/problem.ts';
@@ -33,13 +34,19 @@ export interface SiteListing {
   readonly tenants: readonly RemoteTenant[];
   /** It changes with the site's tenants. An archive has none, nor has a site before release 0.5.0. */
   readonly revision?: string | undefined;
+  /** The site is recovering, and has left out its tenants. */
+  readonly isPutOff?: boolean | undefined;
 }
+
+/** `unless recovering` lets the other site put the listing off. */
+export type ListedTenants = 'none' | 'all' | 'unless recovering';
 
 export interface ReconcilerOptions extends ServicePorts {
   readonly store: SiteStore;
   readonly operations: ServerOperations;
   readonly local: () => Promise<Observation['local']>;
-  readonly list: (pairing: Pairing, omitsTenants: boolean) => Promise<SiteListing>;
+  readonly list: (pairing: Pairing, tenants: ListedTenants) => Promise<SiteListing>;
+  readonly isRecovering: () => boolean;
   /** The revision of this site's tenants. */
   readonly ownRevision: () => string;
   /** The number of the catalogue's last change. */
@@ -66,6 +73,8 @@ export class Reconciler {
   #skipped: PromiseWithResolvers<void> | null = null;
   /** Counts changes of the settings. An observation that began before one is discarded. */
   #revision = 0;
+  /** The findings have been asked for since the last comparison began. */
+  #isWanted = false;
   #isStopped = false;
 
   constructor(options: ReconcilerOptions) {
@@ -96,6 +105,7 @@ export class Reconciler {
   /** Makes up for skipped comparisons before the findings are read, unless that takes long. */
   async refresh(): Promise<void> {
     this.#rest.interrupt();
+    this.#isWanted = true;
     if (this.#skipped === null) return;
     if (this.#timer !== null) this.#schedule(0);
     await within(this.#options.clock, reconcileRefreshMs, this.#skipped.promise);
@@ -122,11 +132,16 @@ export class Reconciler {
   }
 
   /** False if a site does not respond. The comparison that follows reports why. */
-  async #isUnchanged(): Promise<boolean> {
-    const { list, ownRevision } = this.#options;
+  async #maySkip(): Promise<boolean> {
+    const { list, ownRevision, isRecovering, clock } = this.#options;
+    const askedAt = clock.now();
+    const isPutOff = (): boolean => !this.#isWanted && isRecovering();
+    if (!this.#rest.lasts(askedAt) && !isPutOff()) return false;
     try {
-      const listings = await Promise.all(this.#reachable.map(pairing => list(pairing, true)));
-      return this.#rest.isUnchanged(jointRevision(ownRevision(), listings));
+      const listings = await Promise.all(this.#reachable.map(pairing => list(pairing, 'none')));
+      const isUnchanged = this.#rest.isUnchanged(jointRevision(ownRevision(), listings));
+      // A refresh may have ended the rest meanwhile.
+      return isPutOff() || (isUnchanged && this.#rest.lasts(askedAt));
     } catch (error) {
       if (!isSurvivable(error)) throw error;
       return false;
@@ -137,15 +152,10 @@ export class Reconciler {
     const { clock } = this.#options;
     const revision = this.#revision;
     if (this.#pace.isDue(this.#options.changes(), clock.now())) {
-      const askedAt = clock.now();
-      const isUnchanged = this.#rest.lasts(askedAt) && (await this.#isUnchanged());
+      const maySkip = await this.#maySkip();
       if (revision !== this.#revision) return;
-      // A refresh may have ended the rest meanwhile.
-      if (isUnchanged && this.#rest.lasts(askedAt)) this.#skipped ??= Promise.withResolvers();
-      else {
-        await this.#reconcile();
-        this.#endSkipping();
-      }
+      if (maySkip || (await this.#reconcile()) === 'put off') this.#skipped ??= Promise.withResolvers();
+      else this.#endSkipping();
     }
     if (revision === this.#revision) this.#schedule(this.#pace.pollMs);
   }
@@ -155,8 +165,10 @@ export class Reconciler {
     this.#skipped = null;
   }
 
-  async #reconcile(): Promise<void> {
+  async #reconcile(): Promise<'put off' | 'ended'> {
     const { store, list, clock, logger } = this.#options;
+    const wanted = this.#isWanted ? 'all' : 'unless recovering';
+    this.#isWanted = false;
     const [revision, changes] = [this.#revision, this.#options.changes()];
     const ownRevision = this.#options.ownRevision();
     const remote = new Map<string, readonly RemoteTenant[]>();
@@ -165,7 +177,7 @@ export class Reconciler {
       const listings = await Promise.all(
         this.#reachable.map(async pairing => {
           try {
-            const listing = await list(pairing, false);
+            const listing = await list(pairing, wanted);
             remote.set(pairing.site, listing.tenants);
             return listing;
           } catch (error) {
@@ -180,9 +192,11 @@ export class Reconciler {
           }
         }),
       );
+      if (listings.some(listing => listing?.isPutOff === true))
+        return this.#isWanted ? await this.#reconcile() : 'put off';
       const busy = new Set(this.#queue.pending);
       const local = await this.#options.local();
-      if (revision !== this.#revision || this.#isStopped) return;
+      if (revision !== this.#revision || this.#isStopped) return 'ended';
       this.#pace.compared({ local, remote }, changes, clock.now());
       const handovers = this.#options.handovers();
       const followsArchives = this.#options.followsArchives?.() === true;
@@ -202,6 +216,7 @@ export class Reconciler {
       if (!this.#isStopped)
         logger.warn({ code: error.code }, 'cannot compare this site with its paired sites');
     }
+    return 'ended';
   }
 
   async #run(task: Task): Promise<void> {

@@ -40,7 +40,7 @@ import type { PromiseKeeper } from './promise-keeper.ts';
 import { PolicyKeeper } from './protection-policy.ts';
 import { listed } from './listed-tenants.ts';
 import type { RemoteTenant } from './reconcile-core.ts';
-import { Reconciler, type SiteListing } from './reconciler.ts';
+import { type ListedTenants, Reconciler, type SiteListing } from './reconciler.ts';
 import { RoleBatch, type RoleBatchOptions } from '../role-change/role-batch.ts';
 import { type KeyState, keyStateOf, rotateKey } from './site-keys.ts';
 import { addresses, type Listing, listing, listingRequest, tenantName } from './site-listing.ts';
@@ -95,6 +95,7 @@ export interface SiteControlOptions extends ServicePorts {
   readonly ports: SitePorts;
   readonly operations: ServerOperations;
   readonly random: Random;
+  readonly isRecovering: () => boolean;
 }
 
 export class SiteControl extends Invitations implements Omit<SiteOperations, 'site'> {
@@ -124,9 +125,9 @@ export class SiteControl extends Invitations implements Omit<SiteOperations, 'si
     });
     this.#reconciler = new Reconciler({
       ...options,
-      list: (pairing, omitsTenants) => this.#observe(pairing, omitsTenants),
+      list: (pairing, tenants) => this.#observe(pairing, tenants),
       ownRevision: () => this.catalogue.revision,
-      local: options.ports.tenants,
+      local: () => this.catalogue.load().then(options.ports.tenants),
       changes: () => this.catalogue.changes,
       handovers: () => this.catalogue.sites.handovers,
       followsArchives: () => options.ports.reports.isEnabled(),
@@ -207,6 +208,7 @@ export class SiteControl extends Invitations implements Omit<SiteOperations, 'si
 
   /** Also brings `findings` up to date. */
   async describe(): Promise<Omit<SiteInfo, 'findings'>> {
+    await this.catalogue.load();
     const [archiveStandbys] = await Promise.all([this.#reports.standbys(), this.#reconciler.refresh()]);
     const autoFailover = await this.#options.ports.autoFailover?.().info();
     const { pairings, defaultArchive } = this.#options.store.state;
@@ -441,7 +443,7 @@ export class SiteControl extends Invitations implements Omit<SiteOperations, 'si
       throw new ObError('OBS_PEER_BAD_REQUEST', {
         what: 'the request for a list of tenants is malformed, or its credential was revoked',
       });
-    const { from, pattern, after, protection, omitsTenants } = request.data;
+    const { from, pattern, after, protection, omitsTenants, mayPutOff } = request.data;
     if (await this.#policies.adopt(pairing.site, protection)) this.#reconciler.restart();
     if (!pairing.isFollower && from !== null && (from !== pairing.from || pattern !== pairing.pattern)) {
       await this.#amend(pairing, { ...movedTo(pairing, from), pattern });
@@ -452,8 +454,11 @@ export class SiteControl extends Invitations implements Omit<SiteOperations, 'si
       this.#announced.set(pairing.site, from);
       if (isNewAddress(pairing, from)) this.#reconciler.restart();
     }
+    const isPutOff = mayPutOff === true && after === '' && this.#options.isRecovering();
+    // With one pairing, the offered archive does not depend on the catalogue.
+    if (this.pairings.length > 1) await this.catalogue.load();
     const { revision } = this.catalogue;
-    const tenants = omitsTenants === true ? [] : await this.#pageFor(user, after);
+    const tenants = omitsTenants === true || isPutOff ? [] : await this.#pageFor(user, after);
     return {
       id: this.#options.siteId,
       site: ports.name,
@@ -463,6 +468,7 @@ export class SiteControl extends Invitations implements Omit<SiteOperations, 'si
       archive: withoutKeys(this.catalogue.archiveFor(pairing)),
       archiveIds: await this.#options.archives.shared(),
       revision,
+      ...(isPutOff && { isPutOff }),
       tenants,
     };
   }
@@ -493,7 +499,7 @@ export class SiteControl extends Invitations implements Omit<SiteOperations, 'si
   }
 
   /** An announced address replaces the operator's only if the old address fails and the new one works. */
-  async #observe(pairing: Pairing, omitsTenants: boolean): Promise<SiteListing> {
+  async #observe(pairing: Pairing, wanted: ListedTenants): Promise<SiteListing> {
     const { ports, promises, logger } = this.#options;
     const announced = this.#announced.get(pairing.site);
     const listAt = async (place: Pick<Pairing, 'from' | 'advertised'>): Promise<SiteListing> => {
@@ -507,14 +513,17 @@ export class SiteControl extends Invitations implements Omit<SiteOperations, 'si
         protection,
         promise,
         revision,
-      } = await this.#list({ ...pairing, ...place }, ports.advertise(), omitsTenants);
+        isPutOff,
+      } = await this.#list({ ...pairing, ...place }, ports.advertise(), wanted);
       // Store the archive's id before its location, so that nothing uses the location without the id.
       await this.#options.archives.learn(pairing, archiveIds);
       await this.#amend(pairing, { ...place, reportedArchive: archive, pin, ...(id !== '' && { id }) });
       await this.#policies.adopt(pairing.site, protection);
       if (id !== '') promises.heard(id, { message: promise, archive }, this.archiveAfter(id));
+      if (wanted === 'none' || isPutOff === true) return { tenants: [], revision, isPutOff };
+      await this.catalogue.load();
       const placed = tenants.map(each => (each.obstacle ? { ...each, at: { id, site } } : each));
-      return { tenants: omitsTenants ? [] : this.catalogue.withHistory(placed), revision };
+      return { tenants: this.catalogue.withHistory(placed), revision };
     };
     try {
       return await listAt({ from: pairing.from, advertised: pairing.advertised ?? announced });
@@ -536,7 +545,7 @@ export class SiteControl extends Invitations implements Omit<SiteOperations, 'si
       protection,
     }: Pick<Pairing, 'from' | 'secret' | 'pattern' | 'archive' | 'protection'>,
     ownAddresses: string | null,
-    omitsTenants = false,
+    wanted: ListedTenants = 'all',
   ): Promise<Listing> {
     const { ports } = this.#options;
     if (from === null || secret === null) {
@@ -552,7 +561,8 @@ export class SiteControl extends Invitations implements Omit<SiteOperations, 'si
         from: ownAddresses,
         pattern,
         protection,
-        omitsTenants,
+        omitsTenants: wanted === 'none',
+        mayPutOff: wanted === 'unless recovering',
         after: tenants.at(-1)?.name ?? '',
       };
       const page = listing.safeParse(await ports.requestListing(from, secret, request));

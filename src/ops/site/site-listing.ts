@@ -23,6 +23,8 @@ export const listingRequest = z.object({
   after: z.string(),
   /** A release before 0.5.0 ignores this. */
   omitsTenants: z.boolean().optional(),
+  /** The response may be `isPutOff`. A release before 0.7.0 neither sends nor heeds this. */
+  mayPutOff: z.boolean().optional(),
   protection: sharedPolicy.optional(),
 });
 export const listing = z.object({
@@ -39,6 +41,8 @@ export const listing = z.object({
   protection: sharedPolicy.optional(),
   /** Absent before release 0.6.0, and until that site knows the id of this one. */
   promise: promiseMessage.optional(),
+  /** The site is recovering, and has left out its tenants. */
+  isPutOff: z.boolean().optional(),
   tenants: z.array(
     z.object({
       name: tenantName,

@@ -29,8 +29,6 @@ export const optionalArchiveMs = 2_000;
 export const fileChecksAtOnceMax = 25;
 /** Those of one request. It must end within `coldCallMs`, even if each turn of the event loop is slow. */
 export const fileChecksPerCallMax = 50;
-/** For the first `yieldsMs` after its start, a busy server pauses between the checks of two cold replicas. */
-export const busyFileChecks = { gapMs: 100, yieldsMs: 120_000 } as const;
 /** How long a handover waits for the site polls that renew its tenants' protection. */
 export const rearmMsMax = 30_000;
 /** A tenant whose record is still pending after this long is woken, because its leader has failed. */

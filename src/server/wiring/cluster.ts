@@ -216,6 +216,7 @@ export class ClusterComponents implements Service {
     const stopJobs = await this.jobs.lead(
       () => new SysSession(term.engine),
       () => root.rootState.tenants,
+      term.isRecovering,
     );
     opening.start();
     const stopFleets = this.fleets.lead(new SysSession(term.engine));

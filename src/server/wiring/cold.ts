@@ -17,16 +17,16 @@ import { stuckFindings } from '../../ops/stuck-findings.ts';
 import { Periodic } from '../../platform/periodic.ts';
 import { housekeepingMs, onTick } from '../../platform/tick.ts';
 import { Cooler } from '../../replica/cold/cooler.ts';
-import { sleep } from '../../platform/clock.ts';
 import { FailureLog } from '../../platform/failure-log.ts';
 import { CoolingSweep } from '../../replica/cold/cooling-sweep.ts';
-import { busyFileChecks, coldCallMs, coldPollMs, scrubPollMs } from '../../replica/cold/limits.ts';
+import { coldCallMs, coldPollMs, scrubPollMs } from '../../replica/cold/limits.ts';
 import { ColdScrub } from '../../replica/cold/scrub.ts';
 import { ColdView } from '../../replica/cold/view.ts';
 import { type CoolingPolicy, dueAfterMs, hasWarmSet, type Visit } from '../../replica/cold/warm-set.ts';
 import { lackOfRoom } from '../../replica/disk-room.ts';
 import type { TenantHost } from '../../replica/host.ts';
 import type { TenantRegistry } from '../../replica/lifecycle/tenant-registry.ts';
+import { recoveryFromNow } from '../../replica/put-off.ts';
 import { openHostStore } from '../../replica/sites/host-store.ts';
 import type { RootTerm } from '../../replica/sys-tenant.ts';
 import { parseBody } from '../../rpc/node-body.ts';
@@ -84,6 +84,8 @@ const siteRequest = z.discriminatedUnion('kind', [
 export class ColdComponents implements Service {
   readonly view: ColdView;
   readonly local: LocalColdTenants;
+  /** Whether this server has just started, and work for its cold replicas should wait. */
+  readonly isRecovering: () => boolean;
   /** The config server sets this. It takes a paired site's routes of a tenant, and returns this site's. */
   exchangeRoutes: ((id: TenantId, message: unknown) => object) | null = null;
   /** Null unless this server leads the root service, and tenants become cold. */
@@ -92,10 +94,13 @@ export class ColdComponents implements Service {
   readonly #encrypted: EncryptedCalls;
   readonly #failures: FailureLog;
   readonly #loops: readonly Periodic[];
+  readonly #fileChecks: Periodic;
   readonly #vouching: Vouching;
   readonly #cooler: Cooler;
   readonly #sweep: CoolingSweep;
   #keeper: ColdKeeper | null = null;
+  /** The replicas whose files have not been checked since the start. */
+  readonly #unchecked = new Set<TenantId>();
   #isStarted = false;
 
   constructor(options: ColdComponentsOptions) {
@@ -110,7 +115,10 @@ export class ColdComponents implements Service {
     });
     this.view = view;
     const topology = () => node.topology;
-    this.local = new LocalColdTenants({ host, registry, view, topology, isEnabled: policy.coolAfterMs > 0 });
+    const isEnabled = policy.coolAfterMs > 0;
+    const isRecovering = recoveryFromNow(host, () => !isEnabled || view.head !== null);
+    this.isRecovering = isRecovering;
+    this.local = new LocalColdTenants({ host, registry, view, topology, isEnabled, isRecovering });
     const votersOf = (id: TenantId) => coldVoters(node.topology, id);
     const encrypted = new EncryptedCalls(options.box);
     this.#encrypted = encrypted;
@@ -141,6 +149,7 @@ export class ColdComponents implements Service {
       cool: tenant => this.#cooler.cool(tenant),
     });
     const scrub = new ColdScrub(host, registry);
+    this.#fileChecks = new Periodic(onTick(clock), null, () => this.#checkFiles(), onFatal);
     this.#loops = [
       new Periodic(onTick(clock), scrubPollMs, () => scrub.run(), onFatal),
       new Periodic(onTick(clock), coldPollMs, () => this.#poll(), onFatal),
@@ -186,27 +195,28 @@ export class ColdComponents implements Service {
     if (this.#options.policy.coolAfterMs === 0) return this.#review([]);
     for (const loop of this.#loops) loop.start();
     await this.#poll();
-    this.#checkFiles().catch(this.#options.host.onFatal);
+    for (const id of this.#options.registry.ids()) this.#unchecked.add(id);
+    this.#fileChecks.start({ runNow: true });
   }
 
   /**
    * Checks the files of the cold replicas after a start, because files are most often lost while a server is
    * down, and `status` must show that. No client waits for this check, since a wake or a role change makes
-   * its own. It therefore pauses while the server is busy recovering the tenants in use.
+   * its own. It therefore waits for the recovery of the tenants in use. Resolves with when to continue.
    */
-  async #checkFiles(): Promise<void> {
-    const { host, registry } = this.#options;
-    const yieldsUntil = host.clock.now() + busyFileChecks.yieldsMs;
-    for (const id of registry.ids()) {
-      if (host.load.isBusy && host.clock.now() < yieldsUntil) await sleep(host.clock, busyFileChecks.gapMs);
-      if (!this.#isStarted) return;
+  async #checkFiles(): Promise<number | null> {
+    for (const id of this.#unchecked) {
+      if (!this.#isStarted) break;
+      if (this.isRecovering()) return coldPollMs;
+      this.#unchecked.delete(id);
       await this.#vouching.check(id);
     }
+    return null;
   }
 
   stop(): void {
     this.#isStarted = false;
-    for (const loop of this.#loops) loop.stop();
+    for (const loop of [...this.#loops, this.#fileChecks]) loop.stop();
   }
 
   findings(): readonly SiteFinding[] {

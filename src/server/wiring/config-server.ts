@@ -49,6 +49,7 @@ export function createConfigServer(
     knownServers: directory.cluster?.servers.map(({ nodeId }) => nodeId) ?? [],
     topology: () => parts.control.node.topology,
     leaderState: tenant => coldState(parts, tenant) ?? leaderState(parts, tenant),
+    isPutOff: id => parts.registry.replica(id as TenantId)?.kind === 'cold' && parts.cold.isRecovering(),
     progress: tenants => readProgress(parts, tenants),
     sourceOf: tenant => coldSourceOf(parts, tenant) ?? sourceOf(parts, tenant),
   });

@@ -179,7 +179,8 @@ export class SiteComponents implements Service {
     });
   }
 
-  async lead({ engine, store: tables, replicasOpened }: RootTerm): Promise<StepDown> {
+  async lead(term: RootTerm): Promise<StepDown> {
+    const { engine, store: tables, replicasOpened, isRecovering } = term;
     // This service and the later ones act on what the replicas report, and would take unopened ones for lost.
     await replicasOpened();
     const { host, box, operations } = this.#options;
@@ -196,7 +197,7 @@ export class SiteComponents implements Service {
     const client = pairedSiteClient(host, route =>
       store.state.pairings.some(({ from, secret }) => from === route.from && secret === route.secret),
     );
-    const catalogue = leadCatalogue(this.#options, { engine, store: tables }, store, (from, secret, body) =>
+    const catalogue = leadCatalogue(this.#options, term, store, (from, secret, body) =>
       client.ask({ from, secret }, { op: siteOps.catalogue, body, timeoutMs: siteCallMs }),
     );
     const promises = leadPromises(this.#options, tables.cold.promises, () => catalogue.archives.auditSoon());
@@ -215,6 +216,7 @@ export class SiteComponents implements Service {
       promises,
       store,
       operations,
+      isRecovering,
       ports: this.#ports(client),
     });
     promises.start(site => control.archiveAfter(site));

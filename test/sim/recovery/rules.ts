@@ -45,7 +45,7 @@ const rulesByFile: Record<string, Record<string, Rule>> = {
   },
   'replica/lifecycle/wake.ts': { 'wake-keeps-slot': ['«hasAdvanced || this.#isOnlySlow()»', 'false'] },
   'server/wiring/cold.ts': {
-    'file-checks-yield': ['«host.load.isBusy && host.clock.now() < yieldsUntil»', 'false'],
+    'file-checks-yield': ['«this.isRecovering()»', 'false'],
   },
   'logstream/election-queue.ts': {
     'election-urgent-limit': ['«this.#electing.size + 1 <= this.#limit + 2 * electionsMin»', 'true'],

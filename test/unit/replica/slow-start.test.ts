@@ -410,7 +410,12 @@ test('a term of the sys tenant can end while its server is still opening replica
   const rootService = vi.fn();
   const work = parts => parts.replicasOpened().then(rootService);
   const replicasOpened = new Promise(() => {});
-  await SysTenant.open({ host: { onFatal: expect.unreachable }, createUsers: vi.fn(), replicasOpened, work });
+  await SysTenant.open({
+    host: { clock: new ManualClock(), onFatal: expect.unreachable },
+    createUsers: vi.fn(),
+    replicasOpened,
+    work,
+  });
   const replica = {
     apply: { setDelay: vi.fn(), limit: { set: vi.fn() } },
     promote: vi.fn(),

@@ -27,6 +27,7 @@ async function advance(clock: ManualClock, ms: number) {
 function start({
   count = 1,
   exchange = null,
+  isPutOff = undefined,
   sourceOf = () => exchange && { site: 'b', state: '', exchange },
 } = {}) {
   const clock = new ManualClock();
@@ -65,6 +66,7 @@ function start({
     topology: () => topology,
     leaderState: ({ tenantId }) => (sampled.add(tenantId), leader[tenantId] ?? leader.state),
     progress: () => [],
+    isPutOff,
     sourceOf,
   });
   server.start();
@@ -107,6 +109,27 @@ test('a watcher gets a long run of changes in few responses, and misses none', a
   await advance(clock, changeGapMs);
   await watching;
   expect(terms.length).toBeLessThan(changeBurst + 5_000 / changeGapMs + 5);
+});
+
+test('tenants whose first reports are put off are listed, and reported once, afterwards', async () => {
+  let isRecovering = true;
+  const isPutOff = id => isRecovering && id !== 1002;
+  const { clock, server, leader, sampled, routes } = start({ count: 1_000, isPutOff });
+  const led = () => routes.all().tenants.filter(each => each.leader !== null).length;
+  for (let second = 0; second < 3; second++) await advance(clock, 1_000);
+  expect([routes.all().tenants.length, led(), sampled.size]).toEqual([1_000, 1, 1]);
+
+  const { version } = routes;
+  isRecovering = false;
+  await advance(clock, 1_000);
+  expect([led(), routes.version - version]).toEqual([1_000, 999]);
+
+  // A route that has been reported must not go stale.
+  isRecovering = true;
+  leader[1_500] = { ...leader.state, epoch: 2 };
+  server.publisher.touched(1_500);
+  await advance(clock, 1_000);
+  expect(routes.route(1_500).epoch).toBe(2);
 });
 
 test('1,000 idle tenants cause no updates', async () => {

@@ -3,6 +3,7 @@ import { EmbeddedQueue } from '../../../../src/ops/jobs/embedded.ts';
 import type { Changes } from '../../../../src/ops/jobs/schedule-core.ts';
 import { Scheduler, type SchedulerOptions } from '../../../../src/ops/jobs/scheduler.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
+import { VirtualTime } from '../../../support/sim/virtual-time.ts';
 
 test('the problems of the jobs are reported while a commit of the sys tenant hangs', async () => {
   const tenants = [{ id: 1002, name: 'shop', status: 'NORMAL', createTime: 0 }];
@@ -35,3 +36,30 @@ test('the problems of the jobs are reported while a commit of the sys tenant han
     { kind: 'expire-cells', overdue: true },
   ]);
 });
+
+test.for(['the recovery ends', 'an operation needs them'])(
+  'the schedules are not read until %s',
+  async end => {
+    let [loads, isRecovering] = [0, true];
+    const store = {
+      load: async () => ((loads += 1), { rows: [], lastRunId: 0 }),
+      archivedTenants: async () => new Set(),
+      save: async () => {},
+    };
+    const clock = new VirtualTime();
+    const scheduler = new Scheduler({
+      store,
+      queue: new EmbeddedQueue(() => Promise.resolve()),
+      tenants: () => [],
+      isRecovering: () => isRecovering,
+      concurrency: 1,
+      clock,
+    } as unknown as SchedulerOptions);
+    await clock.run(10_000);
+    expect(loads).toBe(0);
+    if (end === 'the recovery ends') isRecovering = false;
+    else await scheduler.page({ tenant: null, problemsOnly: true }, 0);
+    await clock.run(1_000);
+    expect(loads).toBe(1);
+  },
+);

@@ -10,6 +10,7 @@ import { VirtualTime } from '../../../support/sim/virtual-time.ts';
 async function atRest() {
   const clock = new VirtualTime();
   const sites = { own: '1', remote: '1' as string | undefined, isSilent: false };
+  const recovering = { here: false, there: false };
   const requests: string[] = [];
   const pairing = {
     site: 'b',
@@ -25,10 +26,12 @@ async function atRest() {
     onFatal: expect.unreachable,
     store: { state: { pairings: [pairing], defaultArchive: null, archiving: [] } },
     local: async () => [],
-    list: async (_pairing, omitsTenants) => {
-      requests.push(omitsTenants ? 'revision' : 'tenants');
+    isRecovering: () => recovering.here,
+    list: async (_pairing, wanted) => {
+      const isPutOff = wanted === 'unless recovering' && recovering.there;
+      requests.push(wanted === 'none' || isPutOff ? 'revision' : 'tenants');
       if (sites.isSilent) throw new ObError('OBS_PEER_UNREACHABLE', { address: 'b:1', why: 'it is down' });
-      return { tenants: [], revision: sites.remote };
+      return { tenants: [], revision: sites.remote, isPutOff };
     },
     ownRevision: () => sites.own,
     changes: () => 0,
@@ -38,7 +41,7 @@ async function atRest() {
   reconciler.restart();
   await during(2 * reconcileRestMsMax);
   while (!(await during(reconcileMs)).includes('tenants'));
-  return { sites, reconciler, during };
+  return { sites, recovering, reconciler, during };
 }
 
 test('at rest, the tenants are listed rarely, and the other site still hears from this one at every poll', async () => {
@@ -73,6 +76,26 @@ test('a site that falls silent is reported at the next poll, and so is its retur
   sites.isSilent = false;
   await during(reconcileMs);
   expect(reconciler.findings).toEqual([]);
+});
+
+test.for(['here', 'there'] as const)('a recovery %s puts off the comparison, but no poll', async where => {
+  const { recovering, reconciler, during } = await atRest();
+  recovering[where] = true;
+  reconciler.restart();
+  expect(await during(2.5 * reconcileMs)).toEqual(['revision', 'revision', 'revision']);
+  recovering[where] = false;
+  expect(await during(reconcileMs)).toEqual(['tenants']);
+});
+
+test.for(['here', 'there'] as const)('the status gets a comparison during a recovery %s', async where => {
+  const { recovering, reconciler, during } = await atRest();
+  recovering[where] = true;
+  reconciler.restart();
+  await during(1);
+  const refreshed = reconciler.refresh();
+  expect(await during(1)).toEqual(['tenants']);
+  await refreshed;
+  expect(await during(reconcileMs)).toEqual(['revision']);
 });
 
 test('a site of an earlier release is compared at every poll', async () => {

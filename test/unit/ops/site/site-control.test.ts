@@ -75,3 +75,24 @@ test.each([
     expect(state.pairings[0].from).toBe(stored);
   },
 );
+
+test.each([
+  { mayPutOff: true, isRecovering: true, collected: 0 },
+  { mayPutOff: true, isRecovering: false, collected: 1 },
+  { mayPutOff: undefined, isRecovering: true, collected: 1 },
+])('a listing puts off its tenants only if both sites agree: %o', async each => {
+  const secret = newCredential(nodeRandom);
+  const tenants = vi.fn(async () => [tenantInfo({ name: 'shop' })]);
+  const control = new SiteControl({
+    store: { state: { pairings: [{ site: 'b', secret }], defaultArchive: null } },
+    ports: { tenants },
+    catalogue: { revision: '1 1', unfinished: [], archiveFor: () => null },
+    archives: { shared: async () => [] },
+    isRecovering: () => each.isRecovering,
+  });
+  const request = { from: null, pattern: '*', after: '', mayPutOff: each.mayPutOff };
+  const page = await control.serveListing(userOf(secret), request);
+  expect(tenants).toHaveBeenCalledTimes(each.collected);
+  expect(page.tenants).toHaveLength(each.collected);
+  expect(page.isPutOff === true).toBe(each.collected === 0);
+});
