@@ -1,7 +1,7 @@
 /**
  * Drives `reconcile-core.ts` on the root service's leader: polls both sites and runs the tasks. At rest, most
  * polls ask only for a revision. They must go on, because the other site takes them for signs of life (W13).
- * While either site recovers, a comparison waits until the status is asked for: it lists every tenant twice.
+ * While either site recovers, a comparison waits unless a command needs it: it lists every tenant twice.
  */
 import type { ServerOperations } from '../../api/operations.ts';
 import { unlistedProblem } from '../../api/status/problem.ts';
@@ -73,7 +73,7 @@ export class Reconciler {
   #skipped: PromiseWithResolvers<void> | null = null;
   /** Counts changes of the settings. An observation that began before one is discarded. */
   #revision = 0;
-  /** The findings have been asked for since the last comparison began. */
+  /** The findings were asked for, or the settings have changed, since the last comparison began. */
   #isWanted = false;
   #isStopped = false;
 
@@ -92,6 +92,8 @@ export class Reconciler {
 
   /** Starts over with the stored settings. A site without any runs no timer. */
   restart(): void {
+    // Only the first call is not for a change of the settings.
+    this.#isWanted = this.#revision > 0;
     this.#revision += 1;
     this.#findings = [];
     this.unready = [];

@@ -79,19 +79,27 @@ test('a site that falls silent is reported at the next poll, and so is its retur
 });
 
 test.for(['here', 'there'] as const)('a recovery %s puts off the comparison, but no poll', async where => {
+  const { sites, recovering, during } = await atRest();
+  recovering[where] = true;
+  sites.remote = '2';
+  const requests = await during(3 * reconcileMs);
+  expect(new Set(requests)).toEqual(new Set(['revision']));
+  expect(requests.length).toBeGreaterThanOrEqual(3);
+  recovering[where] = false;
+  expect(await during(reconcileMs)).toContain('tenants');
+});
+
+test.for(['here', 'there'] as const)('new settings are applied during a recovery %s', async where => {
   const { recovering, reconciler, during } = await atRest();
   recovering[where] = true;
   reconciler.restart();
-  expect(await during(2.5 * reconcileMs)).toEqual(['revision', 'revision', 'revision']);
-  recovering[where] = false;
-  expect(await during(reconcileMs)).toEqual(['tenants']);
+  expect(await during(1)).toEqual(['tenants']);
 });
 
 test.for(['here', 'there'] as const)('the status gets a comparison during a recovery %s', async where => {
   const { recovering, reconciler, during } = await atRest();
   recovering[where] = true;
-  reconciler.restart();
-  await during(1);
+  await during(reconcileMs);
   const refreshed = reconciler.refresh();
   expect(await during(1)).toEqual(['tenants']);
   await refreshed;
