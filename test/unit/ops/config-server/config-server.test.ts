@@ -27,7 +27,7 @@ async function advance(clock: ManualClock, ms: number) {
 function start({
   count = 1,
   exchange = null,
-  isPutOff = undefined,
+  isPutOff = (_id: number) => false,
   sourceOf = () => exchange && { site: 'b', state: '', exchange },
 } = {}) {
   const clock = new ManualClock();
