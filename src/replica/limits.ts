@@ -107,12 +107,11 @@ export const sweptReplicas = 50;
 /** Leaderships that one server begins at once, and leaders that it returns to their primary zone at once. */
 export const takeoversAtOnceMax = 64;
 export const returnsAtOnceMax = 16;
-/** With more replicas than this, a member of a cluster, or a single server, listens before it opens them. */
-export const quickStartReplicasMax = 8;
+/** A server with more replicas than this is ready before it has opened them, and opens them on demand. */
 export const eagerReplicasMax = 64;
 /** Wakes for clients that a server runs at once, including those that hold no slot. */
 export const clientWakesMax = 64;
-/** Replicas that a server opens at once before it listens, or for other servers. */
+/** Replicas that a server opens at once as it starts, or for other servers. */
 export const openingsAtOnce = 8;
 /** The wakes that each lane of `open-queue.ts` runs at once without delay, by the server's pressure. */
 export const wakeSlots = {

@@ -3,10 +3,9 @@
  * the delay of calls to `sys`, and the recoveries that clients wait for.
  */
 import type { Urgency } from '../base/urgency.ts';
-import { type Clock, sleep } from '../platform/clock.ts';
+import type { Clock } from '../platform/clock.ts';
 import type { LoadShedder } from '../platform/load-shedder.ts';
 import { CallDelays } from '../sys/call-delays.ts';
-import { waitRecheckMs, wakeMsMax } from './limits.ts';
 
 /**
  * - `busy`: the event loop is late, so further work lengthens all other work.
@@ -18,12 +17,10 @@ export type PressureLevel = 'calm' | 'busy' | 'behind';
 export class Pressure {
   readonly loop: LoadShedder;
   readonly sysCalls: CallDelays;
-  readonly #clock: Clock;
   /** The wakes and takeovers that are running. */
   readonly #recoveries = new Set<{ readonly urgency: Urgency }>();
 
   constructor(clock: Clock, loop: LoadShedder) {
-    this.#clock = clock;
     this.loop = loop;
     this.sysCalls = new CallDelays(clock);
   }
@@ -59,12 +56,5 @@ export class Pressure {
   pace(urgency: Urgency): Promise<void> | undefined {
     const yields = this.loop.isBusy && this.isRecovering && urgency.rank !== 'client';
     return this.loop.pace(yields);
-  }
-
-  /** Resolves when background work may begin, and at the latest when a wake would have given up. */
-  async caughtUp(): Promise<void> {
-    const deadline = this.#clock.now() + wakeMsMax;
-    while (this.backgroundLevel === 'behind' && this.#clock.now() < deadline)
-      await sleep(this.#clock, waitRecheckMs);
   }
 }

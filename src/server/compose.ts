@@ -208,6 +208,7 @@ async function start(
   await openTenants(context, tenants);
   context.isStarting = false;
   const { sysPassword, ...clientAddresses } = await listenForSql(context, tenants, cluster);
+  await parts.registry.started;
   const backend = await createHttpBackend(context, tenants, cluster, sysPassword);
   const { api, httpAddress } = joined?.http ?? (await listenForHttp(context, backend));
   context.addresses.httpAddress = httpAddress;

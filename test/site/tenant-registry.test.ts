@@ -82,6 +82,7 @@ test('of two that are here at the start the one made last has the name, until it
   await registry.closeAll();
   registry = new TenantRegistry(node.host);
   await registry.openAll();
+  await registry.started;
   expect(registry.get('twice').record.id).toBe(young);
   expect(registry.userTenants).toHaveLength(2);
   await registry.drop(young);
@@ -155,6 +156,7 @@ test('a copy that ends after all were closed is not opened', async () => {
   expect(registry.userTenants).toEqual([]);
   registry = new TenantRegistry(node.host);
   await registry.openAll();
+  await registry.started;
   expect(existsSync(tenantPaths(node.directory, old).directory)).toBe(false);
 });
 
@@ -215,6 +217,7 @@ test.each(['replica.json', 'log'])(
       list: path => (isBad(path) ? failing('EIO') : disk.list(path)),
     });
     await registry.openAll();
+    await registry.started;
     expect(registry.userTenants.map(({ record }) => record.id)).toEqual([young]);
   },
 );
@@ -266,6 +269,7 @@ async function startAgain(
     logger,
   });
   await registry.openAll();
+  await registry.started;
   return { pass: ms => pauses.advance(ms), lines };
 }
 

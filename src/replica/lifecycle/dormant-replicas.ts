@@ -1,5 +1,5 @@
 /**
- * The replicas that a server with many of them has not opened since it started. Each opens on its first
+ * The replicas that a server has not opened since it started. If there are many, each opens on its first
  * request, or on a message from another member. The rest follow in the background (`open-queue.ts`). The
  * tenants that were in use go first, because their log may not have reached their standbys and archives. A
  * tenant with a protection mode or an unfinished role change moves ahead once the sys tenant has named it.
@@ -57,8 +57,8 @@ export class DormantReplicas {
     this.#queue = new OpenQueue({ clock, pressure, open: id => this.#beginOpen(id) });
   }
 
-  /** Takes the replicas that a starting server has found, and begins to open those that were not cold. */
-  start(files: readonly ReplicaFile[]): void {
+  /** Takes the replicas that a starting server has found, and leaves them dormant or cold. */
+  add(files: readonly ReplicaFile[]): void {
     const { host, replicas } = this.#options;
     for (const replica of files.flatMap(({ tenant }) => replicas.get(tenant.id) ?? [])) {
       const { priority, cold } = replica.file;
@@ -71,9 +71,13 @@ export class DormantReplicas {
       }
       this.watch(replica, dormancy);
     }
-    const ids = files.flatMap(({ tenant, cold }) => (cold === undefined ? tenant.id : []));
-    if (ids.length === 0) return;
-    this.#openInBackground(ids).catch(host.onFatal);
+  }
+
+  /** Opens all of these now, without waiting for any slot. Resolves when none of them is dormant. */
+  async openNow(ids: readonly TenantId[]): Promise<void> {
+    const opened = ids.flatMap(id => this.#dormancyOf(id)?.opened.promise ?? []);
+    for (const id of ids) this.#queue.want(id, 'peer');
+    await Promise.all(opened);
   }
 
   /** Has a dormant replica opened and its leader elected. Resolves when it is no longer dormant. */
@@ -202,7 +206,7 @@ export class DormantReplicas {
    * have had time to ask by then. The first server to open a tenant usually wins its election, so each server
    * starts with those that it should lead.
    */
-  async #openInBackground(ids: readonly TenantId[]): Promise<void> {
+  async openInBackground(ids: readonly TenantId[]): Promise<void> {
     this.#urgentRoles = this.#readRoles();
     const { inUse, idle } = await this.#byLastWrite(ids);
     for (const id of inUse) this.#openSoon(id);

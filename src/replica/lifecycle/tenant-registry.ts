@@ -27,7 +27,7 @@ import { DormantReplicas } from './dormant-replicas.ts';
 import { fingerprintOf } from '../cold/files.ts';
 import type { TenantHost } from '../host.ts';
 import { HostedReplica, newDormancy } from './hosted-replica.ts';
-import { eagerReplicasMax, openingsAtOnce, quickStartReplicasMax } from '../limits.ts';
+import { eagerReplicasMax } from '../limits.ts';
 import type { ReplicaSpec } from './local-replicas.ts';
 import { findReplicas } from '../storage/found-replicas.ts';
 import {
@@ -41,7 +41,7 @@ import {
 import type { ReplicaBirth } from '../storage/replica-log.ts';
 import { tenantPaths } from '../storage/tenant-paths.ts';
 import { UserTenant } from '../user-tenant.ts';
-import { Wake } from './wake.ts';
+import type { Wake } from './wake.ts';
 
 /** A replica that is being made from a copy. */
 interface Copying {
@@ -68,6 +68,7 @@ export class TenantRegistry {
   #retried: { readonly id: TenantId; readonly ended: Promise<void> } | null = null;
   readonly #changeListeners: ((id: TenantId) => void)[] = [];
   readonly #commitListeners: ((id: TenantId) => void)[] = [];
+  #started: Promise<unknown> = Promise.resolve();
   #isClosed = false;
 
   constructor(host: TenantHost) {
@@ -196,19 +197,21 @@ export class TenantRegistry {
     const files = found.filter(({ cold }) => cold === undefined);
     const { budget } = this.#host.pool;
     const isCrowded = budget !== undefined && files.length > 0 && isTight(budget.resources, files.length);
+    const ids = files.map(({ tenant }) => tenant.id);
+    this.#dormant.add(found);
+    if (ids.length > eagerReplicasMax || isCrowded) {
+      this.#dormant.openInBackground(ids).catch(this.#host.onFatal);
+      return;
+    }
+    const openEngine = (id: TenantId) => this.replica(id)?.userTenant?.replica.engineAttempted();
+    this.#started = this.#dormant.openNow(ids).then(() => Promise.all(ids.map(openEngine)));
     // A member of a cluster may be elected as soon as it is open, and clients must then be able to reach it.
-    const filesMax = this.#host.cluster === null ? eagerReplicasMax : quickStartReplicasMax;
-    if (files.length > filesMax || isCrowded) return this.#dormant.start(found);
-    this.#dormant.start(found.filter(({ cold }) => cold !== undefined));
-    const open = async (): Promise<void> => {
-      for (let file = files.shift(); file !== undefined && !this.#isClosed; file = files.shift()) {
-        const replica = must(this.replica(file.tenant.id), 'a replica that was found');
-        const wake = new Wake(this.#host, file.tenant.name, replica.urgency);
-        await this.#openFirst(file, wake);
-        await replica.userTenant?.replica.engineAttempted();
-      }
-    };
-    await Promise.all(Array.from({ length: openingsAtOnce }, open));
+    if (this.#host.cluster === null) await this.#started;
+  }
+
+  /** Resolves when the replicas that `openAll` does not leave dormant have opened, or have failed to. */
+  get started(): Promise<unknown> {
+    return this.#started;
   }
 
   async #openFirst(file: ReplicaFile & ReplicaBirth, wake: Wake): Promise<void> {

@@ -82,8 +82,11 @@ export const coldMutants: readonly Mutant[] = [
     /^Z8/,
     wrap(
       DormantReplicas.prototype,
-      it => it.start,
-      (real, files) => real(files.map(file => ({ ...file, cold: undefined }))),
+      it => it.add,
+      function (real, files) {
+        real(files.map(file => ({ ...file, cold: undefined })));
+        void this.openInBackground(files.map(({ tenant }) => tenant.id));
+      },
     ),
     4,
   ),

@@ -1,4 +1,6 @@
 /** Restarts of sites with many tenants, on the real components under virtual time. */
+import { globSync, utimesSync } from 'node:fs';
+import { basename, dirname, join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { attention } from '../../../src/api/status/tenant-attention.ts';
 import { isObError, ObError } from '../../../src/base/errors.ts';
@@ -8,11 +10,12 @@ import { logStart } from '../../../src/logstream/log-stream-options.ts';
 import { PeerLink } from '../../../src/replica/leader/peer-link.ts';
 import { RolePeers } from '../../../src/replica/leader/role-peers.ts';
 import { eagerReplicasMax } from '../../../src/replica/limits.ts';
+import { Pressure } from '../../../src/replica/pressure.ts';
 import { peerSnapshotsMax } from '../../../src/standby/limits.ts';
 import { Tunnel } from '../../../src/standby/network/tunnel.ts';
 import { executeAt } from '../clusters/clients.ts';
 import { SimFleet } from '../clusters/fleet.ts';
-import { applyPatches, wrap } from '../patch.ts';
+import { applyPatches, misreport, wrap } from '../patch.ts';
 
 const namesOf = (count: number) => Array.from({ length: count }, (_, index) => `t${index}`);
 
@@ -44,6 +47,14 @@ async function writes(fleet: SimFleet, name: string, withinMs: number): Promise<
   return false;
 }
 
+/** The files have real times, by which all tenants would count as in use. Only the newest stays so. */
+function ageDatabases(dataDirectory: string): void {
+  for (const path of globSync(join(dataDirectory, 'tenants/*/db/tenant.db*'))) {
+    const id = Number(basename(dirname(dirname(path))));
+    utimesSync(path, 0, id * 100);
+  }
+}
+
 test('after both sites restart, a tenant that is asked for serves while most are dormant, and all recover unasked', {
   tags: 'shard3',
 }, async () => {
@@ -55,7 +66,16 @@ test('after both sites restart, a tenant that is asked for serves while most are
     await populate(fleet, names);
     await fleet.scheduler.sleep(writtenMs);
     for (const server of servers) server.kill();
-    // A slow disk keeps the background busy for a while.
+    for (const { config } of servers) ageDatabases(config.dataDirectory);
+    // Servers that are busy and have slow disks need a while for the background.
+    const calmDown = applyPatches([
+      misreport(
+        Pressure.prototype,
+        it => it.level,
+        () => 'busy' as const,
+      ),
+    ]);
+    onTestFinished(calmDown);
     for (const server of servers) server.ioMsMax = 8;
     for (const server of servers) server.start();
     await fleet.until(() => servers.every(({ serving }) => serving?.parts.control.node.topology));
@@ -69,6 +89,7 @@ test('after both sites restart, a tenant that is asked for serves while most are
       expect(dormant.length).toBeGreaterThan(names.length / 2);
       expect(new Set(dormant.map(info => info.role))).toEqual(new Set([role]));
     }
+    calmDown();
     for (const server of servers) server.ioMsMax = 1;
     const problems = async () =>
       [...(await list(fleet.cluster)), ...(await list(fleet.standby))].map(attention);

@@ -5,6 +5,7 @@
 import { ObError } from '../../../src/base/errors.ts';
 import type { LogChunk, LogPosition } from '../../../src/base/log-access.ts';
 import { type Lsn, roleEpoch, scn, scnUnlimited } from '../../../src/base/scalars.ts';
+import { Urgency } from '../../../src/base/urgency.ts';
 import { decodeChunk } from '../../../src/codec/clog.ts';
 import { decodeEntries } from '../../../src/codec/clog-entry.ts';
 import { scramVerifierOf } from '../../../src/codec/scram.ts';
@@ -142,7 +143,7 @@ export class Site {
         tenant: copy.name,
         incarnation: copy.name,
         credential: { kind: 'keys', user: 'root', ...keys },
-        inTurn: (address, login) => servers.login(address, false, login),
+        inTurn: (address, login) => servers.login(address, login, new Urgency(platform.clock)),
         onTold: (_nodes, archive) => {
           if (archive !== copy.archive) copy.revision += 1;
           copy.archive = archive;

@@ -37,18 +37,10 @@ const [busy = 0, owing = 0, warm = 0, cold = 0] = numbers('--fleet', values.flee
 if (busy < 1) throw new Error('--fleet needs a busy tenant');
 const switches = new RuleSwitches();
 // A scale model must start in the same way as the fleet that it stands for.
-const { eagerReplicasMax, quickStartReplicasMax } = await import(
+const { eagerReplicasMax } = await import(
   new URL('../../../src/replica/limits.ts?real', import.meta.url).href
 );
-const scaled = (count: number): number => Math.ceil(count * scaleOf(busy));
-await setLimits({
-  limits: {
-    replica: {
-      eagerReplicasMax: scaled(eagerReplicasMax),
-      quickStartReplicasMax: scaled(quickStartReplicasMax),
-    },
-  },
-});
+await setLimits({ limits: { replica: { eagerReplicasMax: Math.ceil(eagerReplicasMax * scaleOf(busy)) } } });
 const { newDirectory } = await import('../clusters/sites.ts');
 const { Fleet } = await import('./fleet.ts');
 const { faults, runTrial } = await import('./trial.ts');

@@ -15,8 +15,8 @@ const limiter = (tasksMax: number): Rule => [
 
 const rulesByFile: Record<string, Record<string, Rule>> = {
   'replica/lifecycle/tenant-registry.ts': {
-    'start-dormant': ['«files.length > filesMax» ||', 'false'],
-    'start-eager': ['«files.length > filesMax» ||', 'true'],
+    'start-dormant': ['«ids.length > eagerReplicasMax» ||', 'false'],
+    'start-eager': ['«ids.length > eagerReplicasMax» ||', 'true'],
   },
   'base/ranked-queue.ts': { 'queues-by-rank': ["rank: «urgency?.rank» ?? 'client'", "'client'"] },
   'replica/pressure.ts': {

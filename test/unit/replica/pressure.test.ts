@@ -1,7 +1,5 @@
-import { setImmediate as turn } from 'node:timers/promises';
 import { expect, test, vi } from 'vitest';
 import { Urgency } from '../../../src/base/urgency.ts';
-import { waitRecheckMs, wakeMsMax } from '../../../src/replica/limits.ts';
 import { Pressure } from '../../../src/replica/pressure.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 
@@ -35,18 +33,4 @@ test('statements yield to a recovery only on a busy server, and not those of the
   end();
   void pressure.pace(serving);
   expect(loop.pace.mock.calls.flat()).toEqual([false, true, false, false]);
-});
-
-test.for(['the recovery ends', 'its time is up'])('background work waits until %s', async until => {
-  const { clock, loop, pressure, end } = recovering();
-  const begin = vi.fn();
-  void pressure.caughtUp().then(begin);
-  clock.advance(waitRecheckMs);
-  await turn();
-  expect(begin).not.toHaveBeenCalled();
-  end();
-  loop.wasSaturated = until === 'its time is up';
-  clock.advance(loop.wasSaturated ? wakeMsMax : waitRecheckMs);
-  await turn();
-  expect(begin).toHaveBeenCalled();
 });

@@ -16,7 +16,6 @@ import { LeaderTerm } from '../../../src/replica/leader-term.ts';
 import {
   eagerReplicasMax,
   extraWakeMs,
-  quickStartReplicasMax,
   wakeMsMax,
   wakeSlots,
   wakeSlotsMax,
@@ -38,6 +37,7 @@ import { until } from '../../support/wait.ts';
 import { hostDefaults } from '../../support/host-defaults.ts';
 
 const firstId = 1_002;
+const newest = 40;
 const coldMark = { number: 1, proposalId: 1, snapshot: '{}' };
 
 /**
@@ -53,7 +53,6 @@ async function restarted(
 ) {
   const dataDirectory = mkdtempSync(join(tmpdir(), 'obstandby-start-'));
   onTestFinished(() => rmSync(dataDirectory, { recursive: true }));
-  const newest = Math.min(40, count - 1);
   const write = (_, n) => {
     const tenant = { id: firstId + n, name: `t${n}`, incarnation: 'i', createTime: 1, pageBytes: 4096 };
     const { log, database, databaseFile } = tenantPaths(dataDirectory, tenant.id);
@@ -151,15 +150,16 @@ async function restarted(
   return { host, registry, births, ranks, wakes, next, handlers, opened, replicas, sysResponds };
 }
 
-test('a server with few replicas opens all before it listens, each with a wake', async () => {
-  const { registry, wakes } = await restarted(quickStartReplicasMax);
-  expect([registry.userTenants.length, wakes.size]).toEqual([quickStartReplicasMax, quickStartReplicasMax]);
+test('a server with few replicas opens all before it is ready, each with a wake', async () => {
+  const { registry, wakes } = await restarted(eagerReplicasMax);
+  await registry.started;
+  expect([registry.userTenants.length, wakes.size]).toEqual([eagerReplicasMax, eagerReplicasMax]);
 });
 
 test('without descriptors for all, it listens before it has opened even a few', async () => {
-  const resources = { descriptors: { used: 60, limit: 72 }, memory: { used: 0, limit: 1 } };
-  const { births } = await restarted(quickStartReplicasMax, [], undefined, { budget: { resources } });
-  expect([...births.keys()]).toEqual(['t7']);
+  const resources = { descriptors: { used: 60, limit: 256 }, memory: { used: 0, limit: 1 } };
+  const { births } = await restarted(eagerReplicasMax, [], undefined, { budget: { resources } });
+  expect([...births.keys()]).toEqual(['t40']);
 });
 
 test('with many, it opens them in the background: those in use, and once sys responds those that it should lead', async () => {
@@ -224,7 +224,7 @@ test.for([
   async ([, mark]) => {
     const roles = [{ id: firstId + 30, role: 'PRIMARY', switchoverStatus: 'NORMAL', isProtected: true }];
     const { registry, births } = await restarted(undefined, roles, undefined, {}, n =>
-      n === 40 ? undefined : mark,
+      n === newest ? undefined : mark,
     );
     if (mark) for (let n = eagerReplicasMax; n >= 0; n -= 1) registry.want(`t${n}`, 'owed');
     // Of the marked ones, `t0` was written last.
@@ -294,7 +294,7 @@ test('a dormant replica can be dropped, one that fails is listed, and a shutdown
 
 /** Fills every slot with a wake that stays in the given state, and queues `t60` behind them. */
 async function stuck(state) {
-  const server = await restarted(undefined, [], undefined, {}, n => (n === 40 ? undefined : coldMark));
+  const server = await restarted(undefined, [], undefined, {}, n => (n === newest ? undefined : coldMark));
   const { host, registry, next } = server;
   Object.assign(next, state);
   for (let n = 0; n < wakeSlotsMax; n += 1) {
