@@ -245,7 +245,7 @@ export class ClusterNode {
     const { clock } = this.#options;
     this.#timer = clock.after(ms, () => {
       this.#isSendingHeartbeat = true;
-      // The first response sets the election priorities. A server that had it early would win every election.
+      // The routes and the current election priorities wait for the first response.
       const findMs = this.#taken === null ? heartbeatMs : 0;
       const began = clock.now();
       this.#sendHeartbeat(findMs).then(() => {

@@ -29,19 +29,14 @@ export function tieBreakOf(incarnation: string, node: NodeId, term = 0): number 
   return (hash >>> 0) % tieBreaks;
 }
 
-/**
- * An unfit replica keeps its plain priority, and ranks after the fit ones of every release. With
- * `spreadsFirstLeaders` no earlier release is left, and it has a tie-break too: all replicas are unfit while
- * their servers start.
- */
+/** An unfit replica keeps its plain priority, and ranks after the fit ones of every release. */
 function priorityOf({ settings, meta, hasTieBreak }: Replica): number {
   const { priority, spreadsSuccessors, spreadsFirstLeaders } = settings;
+  if (!spreadsSuccessors || priority >= unfitPriority) return priority;
   const { incarnation, self, accepted } = meta.wanted;
   const tieBreak =
     hasTieBreak || spreadsFirstLeaders ? tieBreakOf(incarnation, self, hasTieBreak ? accepted : 0) : 0;
-  const spread = priority * tieBreaks + tieBreak;
-  if (priority >= unfitPriority) return spreadsFirstLeaders ? spread : priority;
-  return spreadsSuccessors ? Math.min(spread, unfitPriority - 1) : priority;
+  return Math.min(priority * tieBreaks + tieBreak, unfitPriority - 1);
 }
 
 export const standingOf = (replica: Replica): Standing => ({
