@@ -85,7 +85,7 @@ test('it shares tunnels and links only with logins that have the same pins', asy
   expect(await logIn([userFor(key)])).toBe(userFor(key));
 
   let links;
-  await servers.login(address, true, async () => ({ useLinks: given => (links = given) }), {}, own);
+  await servers.login(address, async () => ({ useLinks: given => (links = given) }), undefined, own);
   await links.open(true);
   expect(new Set(pins.slice(1))).toEqual(new Set([key.pin]));
 });
