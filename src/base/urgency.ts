@@ -9,7 +9,7 @@ import { askedMs, writtenMs } from './limits.ts';
 /**
  * In order of precedence.
  *
- * - `client`: a client or an operator waits. The tenant's next write ends this.
+ * - `client`: a client or an operator waits. The tenant's next statement or write ends this.
  * - `guest`: work that visits many tenants waits, such as a migration or a job.
  * - `unshipped`: a standby or an archive may lack log, or commits wait for a standby.
  * - `peer`: another server or site waits.
@@ -36,17 +36,22 @@ export class Urgency {
   }
 
   get rank(): Rank {
-    return ranks.find(rank => this.#has(rank)) ?? 'idle';
+    return ranks.find(rank => this.has(rank)) ?? 'idle';
   }
 
   /** Somebody waits for the tenant, whatever the state of its log. */
   get isAwaited(): boolean {
-    return this.#has('client') || this.#has('guest') || this.#has('peer');
+    return this.has('client') || this.has('guest') || this.has('peer');
   }
 
   /** Infinite if the log has had no write since the server started. */
   get writtenAgoMs(): number {
     return this.#agoMs('unshipped');
+  }
+
+  /** Whether the tenant has that rank, even if it also has a higher one. */
+  has(rank: Rank): boolean {
+    return rank === 'unshipped' ? this.#owes || this.writtenAgoMs < writtenMs : this.#agoMs(rank) < askedMs;
   }
 
   ask(demand: Demand): void {
@@ -57,8 +62,12 @@ export class Urgency {
   /** The entry with which a new leader begins its term is no write. */
   noteWrite(now: number = this.#clock.now()): void {
     this.#earnedAt.unshipped = now;
-    this.#earnedAt.client = Number.NEGATIVE_INFINITY;
+    this.noteServed();
     this.#announce();
+  }
+
+  noteServed(): void {
+    this.#earnedAt.client = Number.NEGATIVE_INFINITY;
   }
 
   /** The tenant has synchronous protection, or log that has stayed unshipped. */
@@ -72,10 +81,6 @@ export class Urgency {
   watch(listener: () => void): () => void {
     (this.#listeners ??= new Set()).add(listener);
     return () => void this.#listeners?.delete(listener);
-  }
-
-  #has(rank: Rank): boolean {
-    return rank === 'unshipped' ? this.#owes || this.writtenAgoMs < writtenMs : this.#agoMs(rank) < askedMs;
   }
 
   #agoMs(rank: Rank): number {

@@ -17,8 +17,8 @@ export type PressureLevel = 'calm' | 'busy' | 'behind';
 export class Pressure {
   readonly loop: LoadShedder;
   readonly sysCalls: CallDelays;
-  /** The wakes and takeovers that are running. */
-  readonly #recoveries = new Set<{ readonly urgency: Urgency }>();
+  /** The wakes and takeovers that are running, and the takeovers whose clients have yet to be served. */
+  readonly #recoveries = new Set<{ readonly urgency: Urgency; hasEnded: boolean }>();
 
   constructor(clock: Clock, loop: LoadShedder) {
     this.loop = loop;
@@ -36,17 +36,26 @@ export class Pressure {
     return this.isRecovering ? 'behind' : this.level;
   }
 
-  /** A client waits for a wake or a takeover on this server. */
+  /** A client waits for a wake or a takeover on this server, or for its first statement after that. */
   get isRecovering(): boolean {
-    for (const { urgency } of this.#recoveries) if (urgency.rank === 'client') return true;
-    return false;
+    let isAwaited = false;
+    for (const recovery of this.#recoveries)
+      if (recovery.urgency.has('client')) isAwaited = true;
+      else if (recovery.hasEnded) this.#recoveries.delete(recovery);
+    return isAwaited;
   }
 
-  /** Notes the start of a wake or a takeover. Returns the function that notes its end. */
-  beginRecovery(urgency: Urgency): () => void {
-    const recovery = { urgency };
+  /**
+   * Notes the start of a wake or a takeover. Returns the function that notes its end, and takes whether the
+   * tenant now serves here.
+   */
+  beginRecovery(urgency: Urgency): (serves?: boolean) => void {
+    const recovery = { urgency, hasEnded: false };
     this.#recoveries.add(recovery);
-    return () => void this.#recoveries.delete(recovery);
+    return (serves = false) => {
+      recovery.hasEnded = true;
+      if (!serves || !this.isRecovering) this.#recoveries.delete(recovery);
+    };
   }
 
   /**
@@ -54,7 +63,8 @@ export class Pressure {
    * statements of the tenants that already serve.
    */
   pace(urgency: Urgency): Promise<void> | undefined {
-    const yields = this.loop.isBusy && this.isRecovering && urgency.rank !== 'client';
+    const yields = this.loop.isBusy && !urgency.has('client') && this.isRecovering;
+    urgency.noteServed();
     return this.loop.pace(yields);
   }
 }

@@ -80,7 +80,7 @@ export class TenantReplica {
   #isChanging = false;
   #isDirty = false;
   /** Set during a takeover. */
-  #endRecovery: (() => void) | undefined;
+  #endRecovery: ((serves?: boolean) => void) | undefined;
   #closed = false;
 
   private constructor(options: ReplicaOptions) {
@@ -383,7 +383,7 @@ export class TenantReplica {
 
   /** The log stays awake during a takeover, and so keeps its turn in the election queue. */
   #setTakingOver(isRunning: boolean): void {
-    this.#endRecovery?.();
+    this.#endRecovery?.(!isRunning && this.leadership?.serves === true);
     const { pressure } = this.#options.host;
     this.#endRecovery = isRunning && !this.#closed ? pressure.beginRecovery(this.urgency) : undefined;
     this.#log?.inform({ kind: 'takeover', isRunning });

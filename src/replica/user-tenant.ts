@@ -110,9 +110,11 @@ export class UserTenant {
     throw new ObError(error.code, { ...error.details, cause });
   }
 
-  /** It has no leader yet, and may only be waiting for its turn. */
+  /** It has no leader that serves other sites yet, and may only be waiting for its turn. */
   get isWaking(): boolean {
-    return this.log.isDormant || (this.#wake?.stage === 'electing' && this.#wake.isUnderWay);
+    const wake = this.#wake;
+    const isEarly = wake?.stage === 'electing' || (this.replica.leads && this.leadership === null);
+    return this.log.isDormant || (isEarly && wake?.isUnderWay === true);
   }
 
   /** The latest wake, which may be over. */

@@ -197,8 +197,8 @@ export function peerDirectory(parts: Parts): PeerDirectory {
       if (userTenant !== undefined) {
         if (userTenant.leadership !== null)
           return parts.local.verifier.peerTenant(userTenant.replica, userTenant.leadership);
-        if (userTenant.replica.leads) throw notReady(name, 'it is being opened');
         if (userTenant.isWaking) throw waking(parts, name);
+        if (userTenant.replica.leads) throw notReady(name, 'it is being opened');
         throw peersElsewhere(parts, name, userTenant.log.state().leader);
       }
       // This must not be reported as dropped, so that its standbys keep waiting.

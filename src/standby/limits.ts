@@ -92,8 +92,8 @@ export const pullLoginsWaitingMax = 65_536;
 export const pullLoginBurst = 64;
 export const pullLoginGapMs = 5;
 /**
- * While more than `pullLoginBurst` logins wait, each one that finds its source dormant doubles the gap
- * between the others, up to this limit.
+ * Each login that finds its source dormant doubles the gap between the logins that may wait, up to this
+ * limit.
  */
 export const dormantLoginGapMs = 500;
 /** A leader calls the standbys that are not connected after this long. */

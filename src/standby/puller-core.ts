@@ -183,6 +183,11 @@ export class PullerCore {
         this.#sources = { ...this.#sources, archive: true };
         this.#isFallback = true;
         return;
+      case 'called':
+        if (this.#networkProblem === null || needsSomebody(this.#networkProblem)) return;
+        this.#networkFailures = 0;
+        if (this.#network.kind === 'idle') this.#network = { kind: 'idle', retryAt: now };
+        return;
       case 'until':
         assert(input.scn >= this.#received.scn, 'recovery-until is never before what is here');
         this.#until = input.scn;

@@ -27,6 +27,8 @@ export type PullerInput =
    * Adds an archive that no operator has configured. It stands in for the network, but hides no dead source.
    */
   | { readonly kind: 'fallback' }
+  /** Another site has sent a request for the tenant, as a source does when it has become ready. */
+  | { readonly kind: 'called' }
   /** Sent for RECOVER … UNTIL. */
   | { readonly kind: 'until'; readonly scn: Scn }
   /** Sent for RECOVER … CANCEL. */

@@ -190,6 +190,11 @@ export class StandbyPuller {
     await this.#sources.archive?.close();
   }
 
+  /** Ends the pause before the next login. */
+  noteCall(): void {
+    if (this.#running) this.#step({ kind: 'called' });
+  }
+
   /** Pulls from other sources from now on. */
   async setSources(sources: PullSources): Promise<void> {
     const before = this.#sources;

@@ -91,9 +91,8 @@ export function peerAdapter(leader: TenantLeader, options: TenantLeaderOptions):
       if (!openOps.has(op) && !isForwarded && !(await host.mayChangeRoles(replica.engine, peer.user))) {
         throw new ObError('OBS_PEER_NOT_PRIVILEGED', { user: peer.user, tenant: record.name, op });
       }
-      // The request may be the first of this connection for a long time.
-      replica.urgency.ask('peer');
-      return role.control(op, body);
+      // A primary refuses to be pulled from until it has the response to its restart check.
+      return role.control(op, body).finally(() => leader.pull.noteCall());
     },
     epochSeen: (epoch, peer) =>
       role.epochSeen({

@@ -114,6 +114,7 @@ export class PeerLink {
       ...this.#identity(route),
       addresses: this.current(route).addresses,
       ...nodes,
+      isCalledBack: urgency !== undefined,
       mayWait: () => mayLoginWait(urgency?.rank),
       inTurn: (address, login) => sourceServers.login(address, login, urgency, pinsOf(route.credential.user)),
     });

@@ -1,7 +1,7 @@
 /**
  * Calls a tenant's standbys that are not connected: once after a takeover, and then while the log grows. A
- * standby whose source was dormant may wait behind thousands of others for its next login, and any request
- * from the source moves it to the front.
+ * standby whose source was dormant may wait behind thousands of others for its next login, or pause between
+ * two. Any request from the source ends both waits.
  */
 import { isSurvivable } from '../../base/errors.ts';
 import type { LogStream } from '../../logstream/log-stream.ts';

@@ -26,6 +26,7 @@ import type { ClosedEnd } from '../../standby/closed-scn.ts';
 import type { LocalApply } from '../../standby/follower-apply.ts';
 import { isWaking } from '../../standby/network/leader-connect.ts';
 import type { PeerConnection } from '../../standby/network/peer-connection.ts';
+import { mayLoginWait } from '../../standby/network/source-servers.ts';
 import {
   type ArchiveSource,
   type NetworkSource,
@@ -90,6 +91,10 @@ export class StandbyPull implements TenantPull {
   #logins = 0;
   readonly #inherited: LastMessage | null;
   #awaitsSource = false;
+  /** The last login has woken the source, or found it waking. */
+  #hasWokenSource = false;
+  /** Another site has sent a request since the last connection began. */
+  #wasCalled = false;
   #keepsSourceAwake = false;
   /** The end of the log when this leadership began, which may have been a write. */
   readonly #firstScn: Scn;
@@ -188,13 +193,26 @@ export class StandbyPull implements TenantPull {
     return this.#awaitsSource;
   }
 
-  /** A source that was being written to when it was last heard may have log that this site lacks. */
+  /**
+   * A source that was being written to when it was last heard may have log that this site lacks. One that is
+   * waking calls this standby when it is ready, and logins until then would only take its CPU time.
+   */
   get #rank(): Rank {
     const { host, urgency, isProtecting } = this.#options;
+    const waiting = this.#wasCalled && urgency.has('peer') ? 'peer' : 'idle';
+    if (this.#hasWokenSource) return waiting;
+    if (precedes(urgency.rank, 'peer')) return urgency.rank;
     const { time } = this.contact();
     const writtenAt = Math.max(this.#firstScn, host.clock.wall() - urgency.writtenAgoMs * 1_000);
     const mayLack = time === null || time - writtenAt < writtenMs * 1_000 || isProtecting?.() === true;
-    return mayLack && precedes('unshipped', urgency.rank) ? 'unshipped' : urgency.rank;
+    return mayLack ? 'unshipped' : waiting;
+  }
+
+  /** Another site has had its response. If that is the source, it is ready now or in a moment. */
+  noteCall(): void {
+    this.#wasCalled = true;
+    this.#options.urgency.ask('peer');
+    this.#puller?.noteCall();
   }
 
   /** Null while the tenant does not pull. */
@@ -424,6 +442,7 @@ export class StandbyPull implements TenantPull {
         this.followMove().catch(this.#options.host.onFatal);
         this.#awaitsSource = true;
         const login = ++this.#logins;
+        const wakes = !mayLoginWait(this.#rank);
         let isDormant = false;
         try {
           const connection = await source.connect(address, knownEpoch);
@@ -434,6 +453,7 @@ export class StandbyPull implements TenantPull {
           isDormant = isObError(error) && isWaking(error);
           throw error;
         } finally {
+          this.#hasWokenSource = isDormant && (wakes || this.#hasWokenSource);
           if (!isDormant) this.#endWait();
         }
       },
@@ -443,6 +463,7 @@ export class StandbyPull implements TenantPull {
   #beginSession(connection: PeerConnection): void {
     this.#connection = connection;
     this.#connections += 1;
+    this.#wasCalled = false;
     connection.keepAwake(this.#keepsSourceAwake);
     this.#options.onConnected?.(connection);
   }

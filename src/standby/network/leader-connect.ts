@@ -21,13 +21,15 @@ export interface LeaderConnectOptions extends Omit<PeerConnectOptions, 'address'
   readonly inTurn?:
     | ((address: NetAddress, login: () => Promise<PeerConnection>) => Promise<PeerConnection>)
     | undefined;
+  /** A dormant tenant is woken but not waited for, because its leader will call. */
+  readonly isCalledBack?: boolean;
   /** Called when the site reports that it cannot keep up with the tenants that it is waking. */
   readonly onBehind?: () => void;
 }
 
 /** If no node leads, throws the most useful error of `connectPeer`: OBS_PEER_NOT_LEADER in an election. */
 export async function connectLeader(options: LeaderConnectOptions): Promise<PeerConnection> {
-  const { clock, mayWait, timeoutMs = peerHandshakeTimeoutMs } = options;
+  const { clock, mayWait, isCalledBack, timeoutMs = peerHandshakeTimeoutMs } = options;
   const deadline = clock.now() + timeoutMs;
   let waking: ObError | null = null;
   for (let pauseMs = wakingRetryMs, leftMs = timeoutMs; ; pauseMs *= 2) {
@@ -35,7 +37,7 @@ export async function connectLeader(options: LeaderConnectOptions): Promise<Peer
       return await tryEach(options, leftMs);
     } catch (error) {
       if (!isObError(error)) throw error;
-      if (isWaking(error) && mayWait?.() !== true) waking = error;
+      if (isWaking(error) && mayWait?.() !== true && isCalledBack !== true) waking = error;
       // A later round has less time, and must not make a site that has responded look dead.
       if (waking !== null && isSilence(error)) throw waking;
       leftMs = deadline - clock.now() - pauseMs;

@@ -167,7 +167,7 @@ class SourceServer implements ServerLinks {
     const queue = this.#waiting;
     while (queue.size > 0 && this.#logins < pullLoginsMax) {
       const now = clock.now();
-      const isSlowed = mayLoginWait(queue.firstRank) && queue.size > pullLoginBurst;
+      const isSlowed = mayLoginWait(queue.firstRank);
       const waitMs = Math.max(this.#pacer.waitMs(now), isSlowed ? Math.ceil(this.#gapUntil - now) : 0);
       if (waitMs > 0) {
         this.#timer = clock.after(waitMs, () => this.#admit());

@@ -21,7 +21,7 @@ const rulesByFile: Record<string, Record<string, Rule>> = {
   'base/ranked-queue.ts': { 'queues-by-rank': ["rank: «urgency?.rank» ?? 'client'", "'client'"] },
   'replica/pressure.ts': {
     'background-yields': ["«this.isRecovering» ? 'behind'", 'false'],
-    'statements-yield': ['«this.loop.isBusy && this.isRecovering» &&', 'false'],
+    'statements-yield': ["«this.loop.isBusy && !urgency.has('client') && this.isRecovering»", 'false'],
     'behind-with-sys': ['|| «sysCalls.isSlow» ||', 'false'],
     'behind-with-other-sys': ['«sysCalls.isLateAtOtherSite»)', 'false'],
   },
@@ -85,8 +85,11 @@ const rulesByFile: Record<string, Record<string, Rule>> = {
   'standby/network/source-servers.ts': {
     'pull-login-limit': ['«this.#logins < pullLoginsMax»', 'true'],
     'pull-login-rate': ['«this.#pacer.waitMs(now)»', '0'],
-    'pull-login-backoff': ['«mayLoginWait(queue.firstRank) && queue.size > pullLoginBurst»', 'false'],
+    'pull-login-backoff': ['«mayLoginWait(queue.firstRank)»', 'false'],
     'pull-login-one-probe': ['if («silence !== null» &&', 'false'],
+  },
+  'replica/leader/standby-pull.ts': {
+    'pull-waits-for-call': ['if («this.#hasWokenSource») return', 'false'],
   },
   'replica/leader/standby-call.ts': { 'standby-call': ['(«isNeeded()» ?', 'false'] },
   'ops/role-change/promotion-queue.ts': {

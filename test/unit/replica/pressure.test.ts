@@ -34,3 +34,13 @@ test('statements yield to a recovery only on a busy server, and not those of the
   void pressure.pace(serving);
   expect(loop.pace.mock.calls.flat()).toEqual([false, true, false, false]);
 });
+
+test('a takeover counts until the first statement of the client that waited for it', () => {
+  const { pressure, awaited, end } = recovering();
+  end(true);
+  expect(pressure.isRecovering).toBe(true);
+  void pressure.pace(awaited);
+  expect(pressure.isRecovering).toBe(false);
+  awaited.ask('client');
+  expect(pressure.isRecovering).toBe(false);
+});

@@ -75,6 +75,22 @@ test('after a lost link it comes back from what is durable, later each time', ()
   expect(bench.last('subscribe').from).toEqual(endOf(1));
 });
 
+test("the source's call ends a pause, and the next ones are short again", () => {
+  const bench = new Bench();
+  bench.step({ kind: 'start', end: logStart });
+  for (let i = 0; i < 8; i += 1) {
+    bench.lose();
+    bench.sleep();
+  }
+  bench.lose();
+  const [{ link }, calledAt] = [bench.last('connect'), bench.now];
+  bench.step({ kind: 'called' });
+  expect(bench.last('connect').link).toBe(link + 1);
+  bench.lose();
+  bench.sleep();
+  expect(bench.now - calledAt).toBeLessThan(150);
+});
+
 test('each attempt takes the next address', () => {
   const bench = new Bench({ sources: { addresses: 3, archive: false } });
   bench.step({ kind: 'start', end: logStart });

@@ -37,7 +37,8 @@ test('a root service that does not begin leaves no session behind', async () => 
       };
     },
   } as unknown as TenantEngine;
-  const lead = control.lead({ engine, store: {} as SysStore, epoch: 1 });
+  const store = { tenants: async () => [] } as unknown as SysStore;
+  const lead = control.lead({ engine, store, epoch: 1 });
   await expect(lead).rejects.toMatchObject({ code: 'OBS_LOG_LEASE_LOST' });
   expect(open).toBe(0);
   expect(control.node.leadsRoot).toBe(false);
