@@ -179,7 +179,12 @@ export class SiteChange implements Turns, RunningFailover {
   /** A page's large transactions in `sys` would delay the commits of the changes that are running. */
   async #afterEarlier(): Promise<void> {
     // The slots are granted in order, so every earlier unit has had its turn when this one is.
-    await this.#slots.run(() => this.#afterUrgent());
+    const turn = this.#slots.run(() => this.#afterUrgent()).then(() => true);
+    for (let ended = this.#outcomes.size; ; ended = this.#outcomes.size) {
+      if (await within(this.#options.clock, admitWaitMs, turn)) break;
+      // Changes that hang may have all the slots.
+      if (this.#outcomes.size === ended) return;
+    }
     for (const name of this.#started.keys()) this.putFirst(name);
     await this.#afterUrgent();
   }

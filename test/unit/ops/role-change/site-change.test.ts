@@ -98,6 +98,15 @@ test('a tenant that hangs delays only the first page, and not for ever', async (
   expect(steps.filter(step => step !== 't1')).toEqual(['w', 't2', 499, 500, 'publish']);
 });
 
+test('nor do tenants that hang in all the slots', async () => {
+  const { clock, steps } = start({ warm: [candidate('w')], cold: ['t0'], held: ['w'], parallel: 1 });
+  await turn();
+  expect(steps).toEqual(['w']);
+  clock.advance(admitWaitMs);
+  await turn();
+  expect(steps).toEqual(['w', 1, 'publish']);
+});
+
 test("a command's page does not delay one of its own tenants that a client asks for", async () => {
   const { change, steps, outcomes, release } = start({ cold: coldNames(600), kind: 'command', held: [600] });
   await turn();
