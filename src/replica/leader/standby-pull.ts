@@ -12,11 +12,10 @@ import { ArchiveReader } from '../../archive/restore-reader.ts';
 import { publicLocation } from '../../archive/store/location.ts';
 import { hasDefaults } from '../../base/defaults-level.ts';
 import { isObError, ObError } from '../../base/errors.ts';
-import { writtenMs } from '../../base/limits.ts';
 import type { LogAccess } from '../../base/log-access.ts';
 import type { Lsn, RoleEpoch, Scn } from '../../base/scalars.ts';
 import { SerialQueue } from '../../base/serial-queue.ts';
-import { precedes, type Rank, type Urgency } from '../../base/urgency.ts';
+import type { Urgency } from '../../base/urgency.ts';
 import type { Timer } from '../../platform/clock.ts';
 import type { ObjectStore } from '../../platform/object-store.ts';
 import type { SourceContact } from '../../role/row.ts';
@@ -26,7 +25,6 @@ import type { ClosedEnd } from '../../standby/closed-scn.ts';
 import type { LocalApply } from '../../standby/follower-apply.ts';
 import { isWaking } from '../../standby/network/leader-connect.ts';
 import type { PeerConnection } from '../../standby/network/peer-connection.ts';
-import { mayLoginWait } from '../../standby/network/source-servers.ts';
 import {
   type ArchiveSource,
   type NetworkSource,
@@ -42,6 +40,7 @@ import type { SourceSite, StoredRestoreSource, StoredSourceEnd } from '../../sys
 import type { TenantHost } from '../host.ts';
 import { destinationsOf, openHostStore } from '../sites/host-store.ts';
 import { addressesOf, noRouteTo, type PeerLink } from './peer-link.ts';
+import { PullRank } from './pull-rank.ts';
 import type { TenantPull } from './role-target.ts';
 
 /** A connected source's end is stored only this often, as hundreds of standbys share the sys tenant's log. */
@@ -91,13 +90,8 @@ export class StandbyPull implements TenantPull {
   #logins = 0;
   readonly #inherited: LastMessage | null;
   #awaitsSource = false;
-  /** The last login has woken the source, or found it waking. */
-  #hasWokenSource = false;
-  /** Another site has sent a request since the last connection began. */
-  #wasCalled = false;
   #keepsSourceAwake = false;
-  /** The end of the log when this leadership began, which may have been a write. */
-  readonly #firstScn: Scn;
+  readonly #rank: PullRank;
   #untrack: (() => void) | undefined;
   #storing: Promise<void> = Promise.resolve();
   #storedEnd: SourceEnd | null = null;
@@ -114,7 +108,13 @@ export class StandbyPull implements TenantPull {
   constructor(options: StandbyPullOptions) {
     this.#options = options;
     this.#source = options.source;
-    this.#firstScn = options.log.state().end.scn;
+    this.#rank = new PullRank({
+      clock: options.host.clock,
+      urgency: options.urgency,
+      firstScn: options.log.state().end.scn,
+      heardAt: () => this.contact().time,
+      isProtecting: () => options.isProtecting?.() === true,
+    });
     options.apply.setDelay(this.delayMs);
     this.#sourceEnd = options.host.sourceContacts.latest(options.contactKey, options.sourceEnd);
     this.#inherited = this.#sourceEnd && { at: null, scn: this.#sourceEnd.scn };
@@ -193,25 +193,9 @@ export class StandbyPull implements TenantPull {
     return this.#awaitsSource;
   }
 
-  /**
-   * A source that was being written to when it was last heard may have log that this site lacks. One that is
-   * waking calls this standby when it is ready, and logins until then would only take its CPU time.
-   */
-  get #rank(): Rank {
-    const { host, urgency, isProtecting } = this.#options;
-    const waiting = this.#wasCalled && urgency.has('peer') ? 'peer' : 'idle';
-    if (this.#hasWokenSource) return waiting;
-    if (precedes(urgency.rank, 'peer')) return urgency.rank;
-    const { time } = this.contact();
-    const writtenAt = Math.max(this.#firstScn, host.clock.wall() - urgency.writtenAgoMs * 1_000);
-    const mayLack = time === null || time - writtenAt < writtenMs * 1_000 || isProtecting?.() === true;
-    return mayLack ? 'unshipped' : waiting;
-  }
-
   /** Another site has had its response. If that is the source, it is ready now or in a moment. */
   noteCall(): void {
-    this.#wasCalled = true;
-    this.#options.urgency.ask('peer');
+    this.#rank.noteCall();
     this.#puller?.noteCall();
   }
 
@@ -442,19 +426,19 @@ export class StandbyPull implements TenantPull {
         this.followMove().catch(this.#options.host.onFatal);
         this.#awaitsSource = true;
         const login = ++this.#logins;
-        const wakes = !mayLoginWait(this.#rank);
-        let isDormant = false;
+        const noteOutcome = this.#rank.beginLogin();
         try {
           const connection = await source.connect(address, knownEpoch);
           // The puller has given up on an earlier login, and closes its connection however late that comes.
           if (login === this.#logins) this.#beginSession(connection);
+          noteOutcome('connected');
+          this.#endWait();
           return connection;
         } catch (error) {
-          isDormant = isObError(error) && isWaking(error);
-          throw error;
-        } finally {
-          this.#hasWokenSource = isDormant && (wakes || this.#hasWokenSource);
+          const isDormant = isObError(error) && isWaking(error);
+          noteOutcome(isDormant ? 'waking' : 'failed');
           if (!isDormant) this.#endWait();
+          throw error;
         }
       },
     };
@@ -463,13 +447,11 @@ export class StandbyPull implements TenantPull {
   #beginSession(connection: PeerConnection): void {
     this.#connection = connection;
     this.#connections += 1;
-    this.#wasCalled = false;
     connection.keepAwake(this.#keepsSourceAwake);
     this.#options.onConnected?.(connection);
   }
 
   #linkSource(service: PeerRoute): NetworkSource {
-    const rankOf = (): Rank => this.#rank;
     return this.#options.link.source(
       service,
       {
@@ -484,12 +466,7 @@ export class StandbyPull implements TenantPull {
           this.#site = nodes === null || source === null ? null : { source, nodes, id };
         },
       },
-      {
-        get rank() {
-          return rankOf();
-        },
-        watch: listener => this.#options.urgency.watch(listener),
-      },
+      this.#rank,
     );
   }
 

@@ -88,8 +88,8 @@ const rulesByFile: Record<string, Record<string, Rule>> = {
     'pull-login-backoff': ['«mayLoginWait(queue.firstRank)»', 'false'],
     'pull-login-one-probe': ['if («silence !== null» &&', 'false'],
   },
-  'replica/leader/standby-pull.ts': {
-    'pull-waits-for-call': ['if («this.#hasWokenSource») return', 'false'],
+  'replica/leader/pull-rank.ts': {
+    'pull-waits-for-call': ['if («this.#wokeSourceAt !== null» &&', 'false'],
   },
   'replica/leader/standby-call.ts': { 'standby-call': ['(«isNeeded()» ?', 'false'] },
   'ops/role-change/promotion-queue.ts': {
