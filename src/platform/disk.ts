@@ -15,6 +15,7 @@ import * as fs from 'node:fs';
 import { constants } from 'node:fs';
 import { constants as osConstants } from 'node:os';
 import { dirname } from 'node:path';
+import { setImmediate } from 'node:timers/promises';
 import { setTimeout as pause } from 'node:timers/promises';
 import { descriptorRetryMs, writeFragmentsMax } from '../base/limits.ts';
 
@@ -38,7 +39,11 @@ export interface Disk {
    * when this resolves.
    */
   open(path: string, options: { create: boolean }): Promise<DiskFile>;
-  readFile(path: string): Promise<Uint8Array | undefined>;
+  /**
+   * `isOneOfMany`: a starting server reads such a small file for each replica. It is read in this thread,
+   * since four round trips to the thread pool would take most of the time.
+   */
+  readFile(path: string, options?: { readonly isOneOfMany: boolean }): Promise<Uint8Array | undefined>;
   /**
    * Writes a temporary file, fsyncs and renames it, then fsyncs the directory. A crash leaves the old or the
    * new content, never a mixture.
@@ -73,9 +78,11 @@ export const nodeDisk: Disk = {
     }
     return new NodeFile(path, await openFile(path, durableFlags));
   },
-  async readFile(path) {
+  async readFile(path, options) {
+    const read: (path: string) => Promise<Uint8Array> =
+      options?.isOneOfMany === true ? readInNextTurn : fs.promises.readFile;
     try {
-      return await withDescriptor(() => readWhole(path));
+      return await withDescriptor(() => read(path));
     } catch (error) {
       if (codeOf(error) === 'ENOENT') return undefined;
       throw error;
@@ -240,11 +247,8 @@ class NodeFile implements DiskFile {
 const done = (start: (callback: (error: Error | null) => void) => void): Promise<void> =>
   new Promise((resolve, reject) => start(error => (error === null ? resolve() : reject(error))));
 
-/** `fs.promises.readFile` takes nearly twice the CPU time, and a start reads a file of every replica. */
-const readWhole = (path: string): Promise<Uint8Array> =>
-  new Promise((resolve, reject) =>
-    fs.readFile(path, (error, bytes) => (error === null ? resolve(bytes) : reject(error))),
-  );
+const readInNextTurn = (path: string): Promise<Uint8Array> =>
+  setImmediate().then(() => fs.readFileSync(path));
 
 const flush = (descriptor: number): Promise<void> => done(callback => fs.fdatasync(descriptor, callback));
 

@@ -27,7 +27,7 @@ export async function findReplicas(host: TenantHost, registry: Registry): Promis
     if (registry.isTaken(id)) return null;
     const row = old.get(id);
     try {
-      const file = await readReplicaFile(disk, dataDirectory, id);
+      const file = await readReplicaFile(disk, dataDirectory, id, { isOneOfMany: true });
       const isLeft = file === null ? row !== undefined && row.status !== 'NORMAL' : file.state !== 'HERE';
       if (isLeft) await registry.erase(id);
       else if (file !== null) return file;

@@ -57,9 +57,10 @@ export async function readReplicaFile(
   disk: Disk,
   dataDirectory: string,
   id: TenantId,
+  options?: Parameters<Disk['readFile']>[1],
 ): Promise<ReplicaFile | null> {
   const path = pathOf(dataDirectory, id);
-  const bytes = await readable(path, disk.readFile(path));
+  const bytes = await readable(path, disk.readFile(path, options));
   if (bytes === undefined) return null;
   const value = parseJson(bytes);
   const parsed = schema.safeParse(value);
