@@ -205,7 +205,6 @@ export class RootHandlers
   ): Promise<ReinstateOutcome> {
     checkTenantName(name);
     const tenant = this.#root.rootState.tenant(name);
-    await this.#options.site().catalogue.load();
     if (options.source === '' && this.#options.site().catalogue.names.successorOf(tenant.incarnation))
       throw new ObError('OBS_SITE_TENANT_SUPERSEDED', { tenant: name });
     const outcome = await this.#root.tenants
@@ -366,9 +365,8 @@ export class RootHandlers
   async jobPage(filter: JobFilter, after: number): Promise<JobPage> {
     const page = await this.#options.scheduler().page(filter, after);
     if (filter.problemsOnly) return page;
-    const { catalogue } = this.#options.site();
-    await catalogue.load();
-    return { ...page, jobs: page.jobs.map(job => catalogue.windows.shown(job)) };
+    const { windows } = this.#options.site().catalogue;
+    return { ...page, jobs: page.jobs.map(job => windows.shown(job)) };
   }
 
   jobHistory(filter: JobHistoryFilter): Promise<readonly JobRun[]> {

@@ -36,7 +36,6 @@ test.for(['ends', 'never ends'])('work for cold tenants waits for a recovery tha
       announcements: announcements.flatMap(({ mock }) => mock.calls).length,
       fileChecks: checks.mock.calls.length,
       scheduleLoads: loads.mock.calls.length,
-      catalogueUpdates: updates.mock.contexts.filter(store => !earlier.has(store)).length,
       statuses: statuses.flatMap(({ mock }) => mock.calls).length,
     });
 
@@ -46,9 +45,10 @@ test.for(['ends', 'never ends'])('work for cold tenants waits for a recovery tha
       announcements: 0,
       fileChecks: 0,
       scheduleLoads: 0,
-      catalogueUpdates: 0,
       statuses: 0,
     });
+    // Dropped tenants and revoked tokens must not wait.
+    expect(updates.mock.contexts.some(store => !earlier.has(store))).toBe(true);
 
     isRecovering = outcome !== 'ends';
     await scheduler.sleep(isRecovering ? wakeMsMax : 5_000);

@@ -61,7 +61,6 @@ export interface CataloguePorts {
   readonly inheritsSettings: () => boolean;
   /** Changes with every commit of the sys tenant. */
   readonly sysEnd: () => number;
-  readonly isRecovering: () => boolean;
   readonly stores: Pick<Responsiveness, 'whileAnswered'>;
   readonly withArchive: <Value>(
     location: string,

@@ -76,8 +76,6 @@ export class SiteCatalogue {
   /** What the pairings that respond last listed. */
   #remote: Observation['remote'] = new Map();
   #sysEnd = -1;
-  /** The first update, which reads every tenant's rows, waits for the end of a recovery. */
-  #isPutOff: boolean;
 
   readonly operations: CatalogueOperations = {
     missingTenants: async () => {
@@ -123,7 +121,6 @@ export class SiteCatalogue {
 
   constructor(ports: CataloguePorts) {
     this.#ports = ports;
-    this.#isPutOff = ports.isRecovering();
     this.sites = new SiteExchange(ports);
     this.windows = new RetentionWindows(ports);
     this.strangers = new Strangers(ports);
@@ -140,11 +137,6 @@ export class SiteCatalogue {
       () => this.#tick(),
       ports.onFatal,
     ).start();
-  }
-
-  /** Makes up for a first update that was put off. Call it before reading the entries without an update. */
-  async load(): Promise<void> {
-    if (this.#isPutOff) await this.#tryUpdate();
   }
 
   /** The ids of the tenants whose creation or removal has not ended. */
@@ -527,16 +519,12 @@ export class SiteCatalogue {
   /** For work that can go on with the entries that it has. Returns whether they are current. */
   async #tryUpdate(): Promise<boolean> {
     const { store, failures } = this.#ports;
-    const updated = store.update().then(() => {
-      this.#isPutOff = false;
-      return true;
-    });
+    const updated = store.update().then(() => true);
     return (await failures.attempt('update the catalogue', updated)) === true;
   }
 
   async #tick(): Promise<void> {
-    const { store, sysEnd, isRecovering, onFatal } = this.#ports;
-    if (this.#isPutOff && store.revision === 0 && isRecovering()) return;
+    const { store, sysEnd, onFatal } = this.#ports;
     const end = sysEnd();
     if ((end !== this.#sysEnd || store.isReconfigured) && !(await this.#tryUpdate())) return;
     this.#sysEnd = end;

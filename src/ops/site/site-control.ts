@@ -127,7 +127,7 @@ export class SiteControl extends Invitations implements Omit<SiteOperations, 'si
       ...options,
       list: (pairing, tenants) => this.#observe(pairing, tenants),
       ownRevision: () => this.catalogue.revision,
-      local: () => this.catalogue.load().then(options.ports.tenants),
+      local: options.ports.tenants,
       changes: () => this.catalogue.changes,
       handovers: () => this.catalogue.sites.handovers,
       followsArchives: () => options.ports.reports.isEnabled(),
@@ -208,7 +208,6 @@ export class SiteControl extends Invitations implements Omit<SiteOperations, 'si
 
   /** Also brings `findings` up to date. */
   async describe(): Promise<Omit<SiteInfo, 'findings'>> {
-    await this.catalogue.load();
     const [archiveStandbys] = await Promise.all([this.#reports.standbys(), this.#reconciler.refresh()]);
     const autoFailover = await this.#options.ports.autoFailover?.().info();
     const { pairings, defaultArchive } = this.#options.store.state;
@@ -455,8 +454,6 @@ export class SiteControl extends Invitations implements Omit<SiteOperations, 'si
       if (isNewAddress(pairing, from)) this.#reconciler.restart();
     }
     const isPutOff = mayPutOff === true && after === '' && this.#options.isRecovering();
-    // With one pairing, the offered archive does not depend on the catalogue.
-    if (this.pairings.length > 1) await this.catalogue.load();
     const { revision } = this.catalogue;
     const tenants = omitsTenants === true || isPutOff ? [] : await this.#pageFor(user, after);
     return {
@@ -521,7 +518,6 @@ export class SiteControl extends Invitations implements Omit<SiteOperations, 'si
       await this.#policies.adopt(pairing.site, protection);
       if (id !== '') promises.heard(id, { message: promise, archive }, this.archiveAfter(id));
       if (wanted === 'none' || isPutOff === true) return { tenants: [], revision, isPutOff };
-      await this.catalogue.load();
       const placed = tenants.map(each => (each.obstacle ? { ...each, at: { id, site } } : each));
       return { tenants: this.catalogue.withHistory(placed), revision };
     };

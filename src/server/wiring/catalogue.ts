@@ -21,10 +21,11 @@ import type { SiteStore } from '../../ops/site/site-store.ts';
 import { FailureLog } from '../../platform/failure-log.ts';
 import type { CatalogueCalls } from '../../replica/host.ts';
 import { openHostStore, responsivenessOf } from '../../replica/sites/host-store.ts';
-import type { RootTerm } from '../../replica/sys-tenant.ts';
 import { parseBody } from '../../rpc/node-body.ts';
 import type { SecretBox } from '../../rpc/secret-box.ts';
 import { SysSession } from '../../sys/sys-session.ts';
+import type { SysTables } from '../../sys/sys-tables.ts';
+import type { TenantEngine } from '../../tenant/engine.ts';
 import { userRestorer } from '../restored-users.ts';
 import { EncryptedCalls, type Send, toLeader } from './encrypted-calls.ts';
 import { siteOps } from './paired-site.ts';
@@ -109,7 +110,7 @@ export function serveCatalogue(
 
 export function leadCatalogue(
   { host, box, node, calls, operations, tokens, config, settings, setSchedule }: SiteComponentsOptions,
-  { engine, store: tables, isRecovering }: RootTerm,
+  { engine, store: tables }: { readonly engine: TenantEngine; readonly store: SysTables },
   site: SiteStore,
   askSite: CataloguePorts['askSite'],
 ): SiteCatalogue {
@@ -144,7 +145,6 @@ export function leadCatalogue(
     retentionMs: () => config.jobs.retentionMs,
     inheritsSettings: () => config.role.inheritSettings,
     sysEnd: () => engine.state().appliedLsn,
-    isRecovering,
     askSite,
     // The catalogue also writes to this store. It opens it for 'read' because it needs no conditional writes,
     // and so can skip the probes that an archiver runs.

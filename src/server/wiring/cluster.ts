@@ -148,7 +148,7 @@ export class ClusterComponents implements Service {
     });
   }
 
-  /** Call once each local replica has been opened or has failed to open, because this reports them. */
+  /** Call once each local replica has been found, because this reports them. */
   start(): void {
     this.operations.reportReplicas();
     this.node.start();
