@@ -34,6 +34,8 @@ export interface LogEndRecord {
 }
 
 export class DurableEnds {
+  /** The file time of the last save before this start, which is about when any log was last written. */
+  lastSavedMs = 0;
   readonly #options: DurableEndsOptions;
   /** By directory. A log is removed once its own image has its end, as after a checkpoint or a close. */
   #ends = new Map<string, DurableEnd>();
@@ -58,6 +60,7 @@ export class DurableEnds {
     for (const path of [this.#pathOf(0), this.#pathOf(1)]) {
       const bytes = await readFileAround(disk, path);
       if (bytes === undefined) continue;
+      this.lastSavedMs = Math.max(this.lastSavedMs, (await disk.stat?.(path))?.modifiedMs ?? 0);
       const copy = decodeDurableEnds(bytes);
       if (copy === undefined) logger.info({ path }, 'ignored an invalid copy of the durable log ends');
       else if (copy.sequence > this.#sequence) {

@@ -253,7 +253,8 @@ export class DormantReplicas {
       if (this.#queue.has(each.id)) all.push(each);
     all.sort((one, other) => other.writtenMs - one.writtenMs);
     const lastMs = all.find(({ writtenMs }) => writtenMs < unreadableMs)?.writtenMs ?? 0;
-    this.#lastWriteMs = Math.max(this.#lastWriteMs, lastMs);
+    // The replicas that were written last may be those that have opened.
+    this.#lastWriteMs = Math.max(this.#lastWriteMs, lastMs, this.#options.host.durableEnds?.lastSavedMs ?? 0);
     const inUse = all.filter(({ writtenMs }) => writtenMs > this.#lastWriteMs - inUseBeforeStartMs);
     return { inUse: inUse.map(({ id }) => id), idle: all.slice(inUse.length).map(({ id }) => id) };
   }

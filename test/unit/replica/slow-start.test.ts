@@ -233,6 +233,16 @@ test.for([
   },
 );
 
+test('a tenant that was written long before the stop is idle, even if it is the newest that is left', async () => {
+  const markOf = n => (n === newest ? undefined : { ...coldMark, fingerprint: 1 });
+  const roles = [{ id: firstId + 30, role: 'PRIMARY', switchoverStatus: 'NORMAL', isProtected: true }];
+  const { host, registry, births, opened } = await restarted(undefined, roles, undefined, {}, markOf);
+  host.durableEnds = { lastSavedMs: 10_100_000 };
+  for (const name of ['t0', 't30']) registry.want(name, 'owed');
+  await opened('t30');
+  expect([...births.keys()]).toEqual(['t40', 't30']);
+});
+
 test('a calm server opens no crowd of idle tenants while the other site reports that it is behind', async () => {
   const { host, registry, births, opened } = await restarted();
   host.pressure.sysCalls.noteReport();
