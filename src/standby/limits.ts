@@ -83,14 +83,9 @@ export const separateSessionsMax = 128;
 /** The delay after a failed move to another connection, and the bytes allowed there before confirmation. */
 export const moveRetryMs = 5_000;
 export const moveBacklogBytesMax = 4 * peerCreditBytes;
-/**
- * Limits on pull logins at one server: those in progress (well below `peerHandshakesMax`), those waiting, and
- * their rate after a burst.
- */
+/** Pull logins at one server: those in progress (well below `peerHandshakesMax`), and those waiting. */
 export const pullLoginsMax = 8;
 export const pullLoginsWaitingMax = 65_536;
-export const pullLoginBurst = 64;
-export const pullLoginGapMs = 5;
 /**
  * Each login that finds its source dormant doubles the gap between the logins that may wait, up to this
  * limit.

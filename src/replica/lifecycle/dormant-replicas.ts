@@ -157,41 +157,43 @@ export class DormantReplicas {
   #beginOpen(id: TenantId): Opening {
     const { host, replicas } = this.#options;
     const replica = replicas.get(id);
-    if (replica?.dormant === undefined) return { opened: Promise.resolve(false), ended: Promise.resolve() };
+    if (replica?.dormant === undefined) {
+      const ended = Promise.resolve();
+      return { wasCold: Promise.resolve(false), opened: ended, ended };
+    }
     const wake = this.#wakeOf(replica, replica.dormant);
+    wake.wasCold = replica.file.cold !== undefined;
     wake.beginOpening();
-    const opened = this.#open(replica, wake).catch((error: unknown) => {
-      host.onFatal(error);
-      return false;
-    });
-    return { opened, ended: wake.ended };
+    this.#unranked.delete(id);
+    const hasWoken = this.#foundCold.delete(id) ? this.#hasWokenSinceMark(id) : Promise.resolve(false);
+    return {
+      wasCold: hasWoken.then(
+        isStale => wake.wasCold && !isStale,
+        // `opened` reports the error.
+        () => false,
+      ),
+      opened: hasWoken.then(isStale => this.#open(replica, wake, isStale)).catch(host.onFatal),
+      ended: wake.ended,
+    };
   }
 
-  /** Resolves with whether the tenant was cold until now. */
-  async #open(replica: HostedReplica, wake: Wake): Promise<boolean> {
+  async #open(replica: HostedReplica, wake: Wake, isMarkStale: boolean): Promise<void> {
     const { id } = replica;
-    this.#unranked.delete(id);
-    const wasWarm = this.#foundCold.delete(id) && (await this.#hasWokenSinceMark(id));
     for (let read = this.#reads.get(id); read !== undefined && !this.#isClosed; read = this.#reads.get(id)) {
       read.abort.abort();
       await read.ended;
     }
     const { dormant, file } = replica;
-    if (this.#isClosed || dormant === undefined) {
-      wake.end(new ObError('OBS_SERVER_CLOSING'));
-      return false;
-    }
+    if (this.#isClosed || dormant === undefined) return wake.end(new ObError('OBS_SERVER_CLOSING'));
     const { messages, priority, closedSince, leaveNet } = dormant;
-    wake.wasCold = file.cold !== undefined;
     try {
       const late = { closedSince, messages, onListening: leaveNet };
       await this.#options.open({ ...file, priority, late }, wake);
-      if (wasWarm) replica.userTenant?.noteVisit();
+      if (isMarkStale) replica.userTenant?.noteVisit();
     } finally {
       leaveNet();
       dormant.opened.resolve();
     }
-    return wake.wasCold && !wasWarm;
   }
 
   /** A wake leaves the mark on disk, so only the files show that a tenant was warm before the restart. */

@@ -9,7 +9,7 @@
  * something else.
  *
  * There are two exceptions. Another server never waits for a slot, because its election needs this vote. And
- * a client's tenant that was warm before a restart holds its slot only while it opens: such tenants have been
+ * a client's tenant that was warm before a restart gives its slot back at once: such tenants have been
  * paused together, and share their messages and flushes if they recover together.
  */
 import type { MonoMs, TenantId } from '../../base/scalars.ts';
@@ -18,10 +18,12 @@ import type { Clock, Timer } from '../../platform/clock.ts';
 import { clientWakesMax, extraWakeMs, openingsAtOnce, wakeSlots, wakeSlotsMax } from '../limits.ts';
 import type { Pressure } from '../pressure.ts';
 
-/** Neither promise may reject. */
+/** None of these may reject. */
 export interface Opening {
-  /** Resolves when the log has opened, or has failed to, with whether the tenant was cold until now. */
-  readonly opened: Promise<boolean>;
+  /** False if the tenant was warm before a restart. Only its files may show that. */
+  readonly wasCold: Promise<boolean>;
+  /** Resolves when the log has opened, or has failed to. */
+  readonly opened: Promise<void>;
   /** `Wake.ended`. It may come first: a long replay gives up its place, and goes on. */
   readonly ended: Promise<unknown>;
 }
@@ -104,7 +106,7 @@ export class OpenQueue {
     let isWaiting = false;
     for (const lane of this.#lanes)
       for (let id = this.#nextOf(lane); id !== undefined; id = this.#nextOf(lane)) {
-        if (!this.#hasSlot(lane, isWaiting)) {
+        if (!this.#hasSlot(lane)) {
           isWaiting = true;
           break;
         }
@@ -133,12 +135,11 @@ export class OpenQueue {
   }
 
   /** Even a lane without slots begins a wake now and then, so that every replica opens in the end. */
-  #hasSlot({ name, taken, beganAt }: Lane, areOthersWaiting: boolean): boolean {
+  #hasSlot({ name, taken, beganAt }: Lane): boolean {
     const { clock, pressure } = this.#options;
     const isForClients = name === 'clients';
     if (isForClients && this.#clientWakes >= clientWakesMax) return false;
-    let level = isForClients ? pressure.level : pressure.backgroundLevel;
-    if (areOthersWaiting) level = 'behind';
+    const level = isForClients ? pressure.level : pressure.backgroundLevel;
     if (taken < wakeSlots[name][level]) return true;
     const slotsMax = level === 'behind' && !isForClients ? 1 : wakeSlotsMax;
     return taken < slotsMax && clock.now() - beganAt >= extraWakeMs[level];
@@ -149,8 +150,8 @@ export class OpenQueue {
     lane.taken += 1;
     lane.beganAt = this.#options.clock.now();
     if (isForClient) this.#clientWakes += 1;
-    const { opened, ended } = this.#open(id);
-    const released = opened.then(wasCold => (isForClient && !wasCold ? undefined : ended));
+    const { wasCold, ended } = this.#open(id);
+    const released = wasCold.then(isCold => (isForClient && !isCold ? undefined : ended));
     void Promise.race([released, ended]).then(() => {
       lane.taken -= 1;
       this.#admit();

@@ -2,25 +2,22 @@
  * What all standbys of this server share about each server that they pull from: the link for idle tenants,
  * and the queue of logins. The tunnel for role messages to that server is kept here too.
  *
- * When a source server dies, thousands of standbys reconnect. Their logins are paced, so that they neither
- * exceed the other side's limit on handshakes nor take the processor from its elections. A server that does
- * not respond is probed by one login at a time, and the others fail at once. Role changes log in directly and
- * never wait here.
+ * When a source server dies, thousands of standbys reconnect. Only a few log in at a time, so that they
+ * neither exceed the other side's limit on handshakes nor take the processor from its elections. A server
+ * that does not respond is probed by one login at a time, and the others fail at once. Role changes log in
+ * directly and never wait here.
  *
  * Thousands of standbys may wait for minutes for dormant sources, so their logins slow down while they fail.
  * A new leader calls its standbys (`replica/leader/standby-call.ts`), which moves them to the front.
  */
 import { addressText, type NetAddress } from '../../base/address.ts';
 import { isObError, ObError } from '../../base/errors.ts';
-import { Pacer } from '../../base/pacer.ts';
 import { type Ranked, RankedQueue } from '../../base/ranked-queue.ts';
 import { isSilence } from '../../base/silence.ts';
 import type { Rank } from '../../base/urgency.ts';
 import type { Timer } from '../../platform/clock.ts';
 import {
   dormantLoginGapMs,
-  pullLoginBurst,
-  pullLoginGapMs,
   pullLoginsMax,
   pullLoginsWaitingMax,
   separateSessionsMax,
@@ -88,7 +85,6 @@ class SourceServer implements ServerLinks {
   #opening: Promise<SourceLink> | null = null;
   readonly #waiting = new RankedQueue<Waiter>(() => this.#admit());
   #logins = 0;
-  readonly #pacer = new Pacer(pullLoginBurst * pullLoginGapMs);
   /** The gap after a login that may wait, and the end of the current one. */
   #gapMs = 0;
   #gapUntil = 0;
@@ -124,7 +120,7 @@ class SourceServer implements ServerLinks {
       return connection;
     } catch (error) {
       if (isObError(error) && isWaking(error))
-        this.#gapMs = Math.min(dormantLoginGapMs, 2 * Math.max(pullLoginGapMs, this.#gapMs));
+        this.#gapMs = Math.min(dormantLoginGapMs, 2 * Math.max(1, this.#gapMs));
       throw error;
     }
   }
@@ -168,12 +164,11 @@ class SourceServer implements ServerLinks {
     while (queue.size > 0 && this.#logins < pullLoginsMax) {
       const now = clock.now();
       const isSlowed = mayLoginWait(queue.firstRank);
-      const waitMs = Math.max(this.#pacer.waitMs(now), isSlowed ? Math.ceil(this.#gapUntil - now) : 0);
+      const waitMs = isSlowed ? Math.ceil(this.#gapUntil - now) : 0;
       if (waitMs > 0) {
         this.#timer = clock.after(waitMs, () => this.#admit());
         return;
       }
-      this.#pacer.spend(now, pullLoginGapMs);
       if (isSlowed) this.#gapUntil = now + Math.floor(this.#gapMs);
       this.#logins += 1;
       for (const next of queue.take()) next.resolve();

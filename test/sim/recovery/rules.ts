@@ -32,9 +32,8 @@ const rulesByFile: Record<string, Record<string, Rule>> = {
     ],
     'open-background-slots': ['«wakeSlots[name][level]»', 'isForClients ? wakeSlots[name][level] : 1e6'],
     'open-extra-slot': ['«clock.now() - beganAt >= extraWakeMs[level]»', 'false'],
-    'open-warm-without-slot': ['(«isForClient && !wasCold» ?', 'false'],
+    'open-warm-without-slot': ['(«isForClient && !isCold» ?', 'false'],
     'open-warm-limit': ['«this.#clientWakes >= clientWakesMax»', 'false'],
-    'open-lanes-in-order': ['if («areOthersWaiting»)', 'false'],
     'open-peer-slots': ['«this.#peerOpens < openingsAtOnce»', 'this.#peerOpens < 1e6'],
     'open-peer-newest': ['if («this.#isOldestNext»)', 'this.#isOldestNext || peer.size > 1'],
   },
@@ -84,7 +83,6 @@ const rulesByFile: Record<string, Record<string, Rule>> = {
   },
   'standby/network/source-servers.ts': {
     'pull-login-limit': ['«this.#logins < pullLoginsMax»', 'true'],
-    'pull-login-rate': ['«this.#pacer.waitMs(now)»', '0'],
     'pull-login-backoff': ['«mayLoginWait(queue.firstRank)»', 'false'],
     'pull-login-one-probe': ['if («silence !== null» &&', 'false'],
   },

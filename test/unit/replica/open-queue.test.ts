@@ -12,14 +12,15 @@ import { ManualClock } from '../../support/manual-clock.ts';
 
 const range = (from: number, count: number): number[] => Array.from({ length: count }, (_, n) => from + n);
 
-/** A wake lasts until `end` is called for it. `opened` is the outcome of every open. */
-function queueAt(level: string, opened = Promise.resolve(true)) {
+/** A wake lasts until `end` is called for it. No open ends before that. */
+function queueAt(level: string, wasCold = true) {
   const clock = new ManualClock();
   const pressure = { level, backgroundLevel: level };
   const [begun, ends] = [[], new Map()];
   const open = id => {
     begun.push(id);
-    return { opened, ended: new Promise(resolve => ends.set(id, resolve)) };
+    const ended = new Promise(resolve => ends.set(id, resolve));
+    return { wasCold: Promise.resolve(wasCold), opened: ended, ended };
   };
   const queue = new OpenQueue({ clock, pressure, open });
   for (const id of range(0, 200)) queue.add(id);
@@ -38,7 +39,7 @@ function queueAt(level: string, opened = Promise.resolve(true)) {
 }
 
 test('clients do not wait behind other servers, whose oldest and newest requests take turns', async () => {
-  const { want, end, begunWithin } = queueAt('calm', new Promise(() => {}));
+  const { want, end, begunWithin } = queueAt('calm');
   const first = range(0, openingsAtOnce);
   want([...first, 30, 31, 32, 33, 34, 32], 'peer');
   want([50], 'client');
@@ -60,7 +61,7 @@ test.for(['calm', 'busy', 'behind'])(
 );
 
 test('the tenants that were warm before a restart recover together, up to a limit', async () => {
-  const { want, end, begunWithin } = queueAt('behind', Promise.resolve(false));
+  const { want, end, begunWithin } = queueAt('behind', false);
   want(range(0, 100), 'client');
   expect(await begunWithin()).toEqual(range(0, clientWakesMax));
   end([0]);
@@ -80,13 +81,13 @@ test.for(['owed', 'idle'])('a server that is behind opens only a trickle of %s r
   expect(await begunWithin(2 * extraWakeMs.calm)).toEqual([2, 3]);
 });
 
-test('tenants with unshipped log go before idle ones, also on a calm server', async () => {
-  const { want, end, begunWithin } = queueAt('calm');
-  want(range(0, wakeSlots.guests.calm + 1), 'unshipped');
-  want([100], 'idle');
-  expect(await begunWithin(extraWakeMs.busy)).toEqual(range(0, wakeSlots.guests.calm));
+test('tenants with unshipped log do not wait for the trickle of idle ones', async () => {
+  const { want, end, begunWithin } = queueAt('behind');
+  want([100, 101], 'idle');
+  want([0, 1], 'unshipped');
+  expect(await begunWithin()).toEqual([0]);
   end([0]);
-  expect(await begunWithin()).toEqual([wakeSlots.guests.calm, 100]);
+  expect(await begunWithin()).toEqual([1]);
 });
 
 test('guests take no slot of a client, and wake one at a time while clients do', async () => {

@@ -2,19 +2,14 @@
 import { expect, test } from 'vitest';
 import { ObError } from '../../../src/base/errors.ts';
 import { Urgency } from '../../../src/base/urgency.ts';
-import {
-  dormantLoginGapMs,
-  pullLoginBurst,
-  pullLoginGapMs,
-  pullLoginsMax,
-} from '../../../src/standby/limits.ts';
+import { dormantLoginGapMs, pullLoginsMax } from '../../../src/standby/limits.ts';
 import { SourceServers } from '../../../src/standby/network/source-servers.ts';
 import { VirtualTime } from '../../support/sim/virtual-time.ts';
 
 const address = { host: 'a', port: 1 };
 const connection = { useLinks() {} };
 
-test('a thousand logins are paced and bounded, and an urgent one overtakes them', async () => {
+test('a thousand logins are bounded, and an urgent one overtakes them', async () => {
   const clock = new VirtualTime();
   const servers = new SourceServers({ clock });
   const order = [];
@@ -37,7 +32,6 @@ test('a thousand logins are paced and bounded, and an urgent one overtakes them'
   );
   expect(runningMax).toBe(pullLoginsMax);
   expect(order.indexOf('urgent')).toBe(pullLoginsMax);
-  expect(clock.now()).toBeGreaterThanOrEqual((1_000 - pullLoginBurst) * pullLoginGapMs);
 });
 
 test('a server that does not respond fails all who wait, and is then probed by one at a time', async () => {
@@ -83,7 +77,7 @@ test('logins slow down while they find dormant tenants, but not one that is aske
   await clock.run(1);
   expect(tried).toContain(900);
   isDormant = false;
-  await clock.run(4 * dormantLoginGapMs + pulls.length * pullLoginGapMs);
+  await clock.run(4 * dormantLoginGapMs);
   expect(tried).toHaveLength(pulls.length);
   await all;
 });
