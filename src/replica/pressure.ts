@@ -17,7 +17,7 @@ export type PressureLevel = 'calm' | 'busy' | 'behind';
 export class Pressure {
   readonly loop: LoadShedder;
   readonly sysCalls: CallDelays;
-  /** The wakes and takeovers that are running, and the takeovers whose clients have yet to be served. */
+  /** The wakes and takeovers that are running, and those whose clients have yet to be served. */
   readonly #recoveries = new Set<{ readonly urgency: Urgency; hasEnded: boolean }>();
 
   constructor(clock: Clock, loop: LoadShedder) {
@@ -46,15 +46,15 @@ export class Pressure {
   }
 
   /**
-   * Notes the start of a wake or a takeover. Returns the function that notes its end, and takes whether the
-   * tenant now serves here.
+   * Notes the start of a wake or a takeover. Returns the function that notes its end, and takes whether it
+   * has succeeded.
    */
-  beginRecovery(urgency: Urgency): (serves?: boolean) => void {
+  beginRecovery(urgency: Urgency): (hasSucceeded?: boolean) => void {
     const recovery = { urgency, hasEnded: false };
     this.#recoveries.add(recovery);
-    return (serves = false) => {
+    return (hasSucceeded = false) => {
       recovery.hasEnded = true;
-      if (!serves || !this.isRecovering) this.#recoveries.delete(recovery);
+      if (!hasSucceeded || !this.isRecovering) this.#recoveries.delete(recovery);
     };
   }
 

@@ -80,7 +80,7 @@ export class TenantReplica {
   #isChanging = false;
   #isDirty = false;
   /** Set during a takeover. */
-  #endRecovery: ((serves?: boolean) => void) | undefined;
+  #endRecovery: ((hasSucceeded?: boolean) => void) | undefined;
   #closed = false;
 
   private constructor(options: ReplicaOptions) {

@@ -56,7 +56,7 @@ export class Wake {
   /** When the current stage began, or the wake ended. */
   #since: MonoMs;
   #timer: Timer | undefined;
-  #endRecovery: (() => void) | undefined;
+  #endRecovery: ((hasSucceeded: boolean) => void) | undefined;
   #replica: TenantReplica | undefined;
   /** The end of the log when the leader became known. */
   #replayTo: Lsn | undefined;
@@ -144,7 +144,8 @@ export class Wake {
     this.#outcome = outcome;
     this.#since = this.#host.clock.now();
     this.#timer?.cancel();
-    this.#endRecovery?.();
+    // A follower's server must not turn to idle tenants while the client still waits for the leader.
+    this.#endRecovery?.(!(outcome instanceof ObError));
     this.#ended.resolve(outcome);
     this.#replica?.waits.changed();
   }
