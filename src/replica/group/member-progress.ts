@@ -103,7 +103,7 @@ export class MemberProgress implements GroupProgress {
         self: host.self,
         node: null,
       });
-    const { pull, role } = tenant.lead();
+    const { role } = tenant.lead();
     if (reviews === true) await role.command({ kind: 'membership' });
     return {
       scn: tenant.record.incarnation === incarnation ? tenant.replica.scns.end.scn : scn(0),

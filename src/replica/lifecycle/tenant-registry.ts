@@ -203,7 +203,8 @@ export class TenantRegistry {
       this.#dormant.openInBackground(ids).catch(this.#host.onFatal);
       return;
     }
-    const openEngine = (id: TenantId) => this.replica(id)?.userTenant?.replica.engineAttempted();
+    const openEngine = async (id: TenantId): Promise<void> =>
+      this.replica(id)?.userTenant?.replica.engineAttempted();
     this.#started = this.#dormant.openNow(ids).then(() => Promise.all(ids.map(openEngine)));
     // A member of a cluster may be elected as soon as it is open, and clients must then be able to reach it.
     if (this.#host.cluster === null) await this.#started;

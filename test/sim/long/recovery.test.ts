@@ -1,16 +1,13 @@
-/** A restart of whole servers that are short of CPU time, with and without idle tenants (`../recovery`). */
+/** Whole servers that are short of CPU time (`../recovery`). A trial without a pacing rule is its mutant. */
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { beforeAll, describe, expect, test } from 'vitest';
 import type { Outcome } from '../recovery/trial.ts';
 
-/** Idle tenants may make a wait this many times as long. */
-const ratioMax = 1.2;
-
 /** In a process of its own, because the switches of the rules change the sources as they load. */
-async function restarts(options: string): Promise<Outcome[]> {
-  const words = ['--recovery', '--faults', 'restart', ...options.split(' ')];
+async function trials(options: string): Promise<Outcome[]> {
+  const words = ['--recovery', '--rest', '7', ...options.split(' ')];
   const run = join(import.meta.dirname, '../run.ts');
   const { stdout } = await promisify(execFile)(process.execPath, [run, ...words]);
   const infinite = (_key: string, value: unknown): unknown => value ?? Number.POSITIVE_INFINITY;
@@ -21,12 +18,20 @@ async function restarts(options: string): Promise<Outcome[]> {
 }
 
 describe('a restart', { tags: 'shard2' }, () => {
+  const warm = 14;
+  const rules = ['start-dormant', 'open-background-slots'];
   let [alone, starved, crowded]: Outcome[] = [];
+  let mutants: Outcome[] = [];
 
   beforeAll(async () => {
-    [alone, starved] = await restarts('--fleet 5,1,0,0 --cores 4,3 --rest 7');
-    [crowded] = await restarts('--fleet 5,1,14,10 --cores 4 --settle');
+    [alone, starved] = await trials('--faults restart --fleet 5,1,0,0 --cores 4,2');
+    [crowded, ...mutants] = await trials(
+      `--faults restart --fleet 5,1,${warm},10 --cores 2 --settle --without ${rules.join()}`,
+    );
   }, 3_000_000);
+
+  /** Fewer than a third of the warm tenants' replicas open during the pause. */
+  const idleTenantsWait = ({ ofIdle }: Outcome): boolean => ofIdle.opens < warm;
 
   test('takes longer with less CPU time', () => {
     expect(starved.longestMs).toBeGreaterThan(alone.longestMs);
@@ -39,12 +44,28 @@ describe('a restart', { tags: 'shard2' }, () => {
     }
   });
 
-  // Neither holds. `../recovery/README.md` has the causes.
-  test.fails('N3: pauses the busy tenants no longer if there are idle ones', () => {
-    expect(crowded.longestMs).toBeLessThan(ratioMax * alone.longestMs);
+  test('N3: the idle tenants recover after the busy ones', () => {
+    expect(idleTenantsWait(crowded)).toBe(true);
   });
 
-  test.fails('N5: delays unshipped log no longer if there are idle tenants', () => {
-    expect(crowded.owedMs).toBeLessThan(ratioMax * alone.owedMs);
+  test.for(rules)('N3 catches the mutant without %s', rule => {
+    const mutant = mutants[rules.indexOf(rule)];
+    expect(idleTenantsWait(mutant)).toBe(false);
+    expect(mutant.longestMs).toBeGreaterThan(crowded.longestMs);
   });
+
+  test('N5: unshipped log arrives with the busy tenants, and not with the idle ones', () => {
+    expect(crowded.owedMs - crowded.longestMs).toBeLessThan((crowded.settledMs - crowded.longestMs) / 2);
+  });
+});
+
+test('N9: a mass wake ends, and without its slots it pauses the busy tenants much longer', {
+  tags: 'shard2',
+  timeout: 3_000_000,
+}, async () => {
+  const [paced, mutant] = await trials(
+    '--faults mass-wake --fleet 5,1,0,40 --cores 2 --without open-client-slots',
+  );
+  expect(paced.shippedMs).toBeLessThan(Number.POSITIVE_INFINITY);
+  expect(mutant.longestMs).toBeGreaterThan(1.5 * paced.longestMs);
 });

@@ -39,6 +39,7 @@ const rulesByFile: Record<string, Record<string, Rule>> = {
   },
   'replica/lifecycle/dormant-replicas.ts': {
     'open-in-use-first': ['«writtenMs > this.#lastWriteMs - inUseBeforeStartMs»', 'false'],
+    'open-after-sys': ['await «this.#urgentRoles»;\n    const priorityOf', 'undefined'],
     'open-own-first': ['«priorityOf(one) - priorityOf(other)»', '0'],
     'open-renewal-waits': ["«kind === 'renew'» ? 'owed'", 'false'],
   },
