@@ -27,6 +27,7 @@ export class ExcusedWitnesses {
   readonly #options: ExcusedWitnessesOptions;
   readonly #beganAt: number;
   #current: TenantExcuses | undefined;
+  #bounded = 0;
 
   constructor(options: ExcusedWitnessesOptions) {
     this.#options = options;
@@ -38,6 +39,11 @@ export class ExcusedWitnesses {
     if (this.#current === undefined) return undefined;
     const { sites, archives } = this.#current;
     return { sites, archive: archives.includes(this.#archive ?? '') };
+  }
+
+  /** The tenant opens as soon as its excused archive has responded, or is found silent. */
+  get awaitsArchive(): boolean {
+    return this.#bounded > 0 && this.current?.archive === true;
   }
 
   /** What the tenant's status says of its witnesses. */
@@ -72,9 +78,14 @@ export class ExcusedWitnesses {
   async bound<Result extends object>(request: Promise<Result>): Promise<Result> {
     const { host } = this.#options;
     while (this.#isNeeded) {
-      const result = await within(host.clock, optionalArchiveMs, request);
-      if (result !== undefined) return result;
-      await this.refresh();
+      this.#bounded += 1;
+      try {
+        const result = await within(host.clock, optionalArchiveMs, request);
+        if (result !== undefined) return result;
+        await this.refresh();
+      } finally {
+        this.#bounded -= 1;
+      }
       const archive = this.#archive;
       if (this.current?.archive === true && responsivenessOf(host).isSilent(archive ?? ''))
         throw silentArchive(archive);

@@ -168,7 +168,7 @@ export class TenantLeader extends LeaderServices implements Leadership {
   }
 
   get awaitsArchive(): boolean {
-    return this.archive.optional.isAwaited;
+    return this.archive.optional.isAwaited || this.excused.awaitsArchive;
   }
 
   get roleRevision(): number {
