@@ -236,7 +236,7 @@ function localReplica(hosted: HostedReplica, host: ReplicaHost): LocalReplica {
   if (userTenant === undefined) return closedReplica(file, failure);
   const { replica, wake } = userTenant;
   const open = openReplica(id, file.replicaId, replica, to => transferAfterWrites(replica, to, host));
-  return { ...open, wasJustCold: wake?.wasCold === true && wake.isUnderWay };
+  return { ...open, wasJustCold: wake?.wasCold === true && wake.isUnderWay && wake.isOnTime };
 }
 
 function openReplica(

@@ -88,6 +88,13 @@ export class Wake {
     return this.#outcome instanceof ObError && this.stage === this.#stage ? this.#outcome : undefined;
   }
 
+  /** No stage is late, including the last two. Otherwise a tenant that does not serve needs attention. */
+  get isOnTime(): boolean {
+    if (this.#outcome === null) return true;
+    const isRecent = this.#host.clock.now() - this.#since < wakeStageMs;
+    return isRecent && this.stage !== null && this.failure === undefined;
+  }
+
   /** Clients have reason to wait. A leader that is late still does, because it has its majority. */
   get isUnderWay(): boolean {
     const { stage } = this;

@@ -137,8 +137,7 @@ function coolingInfo(
   // While the restart check runs, the advice is only to wait.
   const isChecking = report.settling && leadership !== null && isConfirming(leadership.role.view());
   const isUnderWay = isChecking || (advice === null && (report.settling || isConnecting));
-  const wasJustCold = wake?.wasCold === true && wake.stage !== null && wake.failure === undefined;
-  if (wasJustCold && isUnderWay) return { waking: true };
+  if (wake?.wasCold === true && wake.isOnTime && isUnderWay) return { waking: true };
   return staysWarm === null ? {} : { staysWarm };
 }
 

@@ -397,6 +397,8 @@ test('a wake reports the restart check and the reconnection after its end, and t
   replica.waits.changed();
   await wake.ended;
   expect([wake.stage, wake.isUnderWay]).toEqual(['checking', true]);
+  await pass(wakeStageMs);
+  expect([wake.isUnderWay, wake.isOnTime]).toEqual([true, false]);
   replica.leadership.serves = true;
   expect([wake.stage, wake.isUnderWay]).toEqual(['reconnecting', false]);
   await pass(tenantOpenMs + 1);
