@@ -26,6 +26,7 @@ import { droppedAmong, prepareDrop, undrop } from './drops.ts';
 import {
   droppedRecord,
   dropTimeOf,
+  endedIn,
   isEndedBy,
   isUnconfirmed,
   missingAt,
@@ -289,6 +290,8 @@ export class SiteCatalogue {
     const { store, clock } = this.#ports;
     await Promise.all([within(clock, refreshWaitMs, this.sites.send('reachable')), this.refresh()]);
     const entry = store.entry(incarnation);
+    // The news may have begun the removal of this copy, which is then no longer listed.
+    if (this.unfinished.includes(id) && entry !== undefined && endedIn(entry.record) !== null) return true;
     return store
       .copiesOf(incarnation)
       .some(
