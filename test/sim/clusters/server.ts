@@ -177,7 +177,11 @@ export class Server {
     return this.serving?.parts.registry.find(tenant)?.leadership ?? null;
   }
 
-  /** It holds the lease and accepts writes. */
+  get holdsLease(): boolean {
+    return this.serving?.parts.registry.find(tenant)?.log.holdsLease() === true;
+  }
+
+  /** Its engine is open for writes. Each statement also needs the lease. */
   get isWritable(): boolean {
     const userTenant = this.serving?.parts.registry.find(tenant);
     return (

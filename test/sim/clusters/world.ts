@@ -167,7 +167,11 @@ export class ClusterWorld extends SimSites {
       const certificate = site.leader?.leadership?.role.view().row.certificate ?? null;
       if (certificate !== null) this.history.certified(site.name, certificate);
     }
-    const [one, other, third] = this.servers.filter(server => server.isWritable);
+    const open = this.servers.filter(server => server.isWritable);
+    // A replaced leader steps down a moment after its lease has ended, and admits no statement meanwhile.
+    const isReplaced = (server: Server): boolean =>
+      !server.holdsLease && open.some(each => each.site === server.site && each.holdsLease);
+    const [one, other, third] = open.filter(server => !isReplaced(server));
     if (one === undefined) return;
     this.#primary = (other !== undefined && other.openedEpoch > one.openedEpoch ? other : one).site;
     if (other === undefined) return;
