@@ -120,8 +120,11 @@ export class SiteLinks {
     return { links: [own, ...others].map(link => (withKeys ? link : { ...link, key: null })) };
   }
 
-  /** Accepts another site's message, as far as it concerns this tenant. Throws OBS_PEER_BAD_REQUEST. */
-  receive(tenantId: number, message: unknown): void {
+  /**
+   * Accepts another site's message, as far as it concerns this tenant, and returns the number of its links.
+   * Throws OBS_PEER_BAD_REQUEST.
+   */
+  receive(tenantId: number, message: unknown): number {
     const { feed, proxyKeys } = this.#options;
     const parsed = messageSchema.safeParse(message);
     if (!parsed.success) throw new ObError('OBS_PEER_BAD_REQUEST', { what: 'malformed routes' });
@@ -135,6 +138,7 @@ export class SiteLinks {
         expires: Math.min(link.expires, this.#expiry()),
       }));
     feed.merge({ links });
+    return parsed.data.links.length;
   }
 
   /** Registers the tenant with its source if its route has changed or a renewal is due. */
@@ -204,12 +208,12 @@ export class SiteLinks {
       const source = sourceOf(tenant);
       const response = await source?.exchange(this.message(tenantId, true));
       const before = feed.routes.linksOf(tenantId).length;
-      if (source !== null) this.receive(tenantId, response);
+      const isEarly = source !== null && this.receive(tenantId, response) === 0;
       const links = feed.routes.linksOf(tenantId);
       registration.links += links.length - before;
-      // A server that has only just started has not reported its address, and the source does not announce it
-      // later.
-      if (links.some(({ site }) => site.servers.some(({ sqlAddress }) => sqlAddress === null)))
+      // A leader that the topology of a new tenant has yet to reach has no route, and ignores the links. A
+      // server that has only just started has not reported its address. The source announces neither later.
+      if (isEarly || links.some(({ site }) => site.servers.some(({ sqlAddress }) => sqlAddress === null)))
         delayMs = backoffMs(registration.failures++, registerRetryMsMin, registerRetryMsMax);
       else registration.failures = 0;
     } catch (error) {

@@ -221,9 +221,19 @@ test("a tenant registers again for a downstream site's link, but not for its sou
   expect(attempts).toBe(2);
 });
 
+test('a registration is repeated soon if the source had no route for the tenant yet', async () => {
+  const responses = [{ links: [] }, { links: [link(7, route('b'))] }];
+  const { clock, routes } = start({ exchange: async () => responses.shift() });
+  for (let second = 0; second < 3; second++) await advance(clock, 1_000);
+  expect([responses, routes.linksOf(1002).length]).toEqual([[], 1]);
+});
+
 test('many registrations are spread over time', async () => {
   let attempts = 0;
-  const { clock } = start({ count: 100, exchange: async () => ((attempts += 1), { links: [] }) });
+  const { clock } = start({
+    count: 100,
+    exchange: async () => ((attempts += 1), { links: [link(7, route('b'))] }),
+  });
   await advance(clock, 0);
   expect(attempts).toBe(registrationsAtOnceMax);
   for (let round = 0; round < 25; round++) await advance(clock, registrationPauseMs);
