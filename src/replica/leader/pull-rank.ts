@@ -49,7 +49,19 @@ export class PullRank implements Ranked {
   }
 
   watch(listener: () => void): () => void {
-    return this.#options.urgency.watch(listener);
+    const { clock, urgency } = this.#options;
+    const unwatch = urgency.watch(listener);
+    // The rank also rises when the wait for the source's call ends.
+    const leftMs = this.#wokeSourceAt === null ? 0 : this.#wokeSourceAt + wakeStageMs - clock.now();
+    const endWait = (): void => {
+      this.#wokeSourceAt = null;
+      listener();
+    };
+    const timer = leftMs > 0 ? clock.after(Math.ceil(leftMs), endWait) : undefined;
+    return () => {
+      unwatch();
+      timer?.cancel();
+    };
   }
 
   noteCall(): void {

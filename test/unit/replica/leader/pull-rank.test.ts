@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { writtenMs } from '../../../../src/base/limits.ts';
+import { RankedQueue } from '../../../../src/base/ranked-queue.ts';
 import { Urgency } from '../../../../src/base/urgency.ts';
 import { PullRank } from '../../../../src/replica/leader/pull-rank.ts';
 import { wakeStageMs } from '../../../../src/replica/limits.ts';
@@ -32,6 +33,17 @@ test('a standby that has woken its source waits for the call, but not for ever',
   pull.beginLogin()('waking');
   pull.noteCall();
   expect(pull.rank).toBe('peer');
+});
+
+test('a queued login moves ahead of idle ones when the wait for the call ends', () => {
+  const { clock, pull } = lostAfter(0);
+  const queue = new RankedQueue();
+  queue.add('idle', new Urgency(clock));
+  pull.beginLogin()('waking');
+  queue.add('lacks log', pull);
+  expect(queue.firstRank).toBe('idle');
+  clock.advance(wakeStageMs);
+  expect(queue.take(2)).toEqual(['lacks log', 'idle']);
 });
 
 test('a call counts only until the next connection', () => {
