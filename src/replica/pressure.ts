@@ -2,6 +2,8 @@
  * The one measure of a server's load by which recoveries are paced. It combines the delay of the event loop,
  * the delay of calls to `sys`, and the recoveries that clients wait for.
  */
+import { askedMs } from '../base/limits.ts';
+import type { MonoMs } from '../base/scalars.ts';
 import type { Urgency } from '../base/urgency.ts';
 import type { Clock } from '../platform/clock.ts';
 import type { LoadShedder } from '../platform/load-shedder.ts';
@@ -14,13 +16,20 @@ import { CallDelays } from '../sys/call-delays.ts';
  */
 export type PressureLevel = 'calm' | 'busy' | 'behind';
 
+interface Recovery {
+  readonly urgency: Urgency;
+  endedAt: MonoMs | null;
+}
+
 export class Pressure {
   readonly loop: LoadShedder;
   readonly sysCalls: CallDelays;
+  readonly #clock: Clock;
   /** The wakes and takeovers that are running, and those whose clients have yet to be served. */
-  readonly #recoveries = new Set<{ readonly urgency: Urgency; hasEnded: boolean }>();
+  readonly #recoveries = new Set<Recovery>();
 
   constructor(clock: Clock, loop: LoadShedder) {
+    this.#clock = clock;
     this.loop = loop;
     this.sysCalls = new CallDelays(clock);
   }
@@ -36,12 +45,18 @@ export class Pressure {
     return this.isRecovering ? 'behind' : this.level;
   }
 
-  /** A client waits for a wake or a takeover on this server, or for its first statement after that. */
+  /**
+   * A client waits for a wake or a takeover on this server, or for its first statement after that. The wait
+   * for the statement is bounded, because a proxy may keep asking for a tenant without ever sending one.
+   */
   get isRecovering(): boolean {
     let isAwaited = false;
-    for (const recovery of this.#recoveries)
-      if (recovery.urgency.has('client')) isAwaited = true;
-      else if (recovery.hasEnded) this.#recoveries.delete(recovery);
+    for (const recovery of this.#recoveries) {
+      const { urgency, endedAt } = recovery;
+      const isCurrent = endedAt === null || this.#clock.now() - endedAt < askedMs;
+      if (isCurrent && urgency.has('client')) isAwaited = true;
+      else if (endedAt !== null) this.#recoveries.delete(recovery);
+    }
     return isAwaited;
   }
 
@@ -50,10 +65,10 @@ export class Pressure {
    * has succeeded.
    */
   beginRecovery(urgency: Urgency): (hasSucceeded?: boolean) => void {
-    const recovery = { urgency, hasEnded: false };
+    const recovery: Recovery = { urgency, endedAt: null };
     this.#recoveries.add(recovery);
     return (hasSucceeded = false) => {
-      recovery.hasEnded = true;
+      recovery.endedAt ??= this.#clock.now();
       if (!hasSucceeded || !this.isRecovering) this.#recoveries.delete(recovery);
     };
   }

@@ -1,4 +1,5 @@
 import { expect, test, vi } from 'vitest';
+import { askedMs } from '../../../src/base/limits.ts';
 import { Urgency } from '../../../src/base/urgency.ts';
 import { Pressure } from '../../../src/replica/pressure.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
@@ -42,5 +43,15 @@ test('a takeover counts until the first statement of the client that waited for 
   void pressure.pace(awaited);
   expect(pressure.isRecovering).toBe(false);
   awaited.ask('client');
+  expect(pressure.isRecovering).toBe(false);
+});
+
+test('requests that never lead to a statement do not prolong a recovery that has ended', () => {
+  const { clock, pressure, awaited, end } = recovering();
+  end(true);
+  clock.advance(askedMs - 1);
+  awaited.ask('client');
+  expect(pressure.isRecovering).toBe(true);
+  clock.advance(1);
   expect(pressure.isRecovering).toBe(false);
 });
