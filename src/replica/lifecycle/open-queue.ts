@@ -37,7 +37,7 @@ export interface OpenQueueOptions {
 /** Ranks that share slots, in their order. */
 interface Lane {
   readonly name: keyof typeof wakeSlots;
-  readonly ranks: readonly Rank[];
+  ranks: readonly Rank[];
   taken: number;
   /** When it last began a wake. */
   beganAt: MonoMs;
@@ -150,6 +150,8 @@ export class OpenQueue {
     lane.taken += 1;
     lane.beganAt = this.#options.clock.now();
     if (isForClient) this.#clientWakes += 1;
+    // These two ranks take turns, because a migration keeps the line of guests filled until it ends.
+    if (lane.name === 'guests') lane.ranks = lane.ranks.toReversed();
     const { wasCold, ended } = this.#open(id);
     const released = wasCold.then(isCold => (isForClient && !isCold ? undefined : ended));
     void Promise.race([released, ended]).then(() => {

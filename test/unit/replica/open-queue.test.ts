@@ -90,6 +90,16 @@ test('tenants with unshipped log do not wait for the trickle of idle ones', asyn
   expect(await begunWithin()).toEqual([1]);
 });
 
+test('guests and tenants with unshipped log take turns', async () => {
+  const { want, end, begunWithin } = queueAt('behind');
+  want([0, 1, 2], 'guest');
+  want([10, 11], 'unshipped');
+  for (const id of [0, 10, 1, 11, 2]) {
+    expect(await begunWithin()).toEqual([id]);
+    end([id]);
+  }
+});
+
 test('guests take no slot of a client, and wake one at a time while clients do', async () => {
   const { pressure, want, end, begunWithin } = queueAt('busy');
   want(range(0, 20), 'guest');
