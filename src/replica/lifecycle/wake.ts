@@ -18,7 +18,7 @@
  * statement: `admission.ts` decides that. For `tenantOpenMs` afterwards, the wake still reports its stage.
  */
 import { ObError } from '../../base/errors.ts';
-import { tenantOpenMs } from '../../base/limits.ts';
+import { askedMs, tenantOpenMs } from '../../base/limits.ts';
 import type { Lsn, MonoMs } from '../../base/scalars.ts';
 import { type Demand, precedes, type Urgency } from '../../base/urgency.ts';
 import type { Timer } from '../../platform/clock.ts';
@@ -88,11 +88,16 @@ export class Wake {
     return this.#outcome instanceof ObError && this.stage === this.#stage ? this.#outcome : undefined;
   }
 
-  /** No stage is late, including the last two. Otherwise a tenant that does not serve needs attention. */
+  /**
+   * The open is recent, or no stage is late, including the last two. Otherwise a tenant that does not serve
+   * needs attention.
+   */
   get isOnTime(): boolean {
     if (this.#outcome === null) return true;
-    const isRecent = this.#host.clock.now() - this.#since < wakeStageMs;
-    return isRecent && this.stage !== null && this.failure === undefined;
+    if (this.stage === null) return false;
+    const now = this.#host.clock.now();
+    if (this.#leftQueueAt !== undefined && now - this.#leftQueueAt < askedMs) return true;
+    return now - this.#since < wakeStageMs && this.failure === undefined;
   }
 
   /** Clients have reason to wait. A leader that is late still does, because it has its majority. */
