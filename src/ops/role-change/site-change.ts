@@ -56,6 +56,8 @@ export class SiteChange implements Turns, RunningFailover {
   readonly #stalled = new Set<string>();
   /** The page that has its turn. It ends sooner than one of its tenants could change alone. */
   #currentPage: Page | null = null;
+  /** Changes that hang have all the slots, so further pages do not wait for them. */
+  #areSlotsStalled = false;
 
   constructor(options: SiteChangeOptions, authority: Authority) {
     this.#options = options;
@@ -178,12 +180,15 @@ export class SiteChange implements Turns, RunningFailover {
 
   /** A page's large transactions in `sys` would delay the commits of the changes that are running. */
   async #afterEarlier(): Promise<void> {
+    if (this.#areSlotsStalled) return;
     // The slots are granted in order, so every earlier unit has had its turn when this one is.
     const turn = this.#slots.run(() => this.#afterUrgent()).then(() => true);
     for (let ended = this.#outcomes.size; ; ended = this.#outcomes.size) {
       if (await within(this.#options.clock, admitWaitMs, turn)) break;
-      // Changes that hang may have all the slots.
-      if (this.#outcomes.size === ended) return;
+      if (this.#outcomes.size > ended) continue;
+      this.#areSlotsStalled = true;
+      void turn.then(() => (this.#areSlotsStalled = false));
+      return;
     }
     for (const name of this.#started.keys()) this.putFirst(name);
     await this.#afterUrgent();

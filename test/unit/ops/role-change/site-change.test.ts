@@ -99,12 +99,17 @@ test('a tenant that hangs delays only the first page, and not for ever', async (
 });
 
 test('nor do tenants that hang in all the slots', async () => {
-  const { clock, steps } = start({ warm: [candidate('w')], cold: ['t0'], held: ['w'], parallel: 1 });
+  const { clock, steps } = start({
+    warm: [candidate('w')],
+    cold: coldNames(1_000),
+    held: ['w'],
+    parallel: 1,
+  });
   await turn();
   expect(steps).toEqual(['w']);
   clock.advance(admitWaitMs);
   await turn();
-  expect(steps).toEqual(['w', 1, 'publish']);
+  expect(steps).toEqual(['w', 500, 500, 'publish']);
 });
 
 test("a command's page does not delay one of its own tenants that a client asks for", async () => {
