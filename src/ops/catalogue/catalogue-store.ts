@@ -49,7 +49,7 @@ export interface CatalogueStoreOptions {
   readonly clusterName: string;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** The tokens of invited proxies, which each site admits by itself. */
+  /** The names of the tokens of invited proxies. */
   readonly proxyTokens: () => readonly string[];
   readonly site: () => Pick<SiteState, 'pairings' | 'defaultArchive'>;
   /** Returns the same object until the configuration changes. */
@@ -127,6 +127,14 @@ export class CatalogueStore {
 
   get copies(): Copy[] {
     return [...this.#copies.values()].flat();
+  }
+
+  /**
+   * Each site admits invited proxies by itself, so their tokens are not for another site to take over. The
+   * catalogue may have one even so, if it was scanned between the token's creation and the admission.
+   */
+  isProxyToken(name: string): boolean {
+    return this.#options.proxyTokens().includes(name);
   }
 
   entry(key: string): StoredEntry | undefined {
@@ -395,7 +403,7 @@ export class CatalogueStore {
   }
 
   async #siteEntries(): Promise<Entry[]> {
-    const { session, siteId: site, clusterName: name, proxyTokens } = this.#options;
+    const { session, siteId: site, clusterName: name } = this.#options;
     const [[row], tokens] = await Promise.all([
       session.query(`SELECT ${settingsOf('0')}`),
       readTokens(session),
@@ -414,7 +422,7 @@ export class CatalogueStore {
     };
     const hashes = new Set(tokens.map(({ hash }) => hash));
     const added = tokens
-      .filter(token => !proxyTokens().includes(token.name))
+      .filter(token => !this.isProxyToken(token.name))
       .map((token): Entry => {
         const record = { kind: 'token', ...token, site, isRevoked: false } as const;
         return { record, ...this.entry(keyOf(record)), origin: null, isHeld: true };

@@ -216,7 +216,9 @@ export class Chores {
       const isStandby = (entry: Entry): boolean =>
         tenantOf(entry)?.drop === null && store.copiesOf(keyOf(entry.record)).length > 0;
       if (!isWhole || theirs().some(isStandby)) continue;
-      const tokens = theirs().flatMap(({ record }) => (record.kind === 'token' ? record : []));
+      const tokens = theirs().flatMap(({ record }) =>
+        record.kind === 'token' && !store.isProxyToken(record.name) ? record : [],
+      );
       if (inheritsSettings()) notes.push(...(await applyToSite(this.#ports, store.site(id), tokens)));
       await store.update(() =>
         theirs().flatMap(entry =>

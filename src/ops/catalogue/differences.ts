@@ -23,7 +23,7 @@ import {
 } from './window-core.ts';
 
 export interface SettingsFacts extends Pick<SiteState, 'pairings' | 'defaultArchive'> {
-  readonly store: Pick<CatalogueStore, 'entries' | 'site' | 'copies' | 'copiesOf' | 'entry'>;
+  readonly store: Pick<CatalogueStore, 'entries' | 'site' | 'copies' | 'copiesOf' | 'entry' | 'isProxyToken'>;
   readonly siteId: string;
   /** `archive.location` of the configuration. */
   readonly configuredArchive: string | null;
@@ -154,7 +154,7 @@ function siteDifferences(
   const taken = entries.filter(({ isHeld, previous }) => isHeld === true && previous?.origin === site);
   if (taken.length === 0 || taken.some(({ inherits }) => inherits)) return findings;
   const tokens = entries.flatMap(({ record }) =>
-    record.kind === 'token' && !record.isRevoked ? record : [],
+    record.kind === 'token' && !record.isRevoked && !store.isProxyToken(record.name) ? record : [],
   );
   const accepted = new Set(tokens.flatMap(token => (store.entry(keyOf(token))?.isHeld ? token.name : [])));
   // A sign-up token is needed only where its template is primary, and comes here with it.
