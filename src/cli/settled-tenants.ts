@@ -20,16 +20,20 @@ const isStartingArchiver = ({ role, cold, writesRefused, archive }: TenantInfo):
   writesRefused === null &&
   (archive?.state === 'PREPARE' || archive?.state === 'BEGINNING');
 
-/** The last list that was read; after `waitMs` some may still be in a transient state. */
+/**
+ * The last list that was read; after `waitMs` some may still be in a transient state. It also waits for the
+ * root service, which a starting server may not have while its list is empty or cold.
+ */
 export async function settledTenants(
   list: () => Promise<readonly TenantInfo[]>,
   waitMs: number,
+  hasRootService: () => Promise<boolean> = () => Promise.resolve(true),
 ): Promise<readonly TenantInfo[]> {
   const deadline = performance.now() + waitMs;
   for (;;) {
     const tenants = await list();
     const isSettled = !tenants.some(info => isTransient(info) || isStartingArchiver(info));
-    if (isSettled || performance.now() >= deadline) return tenants;
+    if (performance.now() >= deadline || (isSettled && (await hasRootService()))) return tenants;
     await sleep(pollMs);
   }
 }

@@ -85,7 +85,9 @@ export function addStatus(program: CliCommand): void {
           tenant === undefined
             ? api.call('tenant-list', {})
             : [await api.call('tenant-show', { name: tenant })];
-        const infos = await settledTenants(read, waitMs);
+        const hasRootService = async (): Promise<boolean> =>
+          (await api.call('cluster-status', {})).problem === null;
+        const infos = await settledTenants(read, waitMs, hasRootService);
         const [cluster, site, jobs] = await Promise.all([
           api.call('cluster-status', {}),
           siteInfo(api),

@@ -29,6 +29,16 @@ test('a tenant that needs a person is not waited for', async () => {
   expect(await settledTenants(() => Promise.resolve(answers.shift() ?? []), 30_000)).toEqual([fenced]);
 });
 
+test('the root service is waited for, also on a server without tenants', async () => {
+  const answers = [false, false, true];
+  await settledTenants(
+    async () => [],
+    30_000,
+    async () => answers.shift(),
+  );
+  expect(answers).toEqual([]);
+});
+
 test('when the time is over they are shown as they are', async () => {
   expect(await settledTenants(() => Promise.resolve([here, away]), 0)).toEqual([here, away]);
 });
