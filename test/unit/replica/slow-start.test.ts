@@ -397,7 +397,10 @@ test('a wake reports the restart check and the reconnection after its end, and t
   replica.waits.changed();
   await wake.ended;
   expect([wake.stage, wake.isUnderWay]).toEqual(['checking', true]);
-  await pass(wakeStageMs);
+  // The manual promises 10 s before a waking tenant needs attention.
+  await pass(9_000);
+  expect([wake.isUnderWay, wake.isOnTime]).toEqual([true, true]);
+  await pass(1_000);
   expect([wake.isUnderWay, wake.isOnTime]).toEqual([true, false]);
   replica.leadership.serves = true;
   expect([wake.stage, wake.isUnderWay]).toEqual(['reconnecting', false]);
