@@ -290,15 +290,10 @@ export class SiteCatalogue {
     const { store, clock } = this.#ports;
     await Promise.all([within(clock, refreshWaitMs, this.sites.send('reachable')), this.refresh()]);
     const entry = store.entry(incarnation);
+    const copy = store.copiesOf(incarnation).find(each => each.id === id);
     // The news may have begun the removal of this copy, which is then no longer listed.
-    if (this.unfinished.includes(id) && entry !== undefined && endedIn(entry.record) !== null) return true;
-    return store
-      .copiesOf(incarnation)
-      .some(
-        copy =>
-          copy.id === id &&
-          ((copy.droppedIn ?? 0) >= copy.epoch || (entry !== undefined && isEndedBy(entry.record, copy))),
-      );
+    if (copy === undefined) return entry !== undefined && endedIn(entry.record) !== null;
+    return (copy.droppedIn ?? 0) >= copy.epoch || (entry !== undefined && isEndedBy(entry.record, copy));
   }
 
   /**

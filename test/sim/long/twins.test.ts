@@ -3,6 +3,7 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { isOperationName, operations } from '../../../src/api/operations.ts';
 import { must } from '../../../src/base/assert.ts';
+import { RootState } from '../../../src/cluster/root/root-state.ts';
 import { Cooler } from '../../../src/replica/cold/cooler.ts';
 import { runCommand } from '../clusters/cli.ts';
 import { SiteRoles } from '../clusters/site-roles.ts';
@@ -157,6 +158,13 @@ test.for([0, 30_000])('reinstate --all passes cold and dropped tenants, %i ms af
     await world.call(b, 'tenant-drop', { name: 't3', withStandbys: true });
     await world.call(b, 'tenant-erase', { name: 't4', planOnly: false });
     await scheduler.sleep(15_000);
+    // The catalogue then learns that the removal of a copy has begun before the root service does.
+    const slowRefresh = wrap(
+      RootState.prototype,
+      it => it.refreshTenant,
+      (real, ...call) => scheduler.sleep(300).then(() => real(...call)),
+    );
+    onTestFinished(applyPatches([slowRefresh]));
     await world.start(a);
     await scheduler.sleep(afterMs);
     const { exitCode, output } = await runCommand(must(a.servers[0]?.serving, 'a server'), [
