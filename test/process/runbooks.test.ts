@@ -220,6 +220,13 @@ const count = Number(process.env['OBS_RESTORE_TENANTS'] ?? 5);
 const timeout = 300_000 + count * 5_000;
 const withMinio = test.skipIf(!isPresent('the restore from a bucket', ['minio']));
 
+/** A new tenant's log can reach the archive before its record, and a restore then reports it as uncertain. */
+const untilCatalogued = (archive: string) =>
+  until('the catalogue has every tenant', async () => {
+    const { code, output } = await runProgram(['archive', 'list', '--from', archive], process.env);
+    return code === 0 && !output.includes('not in the catalogue');
+  });
+
 withMinio('Only the bucket is left, with warm tenants', { tags: 'shard3', timeout }, () =>
   onlyBucketIsLeft('warm'),
 );
@@ -272,6 +279,7 @@ async function onlyBucketIsLeft(temperature: Temperature): Promise<void> {
   await until('the archive has every commit', async () =>
     (await a.api.call('tenant-list', {})).every(({ archive, log }) => archive?.archivedLsn === log.endLsn),
   );
+  await untilCatalogued(ARCHIVE);
   await a.kill();
   for (const site of [a, b]) site.wipe();
 
@@ -337,10 +345,7 @@ async function archiveWasDeleted(temperature: Temperature): Promise<void> {
   }
   await untilArchived(a);
   await coolDown(temperature, [a]);
-  await until(
-    'the catalogue has both',
-    async () => !/catalogue/.test((await runProgram(['archive', 'list', '--from', old], process.env)).output),
-  );
+  await untilCatalogued(old);
   const variables = { PAST: `${old}&as_of=${new Date().toISOString()}`, ARCHIVE, T: 'erased' };
 
   await a.api.call('tenant-erase', { name: 'erased', planOnly: false });
