@@ -2,7 +2,7 @@
  * The network of two replicas and an arbiter: connections that are TLS, and a leader that is to let go where
  * the root service is not.
  */
-import { writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, expect, test } from 'vitest';
 import { must } from '../../src/base/assert.ts';
@@ -64,10 +64,21 @@ test('under CLUSTER_POLICY the side that has the root service goes on, whoever l
   await withCluster({ shape: '2F1A' }, async found => {
     const { cluster, ledger, relays, arbitrated } = found;
     const made = must(arbitrated, 'an arbitrated cluster');
+    const root = await cluster.leaderOf('sys');
+    const island = must(
+      cluster.servers.find(server => server !== root),
+      'another server',
+    );
+    await cluster.call('tenant-transfer-leader', { name: tenant, server: cluster.addressOf(island) });
     await cluster.call('cluster-set', {
       parameter: 'arbitration_degradation_policy',
       value: 'CLUSTER_POLICY',
     });
+    // A server learns of a parameter with its next heartbeat, so a cut before that leaves it the old value.
+    await until('both servers have the policy', async () =>
+      readFileSync(join(island.dataDirectory, 'cluster.json'), 'utf8').includes('CLUSTER_POLICY'),
+    );
+    expect(await cluster.leaderOf(tenant)).toBe(island);
     const [one, other] = cluster.servers.map(server => server.name) as [string, string];
     relays.block(one, other);
     relays.block(other, one);
