@@ -27,7 +27,7 @@ import {
   type Waiver,
 } from '../../role/observer/protocol.ts';
 import type { ServerGrant } from '../../role/observer/lease-share.ts';
-import { mayEnrol, newSiteState, type Revocation } from '../../role/observer/site-core.ts';
+import { mayEnrol, needsLease, newSiteState, type Revocation } from '../../role/observer/site-core.ts';
 import { decryptJson, encryptJson } from '../../rpc/encrypted-json.ts';
 import { parseBody } from '../../rpc/node-body.ts';
 import { SecretBox } from '../../rpc/secret-box.ts';
@@ -104,6 +104,11 @@ export class FailoverControl implements AutoFailoverOperations {
   /** The enrolment, unless it has ended. */
   get #enabled(): EnrolledSite | null {
     return this.#site?.core.state.phase === 'off' ? null : this.#site;
+  }
+
+  /** Whether this site's servers must hold a lease. */
+  needsLease(): boolean {
+    return needsLease(this.#site?.core.state ?? null);
   }
 
   // --- requests of the servers ---

@@ -124,6 +124,8 @@ export class FailoverComponents implements Service {
       throw error;
     });
     this.#control = control;
+    // The root service acts for the cold tenants, so this server needs the lease even if it leads no tenant.
+    if (control.needsLease()) host.siteLease.require();
     return () => {
       this.#control = null;
       control.stop();

@@ -1,4 +1,5 @@
 /** Mistakes that the protection of cold tenants invites. */
+import { FailoverControl } from '../../../src/ops/auto-failover/failover-control.ts';
 import { ColdProtector } from '../../../src/ops/cold/protection.ts';
 import { ColdRoles } from '../../../src/ops/role-change/cold-roles.ts';
 import { PrimaryCore } from '../../../src/role/protection/primary-core.ts';
@@ -17,6 +18,19 @@ export const protectedMutants: readonly Mutant[] = [
     ],
     caughtBy: /X6/,
     seed: 1,
+    seedsMax: 1,
+  },
+  {
+    mistake: "the root service's server asks for the site's lease only when it leads a tenant",
+    patches: [
+      wrap(
+        FailoverControl.prototype,
+        it => it.needsLease,
+        () => false,
+      ),
+    ],
+    caughtBy: /X6/,
+    seed: 25,
     seedsMax: 1,
   },
   {
