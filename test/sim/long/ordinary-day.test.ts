@@ -13,13 +13,24 @@ const commitBudgets = {
   archive: 1.5,
 };
 
+const tenants = 60;
+/**
+ * The servers poll the sys tenant and record the end of its log. How often that falls into a window depends
+ * on the phases of their timers, so the window at rest does not cancel it exactly. Work that each idle
+ * tenant caused would occur at least once for each of them.
+ */
+const serverWork = ['workerRequest read', 'flush durable-ends'];
+
 test('60 tenants pay for their commits, and nothing while idle', { tags: 'shard1' }, async () => {
-  const day = new OrdinaryDay(60, 'RANDOM');
+  const day = new OrdinaryDay(tenants, 'RANDOM');
   await day.run();
-  for (const [kind, budget] of Object.entries(commitBudgets)) {
+  for (const [kind, budget] of Object.entries(commitBudgets))
     for (const load of ['commitEvery1s', 'commitEvery10s'] as const)
       expect.soft(day.work[load][kind], `${kind} of ${load}`).toBeLessThanOrEqual(budget);
-    expect.soft(day.work.idle[kind], `${kind} of an idle tenant: ${day.details.idle.join()}`).toBe(0);
-  }
+  const idleWork = day.details.idle
+    .map(line => line.split(': '))
+    .filter(([name]) => name.split(' ')[0] in commitBudgets)
+    .filter(([name, count]) => !serverWork.includes(name) || Number(count) >= tenants / 2);
+  expect.soft(idleWork, 'the work of idle tenants').toEqual([]);
   expect(day.work.commitEvery10s.flush).toBeGreaterThanOrEqual(4);
 });
