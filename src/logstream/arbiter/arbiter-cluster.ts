@@ -19,6 +19,7 @@ import {
 import type { StreamMessage } from '../../codec/node-message.ts';
 import type { PalfMessage } from '../../codec/palf-message.ts';
 import { decodePalfMessage, encodePalfMessage } from '../../codec/palf-message-codec.ts';
+import { serverLeaseKey } from '../../codec/server-lease-message.ts';
 import { ArbiterCore, type ArbiterEffect } from '../../palf/arbiter.ts';
 import type { ClientTls, Net, ServerTls } from '../../platform/net.ts';
 import type { Random } from '../../platform/random.ts';
@@ -232,6 +233,8 @@ export class ArbiterCluster {
   #onMessage(from: NodeId, { tenantId: tenant, stream, payload }: StreamMessage): void {
     // A released arbiter may still get messages, but must not vote.
     if (this.#adoption === null) return;
+    // While the arbiter is being added, a leader takes it for a server and sends it lease heartbeats.
+    if (tenant === serverLeaseKey.tenantId) return;
     const message = decodePalfMessage(payload);
     if (message.kind === 'problem') {
       this.#options.logger.warn({ from, what: message.what }, 'invalid message from a server');

@@ -13,6 +13,7 @@ import { monoMs, type NodeId, nodeId, proposalId, scn } from '../../../../src/ba
 import { firstRecord, noVersion } from '../../../../src/codec/config-record.ts';
 import type { PalfMessage } from '../../../../src/codec/palf-message.ts';
 import { decodePalfMessage, encodePalfMessage } from '../../../../src/codec/palf-message-codec.ts';
+import { serverLeaseKey } from '../../../../src/codec/server-lease-message.ts';
 import { ArbiterService } from '../../../../src/logstream/arbiter/arbiter-service.ts';
 import { nodeClock } from '../../../../src/platform/clock.ts';
 import { type Disk, nodeDisk } from '../../../../src/platform/disk.ts';
@@ -47,13 +48,18 @@ interface Running {
   stop(): Promise<void>;
 }
 
-async function startArbiter(port = 0, disk: Disk = nodeDisk, served = secrets): Promise<Running> {
+async function startArbiter(
+  port = 0,
+  disk: Disk = nodeDisk,
+  served = secrets,
+  logger = silentLogger,
+): Promise<Running> {
   const service = await ArbiterService.open({
     disk,
     net: nodeNet,
     clock: nodeClock,
     random: nodeRandom,
-    logger: silentLogger,
+    logger,
     directory,
     listen: { host: '127.0.0.1', port },
     tls: null,
@@ -138,6 +144,20 @@ test('serves a cluster whose secret asks for TLS beside a plain one', async () =
   await link(oslo, arbiter);
   expect(await ask(oslo, arbiter, 'arbiter.describe')).toMatchObject({ clusterId: idOf('oslo') });
   expect(await codeOf(adopt(await server('rome-1', 'rome'), arbiter, 'rome'))).toBe('none');
+});
+
+test("a server's lease heartbeat is not reported as an invalid message", async () => {
+  const warnings: unknown[] = [];
+  const logger = { ...silentLogger, warn: fields => warnings.push(fields), child: () => logger };
+  const arbiter = await startArbiter(0, nodeDisk, secrets, logger);
+  const rome = await server('rome-1', 'rome');
+  await adopt(rome, arbiter, 'rome');
+  await link(rome, arbiter);
+  rome.links.send(arbiter.service.nodeId, serverLeaseKey, [Buffer.from('{}')]);
+  const { say, answers } = voter(rome, () => arbiter.service.nodeId);
+  say(prepare(3));
+  await until(() => answers.length === 1);
+  expect(warnings).toEqual([]);
 });
 
 test('two clusters behind one door: each with its secret, neither hears of the other', async () => {
