@@ -107,6 +107,18 @@ export class SiteLease {
     this.#start();
   }
 
+  /**
+   * A server that has led no tenant does not know whether it needs a lease, so `isHeld` is true there. This
+   * asks the root service, and throws what that call throws.
+   */
+  async requireIfEnrolled(): Promise<void> {
+    if (this.isRequired) return;
+    const reply = await this.#options.askRoot(siteLeaseOps.renew, {}, siteLeaseCallMs);
+    if (parseBody(renewReply, reply).grant === null) return;
+    this.require();
+    await this.isHeldAfterRenewal();
+  }
+
   reset(): void {
     this.#core.reset();
     this.#start();

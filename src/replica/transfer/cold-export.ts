@@ -35,6 +35,7 @@ export async function openColdExport(
   if (replica?.kind !== 'cold') return undefined;
   const { id, file } = replica;
   try {
+    await host.siteLease.requireIfEnrolled();
     // After this, the record is known to have stood when the export was requested.
     const isCurrent = await within(
       host.clock,

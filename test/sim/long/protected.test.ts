@@ -1,5 +1,7 @@
 /** Cold tenants under a protection policy. */
 import { expect, test } from 'vitest';
+import { openColdExport } from '../../../src/replica/transfer/cold-export.ts';
+import { Staging } from '../../../src/replica/transfer/staging.ts';
 import { SimObserver } from '../clusters/observer.ts';
 import { enable, protect, untilArmed } from '../clusters/protected-runs.ts';
 import { SiteRoles } from '../clusters/site-roles.ts';
@@ -27,4 +29,37 @@ test('a root service that has led no tenant since its start makes the promises o
     await world.changeRoles(b, { kind: 'switchover' });
     await untilArmed(world, a);
     expect(await world.call(b, 'tenant-list')).toMatchObject(Array(2).fill({ role: 'PRIMARY', cold: true }));
+  }).run());
+
+test('no server of a replaced site exports a cold tenant, even if it has led none since its start', () =>
+  new SiteRoles({ tenants: 1, sizes: [3, 1], cools: true }, async world => {
+    const { a, b, scheduler } = world;
+    const observer = new SimObserver(scheduler);
+    await protect(world, 'maximum-availability');
+    await enable(world);
+    await untilArmed(world, b);
+    await world.untilCold();
+    const follower = a.servers[2];
+    const exportsCold = async (): Promise<boolean> => {
+      const { host, registry, cold } = follower.serving.parts;
+      const options = { host, registry, staging: new Staging(host), refresh: () => cold.view.refresh() };
+      const exported = await openColdExport(options, 't0');
+      await exported?.file.close();
+      return exported !== undefined;
+    };
+    const restart = async (): Promise<void> => {
+      await follower.stop();
+      follower.start();
+      await scheduler.sleep(5_000);
+    };
+    scheduler.waitsForFiles = true;
+    await restart();
+    expect(await exportsCold()).toBe(true);
+
+    await restart();
+    world.network.partition(a.hosts, b.hosts);
+    observer.cutOff.add(a.name);
+    await world.untilAll(b, 'are promoted', ({ role }) => role === 'PRIMARY');
+    await world.mustWrite(b, 't0');
+    expect(await exportsCold()).toBe(false);
   }).run());
