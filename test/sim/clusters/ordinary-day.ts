@@ -197,12 +197,15 @@ export class OrdinaryDay extends ColdSites {
         it => it.attach,
         (real, ...listeners) => {
           const channel = real(...listeners);
+          let owner = 'user';
           return {
             ask: (...request) => channel.ask(...request),
             release: () => channel.release(),
-            send: (kind, ...rest) => {
-              this.#seen.push(kind === 'verifyPages' ? 'scrub' : `workerRequest ${kind}`);
-              channel.send(kind, ...rest);
+            send: (kind, request, settler) => {
+              // The request that opens or reopens a database names its tenant.
+              if ((request.database ?? request).tenantName === 'sys') owner = 'sys';
+              this.#seen.push(kind === 'verifyPages' ? 'scrub' : `workerRequest ${kind} of ${owner}`);
+              channel.send(kind, request, settler);
             },
           };
         },

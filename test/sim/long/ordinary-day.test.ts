@@ -16,10 +16,10 @@ const commitBudgets = {
 const tenants = 60;
 /**
  * The servers poll the sys tenant and record the end of its log. How often that falls into a window depends
- * on the phases of their timers, so the window at rest does not cancel it exactly. Work that each idle
- * tenant caused would occur at least once for each of them.
+ * on the phases of their timers, so the window at rest does not cancel it exactly. A save of the durable
+ * ends for a user tenant would follow an entry and a flush of its log, which must both be absent.
  */
-const serverWork = ['workerRequest read', 'flush durable-ends'];
+const serverWork = ['workerRequest read of sys', 'flush durable-ends'];
 
 test('60 tenants pay for their commits, and nothing while idle', { tags: 'shard1' }, async () => {
   const day = new OrdinaryDay(tenants, 'RANDOM');
