@@ -1,8 +1,7 @@
 /**
  * The failure detector for this server's log streams that have an arbiter. It probes the servers of their
  * other replicas and passes the verdicts to the streams. It also tells the streams whether the root service
- * is reachable and under which conditions replicas are degraded, and records the degrades and upgrades made
- * by local leaders.
+ * is reachable and under which conditions replicas are degraded.
  *
  * A server that responds reports the health of each of its replicas. A server whose machine refuses the
  * connection is dead. A server that does not respond is dead if the arbiter or a third server responds, since
@@ -11,7 +10,6 @@
  */
 import { z } from 'zod';
 import { isObError, type ObError } from '../base/errors.ts';
-import { serverEventsReportMax, serverEventsWaitingMax } from '../base/limits.ts';
 import type { LogState } from '../base/log-access.ts';
 import type { MonoMs, NodeId, TenantId } from '../base/scalars.ts';
 import type { Verdict } from '../palf/inputs.ts';
@@ -23,7 +21,6 @@ import type { NodeCalls } from '../rpc/node-calls.ts';
 import { type ArbitrationSettings, timeoutMsOf } from './arbitration.ts';
 import { arbitrationProbeMs, arbitrationProbeTimeoutMs, probeSilenceMs } from './limits.ts';
 import { sysTenant } from './root/root-state.ts';
-import type { ServerEvent } from './topology.ts';
 
 export interface ArbitrationWatchOptions extends ServicePorts {
   readonly self: NodeId;
@@ -59,12 +56,10 @@ interface Probed {
 export class ArbitrationWatch {
   readonly #options: ArbitrationWatchOptions;
   readonly #probed = new Map<NodeId, Probed>();
-  readonly #degraded = new Map<TenantId, readonly NodeId[]>();
   readonly #stops: (() => void)[];
   readonly #takeChanged: () => Iterable<TenantId>;
   /** The tenants whose stream has an arbiter. */
   readonly #arbitrated = new Set<TenantId>();
-  #events: ServerEvent[] = [];
   #arbiterAnsweredAt: MonoMs | null = null;
   readonly #probes: Periodic;
   #lookedAt: MonoMs;
@@ -97,15 +92,9 @@ export class ArbitrationWatch {
     return at !== null && this.#options.clock.now() - at < 2 * probeSilenceMs;
   }
 
-  /** The events that the root service has not received yet, up to the limit of one report. */
-  get events(): ServerEvent[] {
-    return this.#events.slice(0, serverEventsReportMax);
-  }
-
-  /** Drops the events that the root service has received. */
-  forgetEvents(taken: readonly ServerEvent[]): void {
-    const known = new Set(taken.map(keyOf));
-    this.#events = this.#events.filter(event => !known.has(keyOf(event)));
+  /** The result of the latest probes of a server. */
+  verdictOnServer(node: NodeId): Probed['verdict'] {
+    return this.#probed.get(node)?.verdict ?? 'unknown';
   }
 
   #look(): void {
@@ -122,12 +111,8 @@ export class ArbitrationWatch {
     for (const id of new Set([...this.#takeChanged(), ...this.#arbitrated])) {
       const replica = replicas.find(id);
       this.#arbitrated.delete(id);
-      if (replica === undefined) {
-        this.#degraded.delete(id);
-        continue;
-      }
-      const { config, isActive } = replica.state();
-      this.#noteChanges(replica.tenantId, config, isActive);
+      if (replica === undefined) continue;
+      const { config } = replica.state();
       if (config.arbiter === null) continue;
       this.#arbitrated.add(id);
       const isSys = replica.tenantId === sysTenant.id;
@@ -251,44 +236,7 @@ export class ArbitrationWatch {
   #heard(): NodeId[] {
     return [...this.#probed].flatMap(([node, { verdict }]) => (verdict === 'alive' ? [node] : []));
   }
-
-  // --- history ---
-
-  /**
-   * Records each change of the degraded replicas, keyed by the version of its config record. Every replica
-   * reports the same event, so the history survives the leader's death. A returning replica does not report
-   * its own degrade, because it may learn of it from a later record.
-   */
-  #noteChanges(tenant: TenantId, { degraded, version }: LogState['config'], isLeader: boolean): void {
-    const before = this.#degraded.get(tenant);
-    this.#degraded.set(tenant, degraded);
-    if (before === undefined) return;
-    const { self } = this.#options;
-    const gone = degraded.filter(node => !before.includes(node) && (isLeader || node !== self));
-    const back = before.filter(node => !degraded.includes(node));
-    const boot = `${tenant}.${version.proposalId}.${version.sequence}`;
-    for (const [number, node] of gone.entries()) this.#note(tenant, boot, number, 'DEGRADE', node);
-    for (const [number, node] of back.entries()) this.#note(tenant, boot, number, 'UPGRADE', node);
-  }
-
-  #note(tenantId: TenantId, boot: string, number: number, event: string, node: NodeId): void {
-    const { clock, logger } = this.#options;
-    logger.info({ tenant: tenantId, node, event }, 'a replica was degraded or upgraded');
-    const why = this.#probed.get(node)?.verdict ?? 'unknown';
-    this.#events.push({
-      boot,
-      number,
-      time: clock.wall(),
-      tenantId,
-      module: 'ARBITRATION',
-      event,
-      detail: { replica: node, verdict: why },
-    });
-    if (this.#events.length > serverEventsWaitingMax) this.#events.shift();
-  }
 }
-
-const keyOf = ({ boot, number }: ServerEvent): string => `${boot} ${number}`;
 
 /** A refused connection shows that the machine is up and the process is gone. */
 const isRefused = ({ code, details }: ObError): boolean =>

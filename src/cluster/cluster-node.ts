@@ -18,6 +18,7 @@ import { parseBody } from '../rpc/node-body.ts';
 import type { NodeCalls } from '../rpc/node-calls.ts';
 import { type ArbitrationSettings, noArbitration } from './arbitration.ts';
 import { ArbitrationWatch } from './arbitration-watch.ts';
+import { DegradeHistory } from './degrade-history.ts';
 import type { ClusterServer } from './cluster-file.ts';
 import { HeartbeatSender } from './heartbeat.ts';
 import { heartbeatMs, leaderDiskRoomBytes, logDiskRoomBytes } from './limits.ts';
@@ -68,6 +69,7 @@ export class ClusterNode {
   readonly #options: ClusterNodeOptions;
   readonly #agent: NodeAgent;
   readonly #watch: ArbitrationWatch;
+  readonly #history: DegradeHistory;
   readonly #stops: (() => void)[];
   readonly #sender: HeartbeatSender;
   readonly #takeChanged: () => Iterable<TenantId>;
@@ -112,6 +114,7 @@ export class ClusterNode {
       isFull: () => this.#isFull,
       isRootReachable: () => this.problem === null,
     });
+    this.#history = new DegradeHistory({ ...options, verdictOn: node => this.#watch.verdictOnServer(node) });
     this.leaders = new LeaderCalls({
       calls,
       clock,
@@ -276,7 +279,7 @@ export class ClusterNode {
       this.#sender.mayHaveChanged(id);
       this.#unplaced.add(id);
     }
-    const heartbeat = { server: description(), leaseMs, events: this.#watch.events };
+    const heartbeat = { server: description(), leaseMs, events: this.#history.events };
     const options = { findMs, timeoutMs: rootCallMs, repeatable: true };
     try {
       await this.#sender.send(
@@ -284,7 +287,7 @@ export class ClusterNode {
         heartbeat,
       );
       this.#problem = null;
-      this.#watch.forgetEvents(heartbeat.events);
+      this.#history.forget(heartbeat.events);
       this.#take(this.#sender.topology.current);
       this.#place();
       if (this.topology !== null) this.#options.onTopology?.(this.topology);

@@ -252,6 +252,9 @@ export class FakeServer implements LocalReplicas {
     return () => this.cluster.streams.keys();
   }
 
+  /** The fake streams keep no history of degrades. */
+  onChange(): void {}
+
   create({ tenant, replicaId, birth, priority }: ReplicaSpec): Promise<void> {
     const { streams } = this.cluster;
     if (!streams.has(tenant.id)) streams.set(tenant.id, new FakeStream(birth.members, birth.learners));

@@ -77,6 +77,8 @@ export interface LocalReplicas {
    * rotation.
    */
   changes(): () => Iterable<TenantId>;
+  /** Calls `listener` at each such change, for a task that must not miss a state that lasts only briefly. */
+  onChange(listener: (tenant: TenantId) => void): void;
   /** Creates and opens a replica, replacing one with a lower id. Does nothing if that id already exists. */
   create(spec: ReplicaSpec): Promise<void>;
   /** Cancels the copy that is creating this replica, if any, and resolves when it has stopped. */

@@ -39,6 +39,7 @@ export class ReplicaSet implements LocalReplicas {
   #sys: { file: ReplicaFile; readonly sysTenant: SysTenant } | null = null;
   /** Serializes work on the sys tenant's replica, because commands can arrive while it is being opened. */
   readonly #turns = new SerialQueue();
+  readonly #sysListeners: ((id: TenantId) => void)[] = [];
   #isClosed = false;
 
   constructor(options: ReplicaSetOptions) {
@@ -115,6 +116,15 @@ export class ReplicaSet implements LocalReplicas {
     return () => [sysTenantId, ...cursor.take()];
   }
 
+  onChange(listener: (id: TenantId) => void): void {
+    this.#sysListeners.push(listener);
+    this.#options.registry.onChange(listener);
+  }
+
+  #announceSys(): void {
+    for (const listener of this.#sysListeners) listener(sysTenantId);
+  }
+
   async create(spec: ReplicaSpec): Promise<void> {
     if (spec.tenant.id !== sysTenantId) {
       await this.#options.registry.create(spec);
@@ -146,6 +156,7 @@ export class ReplicaSet implements LocalReplicas {
     if (sys === null) return;
     await this.#write({ ...sys.file, state: 'DROPPING' });
     this.#sys = null;
+    this.#announceSys();
     await sys.sysTenant.close();
     await this.#eraseSys();
   }
@@ -200,6 +211,8 @@ export class ReplicaSet implements LocalReplicas {
     await requireLog(disk, dataDirectory, file);
     const sysTenant = await this.#options.openSys(file);
     this.#sys = { file: { ...file, hasLog: true }, sysTenant };
+    sysTenant.replica.log.onStateChanged(() => this.#announceSys());
+    this.#announceSys();
     if (!file.hasLog) await this.#write(this.#sys.file);
   }
 

@@ -1,7 +1,4 @@
-/**
- * Probes between servers: who is told dead, and when nobody can say; what the log streams are told, and what
- * is noted.
- */
+/** Probes between servers: who is told dead, when nobody can say, and what the log streams are told. */
 import { afterEach, expect, test } from 'vitest';
 import { ObError } from '../../../src/base/errors.ts';
 import type { LogState } from '../../../src/base/log-access.ts';
@@ -29,10 +26,7 @@ const answers = new Map<string, Answer>();
 const handlers = new Map<string, RequestHandler>();
 let clock: ManualClock;
 let told: ArbitrationNews[] = [];
-let degraded: readonly NodeId[] = [];
-let leads = true;
 let isStuck = false;
-let sequence = 1;
 let stopped: readonly NodeId[] = [];
 let watch: ArbitrationWatch | null = null;
 
@@ -41,8 +35,6 @@ const healthy = { isFull: false, working: [tenant] };
 function begin(servers: readonly NodeId[] = [self, peer]): void {
   clock = new ManualClock();
   told = [];
-  degraded = [];
-  leads = true;
   isStuck = false;
   stopped = [];
   answers.clear();
@@ -65,16 +57,9 @@ function begin(servers: readonly NodeId[] = [self, peer]): void {
     tenantId: tenant,
     state: () =>
       ({
-        isActive: leads,
         isImpaired: false,
         isStuck,
-        config: {
-          members: [self, peer].filter(node => !degraded.includes(node)),
-          degraded,
-          learners: [],
-          arbiter,
-          version: { proposalId: 7, sequence },
-        },
+        config: { members: [self, peer], degraded: [], learners: [], arbiter },
       }) as unknown as LogState,
     inform: (news: ArbitrationNews) => void told.push(news),
   } as unknown as LocalReplica;
@@ -204,32 +189,6 @@ test('the streams are told the terms and whether the root service is reached', a
   await pass(600);
   expect(told).toContainEqual({ kind: 'set-arbitration', timeoutMs: 3_000, policy: 'LS_POLICY' });
   expect(told).toContainEqual({ kind: 'root-service', reachable: true });
-});
-
-test('each change of the degraded replicas is noted once, by the record that made it, and by whoever sees it', async () => {
-  begin();
-  await pass(1_000);
-  [degraded, sequence] = [[peer], 4];
-  await pass(1_200);
-  [degraded, sequence] = [[], 5];
-  await pass(1_200);
-  expect(watch?.events.map(({ event, boot, detail }) => [event, boot, detail['replica']])).toEqual([
-    ['DEGRADE', '1002.7.4', peer],
-    ['UPGRADE', '1002.7.5', peer],
-  ]);
-  watch?.forgetEvents(watch.events.slice(0, 1));
-  expect(watch?.events.map(({ event }) => event)).toEqual(['UPGRADE']);
-  // As a follower it tells the same, but not that it was degraded itself.
-  leads = false;
-  [degraded, sequence] = [[peer], 6];
-  await pass(1_200);
-  expect(watch?.events.map(({ event, boot }) => [event, boot])).toEqual([
-    ['UPGRADE', '1002.7.5'],
-    ['DEGRADE', '1002.7.6'],
-  ]);
-  [degraded, sequence] = [[peer, self], 7];
-  await pass(1_200);
-  expect(watch?.events).toHaveLength(2);
 });
 
 test('it tells others how it is, and whom it hears', async () => {

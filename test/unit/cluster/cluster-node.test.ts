@@ -36,7 +36,13 @@ const topology: Topology = {
   arbitration: noArbitration,
 };
 
-const noReplicas = { find: () => undefined, all: () => [], ids: () => [], changes: () => () => [] };
+const noReplicas = {
+  find: () => undefined,
+  all: () => [],
+  ids: () => [],
+  changes: () => () => [],
+  onChange() {},
+};
 const unchanged = { isTaken: true, page: null };
 const whole = { isTaken: true, page: { base: null, head: topology, tenants: [], removed: [], next: null } };
 

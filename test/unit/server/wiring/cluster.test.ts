@@ -14,7 +14,7 @@ test('a root service that does not begin leaves no session behind', async () => 
     self,
     clusterId: 'c',
     calls: { onRequest: () => () => {} },
-    replicas: { find: () => undefined, all: () => [], changes: () => () => [] },
+    replicas: { find: () => undefined, all: () => [], changes: () => () => [], onChange() {} },
     clock,
     logger: silentLogger,
     joinKey: null,
