@@ -49,13 +49,13 @@ export class DegradeHistory {
       this.#degraded.delete(tenant);
       return;
     }
-    const { degraded, version } = state.config;
+    const { members, degraded, version } = state.config;
     const before = this.#degraded.get(tenant);
     this.#degraded.set(tenant, degraded);
     if (before === undefined) return;
     // A returning replica does not report its own degrade, because it may learn of it from a later record.
     const gone = degraded.filter(node => !before.includes(node) && (state.isActive || node !== self));
-    const back = before.filter(node => !degraded.includes(node));
+    const back = before.filter(node => members.includes(node));
     const boot = `${tenant}.${version.proposalId}.${version.sequence}`;
     for (const [number, node] of gone.entries()) this.#add(tenant, boot, number, 'DEGRADE', node);
     for (const [number, node] of back.entries()) this.#add(tenant, boot, number, 'UPGRADE', node);

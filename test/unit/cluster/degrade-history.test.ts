@@ -6,7 +6,7 @@ import { silentLogger } from '../../../src/platform/logger.ts';
 import type { LocalReplica } from '../../../src/replica/lifecycle/local-replicas.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 
-const [self, peer, arbiter] = ['n1', 'n2', 'z'].map(nodeId);
+const [self, peer, spare, arbiter] = ['n1', 'n2', 'n3', 'z'].map(nodeId);
 const tenant = tenantId(1002);
 
 /** The clock never advances, so nothing is found by polling. */
@@ -26,7 +26,8 @@ function openReplica(isActive: boolean, degradedAtOpen: readonly NodeId[] = []) 
     verdictOn: () => 'dead',
   });
   const take = (sequence: number, degraded: readonly NodeId[], arbiterNode: NodeId | null = arbiter) => {
-    config = { version: { proposalId: 7, sequence }, degraded, arbiter: arbiterNode };
+    const members = [self, degraded.includes(spare) ? spare : peer].filter(node => !degraded.includes(node));
+    config = { version: { proposalId: 7, sequence }, members, degraded, arbiter: arbiterNode };
     announce(tenant);
   };
   take(3, degradedAtOpen);
@@ -64,4 +65,10 @@ test('closing and opening a replica while a member is degraded is no change', ()
   expect(reported()).toEqual([]);
   take(5, []);
   expect(reported()).toEqual([['UPGRADE', '1002.7.5', peer]]);
+});
+
+test('a degraded replica that is replaced has not been upgraded', () => {
+  const { take, reported } = openReplica(true, [peer]);
+  take(4, [spare]);
+  expect(reported()).toEqual([['DEGRADE', '1002.7.4', spare]]);
 });
