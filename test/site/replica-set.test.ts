@@ -63,7 +63,7 @@ function start(differences: Partial<Disk> = {}, cluster: object | null = {}): Re
         closed += 1;
         return Promise.resolve();
       };
-      return { close, replica: { log: {} } } as unknown as SysTenant;
+      return { close, replica: { log: { onStateChanged: () => () => {} } } } as unknown as SysTenant;
     },
   });
 }
