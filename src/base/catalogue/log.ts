@@ -53,6 +53,7 @@ export const logErrors = {
   },
   OBS_LOG_TRANSFERRING: {
     kind: 'unavailable',
+    retry: ['next-leader'],
     message: 'the leadership of log stream {stream} is being transferred to another member',
     hint: 'Try again in a moment, on the new leader.',
   },

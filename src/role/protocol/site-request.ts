@@ -17,7 +17,12 @@ import { call, type Procedure, type RoleContext } from '../procedure.ts';
 const firstPauseMs = 25;
 
 /** The errors that a log returns while its leadership is ending. */
-const lastWords: readonly string[] = ['OBS_LOG_BUSY', 'OBS_LOG_OUTCOME_UNKNOWN', 'OBS_LOG_CHANGE_UNKNOWN'];
+const lastWords: readonly string[] = [
+  'OBS_LOG_BUSY',
+  'OBS_LOG_TRANSFERRING',
+  'OBS_LOG_OUTCOME_UNKNOWN',
+  'OBS_LOG_CHANGE_UNKNOWN',
+];
 
 const isLeaderChange = (error: ObError): boolean =>
   isLeaderless(error) || error.kind === 'not-leader' || lastWords.includes(error.code);

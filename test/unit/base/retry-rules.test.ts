@@ -42,7 +42,7 @@ test.for([
     [
       'OBS_ROLE_STOPPED',
       'OBS_CLUSTER_OUTCOME_UNKNOWN',
-      ...codes('LOG', 'BUSY OUTCOME_UNKNOWN CHANGE_UNKNOWN'),
+      ...codes('LOG', 'BUSY TRANSFERRING OUTCOME_UNKNOWN CHANGE_UNKNOWN'),
     ],
   ],
   ['unsettled', [...cluster, ...node, ...server]],
