@@ -10,6 +10,7 @@ import { createCipheriv, createDecipheriv, createHmac, randomBytes } from 'node:
 import { readFile, stat } from 'node:fs/promises';
 import { assert } from '../base/assert.ts';
 import { ObError } from '../base/errors.ts';
+import { decodeTextFile, whyUnreadable } from '../base/text-file.ts';
 import { splitManifest } from '../codec/manifest.ts';
 import type { ObjectStore } from '../platform/object-store.ts';
 import { holdsData, isManifestKey } from './layout.ts';
@@ -43,10 +44,9 @@ export class ArchiveKey {
     let text = '';
     try {
       const file = await stat(path);
-      if (file.isFile() && file.size <= keyFileBytesMax) text = (await readFile(path, 'utf8')).trim();
+      if (file.isFile() && file.size <= keyFileBytesMax) text = decodeTextFile(await readFile(path)).trim();
     } catch (error) {
-      const why = (error as NodeJS.ErrnoException).code ?? 'it cannot be read';
-      throw new ObError('OBS_ARCHIVE_KEY_FILE', { path, why }, error);
+      throw new ObError('OBS_ARCHIVE_KEY_FILE', { path, why: whyUnreadable(error) }, error);
     }
     if (/^[0-9a-f]{64}$/i.test(text)) return new ArchiveKey(Buffer.from(text, 'hex'));
     if (/^[A-Za-z0-9+/]{43}=$/.test(text)) return new ArchiveKey(Buffer.from(text, 'base64'));

@@ -12,9 +12,6 @@ import { pipeline } from 'node:stream/promises';
 import { createGunzip } from 'node:zlib';
 import { messageOf, ObError } from '../base/errors.ts';
 
-/** The first bytes of each format, in hexadecimal. */
-const compressions = { gzip: '1f8b', zstd: '28b52ffd', xz: 'fd377a585a00', bzip2: '425a68', zip: '504b0304' };
-
 /** Returns `source` itself, or `spare` after writing the content there. Throws OBS_ADOPT_SOURCE. */
 export async function plainSource(source: string, spare: string): Promise<string> {
   const refusal = (why: string, nextStep: string, cause?: unknown): ObError =>
@@ -29,12 +26,10 @@ export async function plainSource(source: string, spare: string): Promise<string
   // The copy reports a file that is missing or unreadable.
   if (!isStream && stats?.isFile() !== true) return source;
   let plain = isStream ? spare : source;
-  let compression: string | undefined;
   try {
     const isInput = source === '-' || source === '/dev/stdin';
     if (isStream) await pipeline(isInput ? process.stdin : createReadStream(source), write(spare));
-    compression = await compressionOf(plain);
-    if (compression === 'gzip') {
+    if (await isGzip(plain)) {
       await pipeline(createReadStream(plain), createGunzip(), write(`${spare}.unpacked`));
       renameSync(`${spare}.unpacked`, spare);
       plain = spare;
@@ -46,11 +41,6 @@ export async function plainSource(source: string, spare: string): Promise<string
       error,
     );
   }
-  if (compression !== undefined && compression !== 'gzip')
-    throw refusal(
-      `it is compressed with ${compression}`,
-      'Unpack it into a file, or into a pipe to --from-sqlite -.',
-    );
   if (plain === spare && statSync(spare).size === 0)
     throw refusal('it is empty', 'Check the command that wrote it.');
   return plain;
@@ -64,8 +54,8 @@ function statOf(path: string): Stats | undefined {
   }
 }
 
-async function compressionOf(path: string): Promise<string | undefined> {
+async function isGzip(path: string): Promise<boolean> {
   await using file = await open(path);
-  const { buffer } = await file.read(Buffer.alloc(8));
-  return Object.entries(compressions).find(([, magic]) => buffer.toString('hex').startsWith(magic))?.[0];
+  const { buffer } = await file.read(Buffer.alloc(2));
+  return buffer.toString('hex') === '1f8b';
 }

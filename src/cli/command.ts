@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isObError, ObError } from '../base/errors.ts';
-import { decodeTextFile } from '../base/text-file.ts';
+import { decodeTextFile, whyUnreadable } from '../base/text-file.ts';
 import type { ApiClient } from '../client/api-client.ts';
 import type { CliCommand, Exit } from './cli-command.ts';
 import { usageError } from './exit-codes.ts';
@@ -70,7 +70,7 @@ export function passwordFrom(options: { readonly passwordFile?: string | undefin
   try {
     text = decodeTextFile(readFileSync(path));
   } catch (error) {
-    throw usageError(`cannot read ${path}`, error);
+    throw usageError(`cannot read ${path}: ${whyUnreadable(error)}`, error);
   }
   // Spaces may belong to a password, so only blank lines are dropped.
   const lines = text.split(/\r\n?|\n/);

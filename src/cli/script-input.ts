@@ -1,5 +1,5 @@
 /** The text of the script that a command is given, by `--execute` or on standard input. */
-import { createReadStream, existsSync, fstatSync, readFileSync } from 'node:fs';
+import { createReadStream, fstatSync } from 'node:fs';
 import { Readable } from 'node:stream';
 import { finished } from 'node:stream/promises';
 import { isScriptTooLong } from '../api/data-operations.ts';
@@ -9,14 +9,8 @@ import { usageError } from './exit-codes.ts';
 
 /** Node decodes arguments and a terminal's input itself, and puts U+FFFD in place of invalid bytes. */
 export function undamaged(text: string): string {
-  if (!text.includes('\uFFFD') || isOnCommandLine(text)) return text;
+  if (!text.includes('\uFFFD')) return text;
   throw usageError('the statements have U+FFFD or bytes that are not UTF-8; pipe them in as UTF-8');
-}
-
-/** Compares with the bytes that the kernel received. A launched process has them only in its parent. */
-function isOnCommandLine(text: string): boolean {
-  const path = `/proc/${process.channel === undefined ? process.pid : process.ppid}/cmdline`;
-  return existsSync(path) && readFileSync(path).includes(text);
 }
 
 /** Yields the text as it arrives. Throws OBS_CLI_USAGE, for a file before any of it is yielded. */

@@ -5,6 +5,7 @@
 import { hkdfSync } from 'node:crypto';
 import { readFileSync, statSync } from 'node:fs';
 import { ObError } from '../base/errors.ts';
+import { decodeTextFile, whyUnreadable } from '../base/text-file.ts';
 import type { Random } from '../platform/random.ts';
 import { tlsSecretPrefix } from '../rpc/cluster-tls.ts';
 import { SecretBox } from '../rpc/secret-box.ts';
@@ -28,10 +29,10 @@ export function readClusterSecret(path: string): string {
     if ((mode & 0o077) !== 0)
       throw wrong(`it is accessible to other users (mode 0${mode.toString(8)}, expected 0600)`);
     if (stats.size > clusterSecretBytesMax) throw wrong(`it is longer than ${clusterSecretBytesMax} bytes`);
-    secret = readFileSync(path, 'utf8').trim();
+    secret = decodeTextFile(readFileSync(path)).trim();
   } catch (error) {
     if (error instanceof ObError) throw error;
-    throw wrong((error as NodeJS.ErrnoException).code ?? String(error), error);
+    throw wrong(whyUnreadable(error), error);
   }
   if (Buffer.byteLength(secret) < clusterSecretBytesMin)
     throw wrong(`it is shorter than ${clusterSecretBytesMin} bytes`);

@@ -14,7 +14,7 @@ import { askForSignUp } from '../client/route-request.ts';
 import { routesOf } from '../client/route-lookup.ts';
 import { findTarget } from '../client/routing.ts';
 import { attemptSignUp, type SignUpServer } from '../client/sign-up-attempts.ts';
-import { parseJson } from '../codec/json-bytes.ts';
+import { parseStrictJson } from '../codec/untrusted-input.ts';
 import type { Clock } from '../platform/clock.ts';
 import type { Logger } from '../platform/logger.ts';
 import { signUpBytesMax } from '../base/sign-up-path.ts';
@@ -151,7 +151,7 @@ async function bodyOf(request: IncomingMessage): Promise<z.output<typeof bodySch
     }
     chunks.push(chunk);
   }
-  const { data } = bodySchema.safeParse(parseJson(Buffer.concat(chunks)));
+  const { data } = bodySchema.safeParse(parseStrictJson(Buffer.concat(chunks)));
   if (data === undefined)
     throw new ObError('OBS_API_BAD_REQUEST', {
       what: 'a sign-up is JSON with a name, a template and a secret',

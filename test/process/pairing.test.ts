@@ -100,8 +100,8 @@ test('a revoked credential ends replication, and a new one restores it', async (
   await until('the refusal', status, text => text === 'CHECK USER OR PASSWORD');
   const file = join(directory, 'credential');
   const { secret } = (await obstandby(b, 'standby', 'credential', 'a')).body;
-  // Windows PowerShell saves redirected output in this form.
-  writeFileSync(file, `\uFEFF${String(secret)}\r\n`, 'utf16le');
+  // Editors on Windows save UTF-8 in this form.
+  writeFileSync(file, `\uFEFF${String(secret)}\r\n`);
   await obstandby(a, 'standby', 'follow', '--from', b.addresses.peerAddress, '--credential-file', file);
   await untilFollowing(a, 2);
   expect(JSON.stringify(await a.api.call('event-list', {}))).not.toContain('obsite_');

@@ -373,7 +373,11 @@ test.each([
   ['empty.sql.gz', gzipSync(''), 'it is empty'],
   ['cut.sql.gz', gzipSync('CREATE TABLE t (n);').subarray(0, -6), 'unexpected end of file'],
   ['wrong.sql.gz', gzipSync('CREATE TABEL t (n);'), 'statement 1'],
-  ['other.sql.zst', zstdCompressSync('CREATE TABLE t (n);'), 'it is compressed with zstd'],
+  [
+    'other.sql.zst',
+    zstdCompressSync('CREATE TABLE t (n);'),
+    'it is neither a SQLite database nor SQL in UTF-8; it may be compressed',
+  ],
 ])('%s is refused under its own name', async (name, content, why) => {
   const path = join(directory, name);
   writeFileSync(path, content);

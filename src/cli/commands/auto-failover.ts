@@ -1,6 +1,4 @@
 /** `obstandby auto-failover`: shows, enables and disables automatic failover between two paired sites. */
-import { readFileSync } from 'node:fs';
-import { buffer } from 'node:stream/consumers';
 import {
   type AutoFailoverInfo,
   type AutoFailoverOperations,
@@ -8,12 +6,11 @@ import {
   isAutoFailoverReady,
 } from '../../api/site/auto-failover-types.ts';
 import { isObError, ObError } from '../../base/errors.ts';
-import { decodeTextFile } from '../../base/text-file.ts';
 import { autoFailoverText, othersMeanings } from '../text/auto-failover-text.ts';
 import type { CliCommand } from '../cli-command.ts';
 import { type CommonOptions, withTarget } from '../command.ts';
 import { exitCodes, usageError } from '../exit-codes.ts';
-import { secretVariable } from '../options/target.ts';
+import { readSecretInput, secretVariable } from '../options/target.ts';
 import { durationMs } from '../options/times.ts';
 
 interface EnableOptions extends CommonOptions {
@@ -151,17 +148,13 @@ function thresholdOf({ threshold }: EnableOptions): number {
   throw usageError('--threshold must be from 2s to 1h');
 }
 
-/** The messages leave out the path, in case it is the secret itself. */
 async function secretOf({ observer, secretFile }: EnableOptions): Promise<string | undefined> {
   if (observer === undefined && secretFile !== undefined) throw usageError('--secret-file needs --observer');
   if (observer === undefined) return undefined;
-  let text = secretFile === undefined ? secretVariable('OBSTANDBY_OBSERVER_SECRET') : undefined;
-  try {
-    if (secretFile !== undefined)
-      text = decodeTextFile(secretFile === '-' ? await buffer(process.stdin) : readFileSync(secretFile));
-  } catch (error) {
-    throw usageError(`cannot read the file of --secret-file: ${(error as NodeJS.ErrnoException).code}`);
-  }
+  const text =
+    secretFile === undefined
+      ? secretVariable('OBSTANDBY_OBSERVER_SECRET')
+      : await readSecretInput('--secret-file', secretFile);
   const secret = text?.trim() ?? '';
   if (/^.{1,256}$/.test(secret)) return secret;
   throw usageError(

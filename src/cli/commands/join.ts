@@ -6,14 +6,12 @@
 import { existsSync, rmSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { createInterface } from 'node:readline';
-import { buffer } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { addressText, isLocalHost, isWildcardHost, netAddress } from '../../base/address.ts';
 import { type DefaultsLevel, lowerDefaults } from '../../base/defaults-level.ts';
 import { durationText } from '../../base/duration.ts';
 import { isObError, ObError } from '../../base/errors.ts';
 import { countText } from '../../base/quantities.ts';
-import { decodeTextFile } from '../../base/text-file.ts';
 import { defaultsBeforeLevels } from '../../server/config/first-config.ts';
 import type { ServerConfig } from '../../server/config/schema.ts';
 import { checkedArchive } from '../../server/config/server-config.ts';
@@ -30,6 +28,7 @@ import {
   caFileOf,
   connectTarget,
   readSecretFile,
+  readSecretInput,
   secretVariable,
   trustAuthorities,
 } from '../options/target.ts';
@@ -148,7 +147,7 @@ async function readInvitation(output: Output, { invitationFile }: JoinOptions): 
     lines.close();
     return String(value);
   }
-  const piped = decodeTextFile(await buffer(process.stdin));
+  const piped = await readSecretInput('--invitation-file', '-');
   if (piped.trim() !== '') return piped;
   throw usageError(
     'pass the invitation on standard input, with --invitation-file or in $OBSTANDBY_INVITATION; to restart what has joined already, use obstandby server or obstandby proxy run',

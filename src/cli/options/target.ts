@@ -5,10 +5,11 @@
  */
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { buffer } from 'node:stream/consumers';
 import { getCACertificates, setDefaultCACertificates } from 'node:tls';
 import { z } from 'zod';
 import { isObError, ObError } from '../../base/errors.ts';
-import { decodeTextFile } from '../../base/text-file.ts';
+import { decodeTextFile, whyUnreadable } from '../../base/text-file.ts';
 import { ApiClient } from '../../client/api-client.ts';
 import { noEnvironment } from '../../server/config/file.ts';
 import { readConfig } from '../../server/config/server-config.ts';
@@ -104,6 +105,8 @@ function ownDataDirectory(path: string): string | null {
 /** The variable, or else the contents of the file that its `_FILE` form names. Throws OBS_CLI_USAGE. */
 export function secretVariable(name: string): string | undefined {
   const { [name]: value, [`${name}_FILE`]: path = '' } = process.env;
+  // Node decodes the environment itself, and puts U+FFFD in place of invalid bytes.
+  if (value?.includes('\uFFFD')) throw usageError(`${name}: its value is not UTF-8 text`);
   if (path === '') return value;
   if (value) throw usageError(`${name}, ${name}_FILE: set only one of them`);
   try {
@@ -118,7 +121,17 @@ export function readSecretFile(option: string, path: string): string {
   try {
     return decodeTextFile(readFileSync(path));
   } catch (error) {
-    throw usageError(`cannot read the file of ${option}: ${(error as NodeJS.ErrnoException).code}`);
+    throw usageError(`cannot read the file of ${option}: ${whyUnreadable(error)}`);
+  }
+}
+
+/** Like `readSecretFile`, but `-` is standard input. */
+export async function readSecretInput(option: string, path: string): Promise<string> {
+  if (path !== '-') return readSecretFile(option, path);
+  try {
+    return decodeTextFile(await buffer(process.stdin));
+  } catch (error) {
+    throw usageError(`cannot read standard input: ${whyUnreadable(error)}`);
   }
 }
 

@@ -7,7 +7,7 @@ import { parse } from 'yaml';
 import type { z } from 'zod';
 import { messageOf, ObError } from '../../base/errors.ts';
 import { configBytesMax } from '../../base/limits.ts';
-import { decodeTextFile } from '../../base/text-file.ts';
+import { decodeTextFile, whyUnreadable } from '../../base/text-file.ts';
 import { type ConfigKey, keysOf } from './keys.ts';
 import { expectedForm, normalized, valueAt } from './values.ts';
 import { type Override, overridesOf, type Program, type Variables, variableOf } from './variables.ts';
@@ -18,11 +18,7 @@ export function readSource(path: string): string {
   try {
     source = decodeTextFile(readFileSync(path));
   } catch (error) {
-    throw new ObError(
-      'OBS_CONFIG_UNREADABLE',
-      { path, why: (error as NodeJS.ErrnoException).code ?? 'unknown' },
-      error,
-    );
+    throw new ObError('OBS_CONFIG_UNREADABLE', { path, why: whyUnreadable(error) }, error);
   }
   if (source.length > configBytesMax) throw invalidConfig([`(file): longer than ${configBytesMax} bytes`]);
   return source;

@@ -6,7 +6,7 @@
 import { readFileSync, statSync } from 'node:fs';
 import { parse } from 'yaml';
 import { configBytesMax } from '../../base/limits.ts';
-import { decodeTextFile } from '../../base/text-file.ts';
+import { decodeTextFile, whyUnreadable } from '../../base/text-file.ts';
 import type { ConfigKey } from './keys.ts';
 import { configPath } from './values.ts';
 
@@ -89,7 +89,7 @@ export function readValue(path: string): string {
   try {
     if (statSync(path).size <= configBytesMax) text = decodeTextFile(readFileSync(path));
   } catch (error) {
-    throw new Error(`cannot read the file: ${(error as NodeJS.ErrnoException).code}`, { cause: error });
+    throw new Error(`cannot read the file: ${whyUnreadable(error)}`, { cause: error });
   }
   if (text === undefined) throw new Error(`the file is longer than ${configBytesMax} bytes`);
   if (text.trim() === '') throw new Error('the file is empty');

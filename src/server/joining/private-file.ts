@@ -1,13 +1,15 @@
 /** Reads and writes the small secret files of a machine that joins. */
 import { dirname } from 'node:path';
 import { ObError } from '../../base/errors.ts';
+import { decodeTextFile, whyUnreadable } from '../../base/text-file.ts';
 import { refusedError } from '../../ops/site/invitation-text.ts';
-import { codeOf, nodeDisk } from '../../platform/disk.ts';
+import { nodeDisk } from '../../platform/disk.ts';
 
-export async function readText(path: string): Promise<string | undefined> {
-  const bytes = await onFile(path, () => nodeDisk.readFile(path));
-  return bytes && Buffer.from(bytes).toString().trim();
-}
+export const readText = (path: string): Promise<string | undefined> =>
+  onFile(path, async () => {
+    const bytes = await nodeDisk.readFile(path);
+    return bytes && decodeTextFile(bytes).trim();
+  });
 
 /** Atomic, durable, and with mode 0600. */
 export const writePrivate = (path: string, text: string): Promise<void> =>
@@ -20,11 +22,7 @@ export async function onFile<Result>(path: string, use: () => Promise<Result>): 
   try {
     return await use();
   } catch (error) {
-    throw new ObError(
-      'OBS_CLI_USAGE',
-      { what: `cannot use ${path}: ${codeOf(error) ?? String(error)}` },
-      error,
-    );
+    throw new ObError('OBS_CLI_USAGE', { what: `cannot use ${path}: ${whyUnreadable(error)}` }, error);
   }
 }
 

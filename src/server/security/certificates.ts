@@ -8,6 +8,7 @@ import { readFileSync } from 'node:fs';
 import { createSecureContext } from 'node:tls';
 import { isDeepStrictEqual } from 'node:util';
 import type { Validity } from '../../api/status/limit-warnings.ts';
+import { decodeTextFile, whyUnreadable } from '../../base/text-file.ts';
 import type { ClientTls, ServerTls } from '../../platform/net.ts';
 import { invalidConfig } from '../config/file.ts';
 import type { ServerConfig } from '../config/schema.ts';
@@ -136,10 +137,9 @@ function readTexts(listener: string, files: CertificateFiles, problems: string[]
     const path = files[name] ?? null;
     if (path === null) return undefined;
     try {
-      return readFileSync(path, 'utf8');
+      return decodeTextFile(readFileSync(path));
     } catch (error) {
-      const why = (error as NodeJS.ErrnoException).code ?? 'unknown';
-      problems.push(`${listener}.${name}: cannot read ${path}: ${why}`);
+      problems.push(`${listener}.${name}: cannot read ${path}: ${whyUnreadable(error)}`);
       return undefined;
     }
   };

@@ -3,7 +3,6 @@
  * The engine's build refuses such strings and has no switch for them, so this file uses Node's own SQLite.
  */
 import { createReadStream } from 'node:fs';
-import { buffer } from 'node:stream/consumers';
 import { DatabaseSync } from 'node:sqlite';
 import { isObError } from '../../base/errors.ts';
 import { firstToken } from '../../base/sqlite-script.ts';
@@ -75,12 +74,7 @@ async function* statementsOf(path: string): AsyncGenerator<readonly string[]> {
     yield [...reader.end()];
   } catch (error) {
     if (!isObError(error)) throw error;
-    const notText = (await isGzip(path))
-      ? 'it is compressed with gzip; unpack it first'
-      : 'it is neither a SQLite database nor SQL in UTF-8; it may be encrypted';
+    const notText = 'it is neither a SQLite database nor SQL in UTF-8; it may be compressed or encrypted';
     throw new Error(error.code === 'OBS_SCRIPT_TEXT' ? error.message : notText, { cause: error });
   }
 }
-
-const isGzip = async (path: string): Promise<boolean> =>
-  (await buffer(createReadStream(path, { end: 1 }))).toString('hex') === '1f8b';

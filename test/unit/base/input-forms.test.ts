@@ -3,7 +3,6 @@ import { expect, test } from 'vitest';
 import { splitAddresses } from '../../../src/base/address.ts';
 import { locationUri } from '../../../src/base/location.ts';
 import { parseSize } from '../../../src/base/size.ts';
-import { decodeTextFile } from '../../../src/base/text-file.ts';
 import { parseRestoreSource } from '../../../src/standby/restore-source.ts';
 import { parseArchiveDest } from '../../../src/sys/archive-dest.ts';
 
@@ -35,12 +34,6 @@ test.each([
 
 test('addresses are separated by commas, semicolons or spaces', () => {
   expect(splitAddresses(' a:1, b:2;[::1]:3 c:4,')).toEqual(['a:1', 'b:2', '[::1]:3', 'c:4']);
-});
-
-test('a text file may have a byte order mark, or be UTF-16', () => {
-  const utf16 = () => Buffer.from('\uFEFFwälnut', 'utf16le');
-  const files = [Buffer.from('wälnut'), Buffer.from('\uFEFFwälnut'), utf16(), utf16().swap16()];
-  expect(files.map(decodeTextFile)).toEqual(files.map(() => 'wälnut'));
 });
 
 test.each([

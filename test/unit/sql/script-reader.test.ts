@@ -12,8 +12,6 @@ const decodeByteByByte = async (bytes: Buffer) =>
 test.each([
   ['UTF-8', Buffer.from(script)],
   ['UTF-8 with a byte order mark', Buffer.from(`\uFEFF${script}`)],
-  ['UTF-16', Buffer.from(`\uFEFF${script}`, 'utf16le')],
-  ['big-endian UTF-16', Buffer.from(`\uFEFF${script}`, 'utf16le').swap16()],
 ])('a script is read from %s', async (_, bytes) => {
   expect(await decodeByteByByte(bytes)).toBe(script);
 });
@@ -21,7 +19,8 @@ test.each([
 test.each([
   ['Latin-1', Buffer.from(script, 'latin1')],
   ['a truncated character', Buffer.from('ü').subarray(0, 1)],
-  ['half of a surrogate pair', Buffer.from('\uFEFF\uD83D;', 'utf16le')],
+  ['UTF-16', Buffer.from(`\uFEFF${script}`, 'utf16le')],
+  ['big-endian UTF-16', Buffer.from(`\uFEFF${script}`, 'utf16le').swap16()],
 ])('%s is refused, because the text would be stored damaged', async (_, bytes) => {
   await expect(decodeByteByByte(bytes)).rejects.toThrow('save it as UTF-8');
 });
