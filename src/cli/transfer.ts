@@ -15,7 +15,6 @@ import { basename, dirname, join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import type { OperationInput } from '../api/operations.ts';
 import type { Progress } from '../api/tenant-types.ts';
-import { hasDefaults, isDefaultsLevel } from '../base/defaults-level.ts';
 import { isObError, messageOf, ObError } from '../base/errors.ts';
 import { uploadChunkBytesMax } from '../base/limits.ts';
 import { bytesText } from '../base/quantities.ts';
@@ -83,12 +82,8 @@ async function copyFrom(source: string, path: string): Promise<string> {
 }
 
 /** An empty file is a valid database, but an empty dump is what a failed `sqlite3 .dump` leaves. */
-async function emptyDumpWarnings(api: ApiClient, source: string): Promise<string[]> {
-  if (!/\.sql$/i.test(source) || !statSync(source).isFile() || statSync(source).size > 0) return [];
-  const { defaults } = await api.about();
-  // A level that this release does not know is a later one.
-  const isRefused = isDefaultsLevel(defaults) ? hasDefaults(defaults, '0.7') : typeof defaults === 'string';
-  if (!isRefused) return ['it is empty, so the tenant has no tables'];
+function refuseEmptyDump(source: string): void {
+  if (!/\.sql$/i.test(source) || !statSync(source).isFile() || statSync(source).size > 0) return;
   const nextStep = 'No tenant was created. Check the command that wrote the dump.';
   throw new ObError('OBS_ADOPT_SOURCE', { path: source, why: 'it is empty', nextStep });
 }
@@ -117,7 +112,8 @@ export async function adopt(
     report('copy', false, source);
     const origin = originFrom(await copyFrom(source, path), relative, adoption);
     report('check', false, bytesText(statSync(path).size));
-    const warnings = [...(await emptyDumpWarnings(api, source)), ...prepareCopy(source, path, dialect)];
+    refuseEmptyDump(source);
+    const warnings = prepareCopy(source, path, dialect);
     report('copy and check', true, source);
     for (const warning of warnings) printWarning(`${source}: ${warning}`);
     await using file = await open(path);

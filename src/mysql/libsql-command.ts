@@ -18,7 +18,6 @@
  * does not send it.
  */
 import { z } from 'zod';
-import { type DefaultsLevel, hasDefaults } from '../base/defaults-level.ts';
 import { catalogue } from '../base/catalogue.ts';
 import { isObError } from '../base/errors.ts';
 import { errorFields } from './answers.ts';
@@ -137,15 +136,10 @@ export function libsqlErrorOf(error: unknown): LibsqlError {
 const failureState = '#HRANA';
 const messageLengthMax = 2_048;
 
-/** From the level 0.6 on, every constraint has the one code that libSQL gives. */
-export function encodeLibsqlFailure(
-  writer: PacketWriter,
-  error: unknown,
-  inTransaction: boolean,
-  defaults?: DefaultsLevel | null,
-): void {
+/** Every constraint has the one code that libSQL gives. */
+export function encodeLibsqlFailure(writer: PacketWriter, error: unknown, inTransaction: boolean): void {
   const { message, code: extended } = libsqlErrorOf(error);
-  const code = hasDefaults(defaults, '0.6') ? extended.replace(/^(SQLITE_CONSTRAINT)_.*/, '$1') : extended;
+  const code = extended.replace(/^(SQLITE_CONSTRAINT)_.*/, '$1');
   const failure: LibsqlFailure = { message: message.slice(0, messageLengthMax), code, inTransaction };
   writer
     .begin()

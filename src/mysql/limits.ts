@@ -7,10 +7,9 @@ export const earlyLoginMs = 1_000;
 /**
  * A request waits at most this much longer for a tenant that is waking. Wakes go in order and have their own
  * time limits, so this one should outlast the queue of a whole site: requests that it ends together return
- * together, and overload the servers. Below defaults 0.6, the earlier limit applies.
+ * together, and overload the servers.
  */
 export const wakeWaitMsMax = 3_600_000;
-export const earlierWakeWaitMsMax = 300_000;
 /** The early logins in one probe. */
 export const probedLoginsMax = 512;
 export const preparedStatementsMax = 16_384;

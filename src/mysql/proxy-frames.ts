@@ -201,7 +201,7 @@ export const replicaReportSchema = z.object({
   leader: refusalSchema.shape.leader,
   /** The replica's wake is queued or running. Releases before 0.5.0 do not report it. */
   isWaking: z.boolean().optional(),
-  /** How much longer a request may wait for that wake. Releases before 0.6.0 do not report it. */
+  /** Until 0.9: without this limit, a proxy of 0.7.0 waits only five minutes for that wake. */
   wakeWaitMsMax: z.number().optional(),
   /**
    * A primary's leader has every commit that was acknowledged in this role epoch and later. Releases before

@@ -28,7 +28,7 @@ import {
   type Routing,
   type Target,
 } from '../client/routing.ts';
-import { earlierWakeWaitMsMax, wakeWaitMsMax } from '../mysql/limits.ts';
+import { wakeWaitMsMax } from '../mysql/limits.ts';
 import type { ReplicaReport } from '../mysql/proxy-frames.ts';
 import { sleep, type Timer } from '../platform/clock.ts';
 import { type History, SlotPool } from './continuity-core.ts';
@@ -120,8 +120,6 @@ export class TenantWatch {
   #lastFailure: string | undefined;
   /** When a replica was last known to be waking. */
   #wakingAt = Number.NEGATIVE_INFINITY;
-  /** The longest limit that a waking replica has reported. Sites may differ in their defaults. */
-  #wakeWaitMsMax = earlierWakeWaitMsMax;
   /** Until then, every probe asks for the SCNs. */
   #measuresUntil: number;
   #measuring: Promise<void> | undefined;
@@ -301,7 +299,7 @@ export class TenantWatch {
     const { clock, settings } = this.#options;
     if (settings.holdMs < proxyParameterDefaults.holdMs) return deadline;
     const wakingAt = this.members.some(member => this.#isWaking(member)) ? clock.now() : this.#wakingAt;
-    const latest = deadline + Math.min(this.#wakeWaitMsMax, wakeWaitMsMax);
+    const latest = deadline + wakeWaitMsMax;
     return Math.max(deadline, Math.min(wakingAt + settings.holdMs, latest));
   }
 
@@ -400,7 +398,6 @@ export class TenantWatch {
       const identity = observation.identity === this.identity ? this.identity : null;
       this.#observations.set(member.key, { ...observation, identity });
       this.#reports.set(member.key, observation);
-      this.#wakeWaitMsMax = Math.max(this.#wakeWaitMsMax, observation.wakeWaitMsMax ?? 0);
       if (observation.leader !== null) this.#hint(member, observation.leader);
     }
     const before = this.#leaderKeys();

@@ -503,7 +503,6 @@ async function listenForSql(
     address: { host: config.sql.host, port: config.sql.port },
     ...(sql === null ? {} : { tls: sql.server }),
     directory: tenants,
-    defaults: config.defaults,
     continuity: config.sql.continuity,
     proxyKey: parts.proxyKey,
     proxyTokens: {

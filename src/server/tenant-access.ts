@@ -5,10 +5,9 @@
  */
 import type { LeaderReport } from '../api/status/tenant-state.ts';
 import type { TenantInfo } from '../api/tenant-types.ts';
-import { hasDefaults } from '../base/defaults-level.ts';
 import { ObError } from '../base/errors.ts';
 import { type NodeId, roleEpoch, sysTenantId, type TenantId, tenantId, wallMicros } from '../base/scalars.ts';
-import { earlierWakeWaitMsMax, wakeWaitMsMax } from '../mysql/limits.ts';
+import { wakeWaitMsMax } from '../mysql/limits.ts';
 import { noReplica, type ReplicaReport } from '../mysql/proxy-frames.ts';
 import type { NodeEndpoints, TenantHost } from '../replica/host.ts';
 import { tenantJson, withoutReplica } from '../replica/status/tenant-json.ts';
@@ -78,8 +77,11 @@ export function sqlDirectory(parts: Parts): TenantDirectory {
     waking(name) {
       const replica = registry.replica(name);
       if (replica?.wake?.isUnderWay !== true) return undefined;
-      const waitMsMax = hasDefaults(host.settings.defaults, '0.6') ? wakeWaitMsMax : earlierWakeWaitMsMax;
-      return { identity: replica.file.tenant.incarnation, logins: replica.wake.logins, waitMsMax };
+      return {
+        identity: replica.file.tenant.incarnation,
+        logins: replica.wake.logins,
+        waitMsMax: wakeWaitMsMax,
+      };
     },
     find(name, interest = 'use') {
       if (name === 'sys') {

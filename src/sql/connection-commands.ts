@@ -97,7 +97,7 @@ export class ConnectionCommands {
   encodeError(sequence: number, error: unknown): void {
     const writer = this.#writer.start(sequence);
     if (this.#token === undefined) encodeError(writer, error);
-    else encodeLibsqlFailure(writer, error, this.#session.inTransaction, this.#token.defaults);
+    else encodeLibsqlFailure(writer, error, this.#session.inTransaction);
   }
 
   async #serveToken(token: TokenSession, payload: Buffer, sequence: number): Promise<void> {

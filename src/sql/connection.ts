@@ -308,7 +308,7 @@ export class Connection {
     await session.useTenantDefaults();
     this.#collation = attempt.collation ?? this.#collation;
     if (claim?.tenantName !== undefined) session.parts.state.databases.reachedAs(claim.tenantName);
-    if (attempt.schema !== null) await session.connectTo(attempt.schema);
+    if (attempt.schema !== null) await session.useSchema(attempt.schema);
     session.settings.useLoginCharacterSet(characterSetName(this.#collation));
     if (claim === undefined) this.#channel.payloadBytesMax = this.#host.limits.statementBytesMax;
     const channel = this.#proxy ?? this.#channel;

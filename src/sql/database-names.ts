@@ -3,12 +3,8 @@
  * DATABASE do. Pure.
  *
  * The database answers to the tenant's name, to the name that the tenant stores, and as a qualifier to
- * SQLite's `main`. From the level 0.7 on it answers to no other, because that may be another customer's. The
+ * SQLite's `main`. It answers to no other, because that may be another customer's. The
  * decision never looks at other tenants, so a refusal does not show whether one has the name.
- *
- * Below that level it also answers to the name that the client connected with. A session may then take any
- * other name while the tenant has no tables, or as its first choice when no name is stored: drivers and
- * mysqldump send the database of a connection as a USE after login.
  */
 import type { Cell } from '../base/cell.ts';
 import { isObError, ObError } from '../base/errors.ts';
@@ -62,11 +58,8 @@ export class DatabaseNames {
   /** A second database was refused, so the client expects an unknown name to have tables of its own. */
   #wasRefused = false;
 
-  readonly #takesAnyName: boolean;
-
-  constructor(tenant: string, takesAnyName: boolean) {
+  constructor(tenant: string) {
     this.#tenant = tenant;
-    this.#takesAnyName = takesAnyName;
   }
 
   save(): SavedDatabaseNames {
@@ -90,10 +83,6 @@ export class DatabaseNames {
     this.#wasRefused = saved.wasRefused;
   }
 
-  connectedWith(name: string): void {
-    if (this.#takesAnyName) this.#login = name;
-  }
-
   /** A proxy's client may have named the tenant as another site does. */
   reachedAs(tenant: string): void {
     this.#login = tenant;
@@ -106,8 +95,7 @@ export class DatabaseNames {
   #canSelect(name: string): boolean {
     const names = [this.#tenant, this.#login, this.#chosen];
     // The names of two tenants may differ only in case, and one may be `main`.
-    if (!this.#takesAnyName) return names.includes(name) || same(name, this.stored);
-    return [...names, 'main', this.stored].some(each => same(name, each));
+    return names.includes(name) || same(name, this.stored);
   }
 
   /** USE of a name that is known without reading the tenant. False if it is not: call `useOther`. */
@@ -117,19 +105,17 @@ export class DatabaseNames {
     return true;
   }
 
-  /** Throws OBS_SQL_UNKNOWN_DATABASE, OBS_SQL_OTHER_DATABASE. */
-  useOther(name: string, { storedName, empty }: DatabaseInfo): void {
+  /** Throws OBS_SQL_OTHER_DATABASE. */
+  useOther(name: string, { storedName }: DatabaseInfo): void {
     this.stored = storedName;
-    const isFirstChoice = this.#chosen === null && storedName === null;
-    if (this.#canSelect(name) || (this.#takesAnyName && !this.#wasRefused && (empty || isFirstChoice))) {
+    if (this.#canSelect(name)) {
       this.#select(name, true);
       return;
     }
     // A script that ignores errors continues as if it were in the other database. Its statements must find no
     // tables.
     if (this.#wasRefused || this.current === null) this.#select(null, false);
-    const code = this.#takesAnyName ? 'OBS_SQL_UNKNOWN_DATABASE' : 'OBS_SQL_OTHER_DATABASE';
-    throw new ObError(code, { database: name });
+    throw new ObError('OBS_SQL_OTHER_DATABASE', { database: name });
   }
 
   /** CREATE DATABASE. Returns the name that the tenant should store. */

@@ -5,7 +5,6 @@
 import { once } from 'node:events';
 import { createServer, type Server, type Socket } from 'node:net';
 import { createSecureContext, type SecureContext } from 'node:tls';
-import type { DefaultsLevel } from '../base/defaults-level.ts';
 import type { Caller } from '../api/cluster/event-types.ts';
 import type { ServerOperations } from '../api/operations.ts';
 import { must } from '../base/assert.ts';
@@ -49,7 +48,6 @@ export interface MysqlFrontEndOptions extends ServicePorts {
   readonly budget?: ResourceBudget | undefined;
   readonly observer?: SqlObserver;
   readonly hasOlderServer?: () => boolean;
-  readonly defaults?: DefaultsLevel | null;
   /** No proxy can log in without this key. */
   readonly proxyKey?: string;
   readonly proxyTokens?: ProxyTokens;
@@ -72,7 +70,6 @@ export class MysqlFrontEnd implements ConnectionHost {
   readonly logger: Logger;
   readonly observer: SqlObserver | undefined;
   readonly hasOlderServer: (() => boolean) | undefined;
-  readonly defaults: DefaultsLevel | null | undefined;
   readonly continuity: boolean;
   /** Changed as a whole when the certificate is renewed; a login keeps what it began with. */
   login: LoginOptions;
@@ -102,7 +99,6 @@ export class MysqlFrontEnd implements ConnectionHost {
     this.logger = options.logger;
     this.observer = options.observer;
     this.hasOlderServer = options.hasOlderServer;
-    this.defaults = options.defaults;
     this.continuity = options.continuity ?? false;
     this.#budget = options.budget;
     this.#address = options.address;

@@ -3,7 +3,6 @@
  * and the tenant's stored defaults.
  */
 import { unreachable } from '../base/assert.ts';
-import { type DefaultsLevel, hasDefaults } from '../base/defaults-level.ts';
 import { isObError, ObError } from '../base/errors.ts';
 import { writePragmas } from '../tenant/write-pragmas.ts';
 import { databaseNameVariable, parseDatabaseName } from './database-names.ts';
@@ -126,7 +125,6 @@ const guardingPragmas: ReadonlySet<string> = new Set([...writePragmas, 'query_on
 export function refuseUnusedPragma(
   { name, value }: Assignment,
   { settings, inTransaction }: SessionState,
-  level: DefaultsLevel | null | undefined,
 ): void {
   const pragma = name.slice('pragma.'.length);
   const isOfKeys = pragma === 'foreign_keys';
@@ -134,8 +132,6 @@ export function refuseUnusedPragma(
   if (isOfKeys ? value === Number(checksForeignKeys) : value === 0 || !guardingPragmas.has(pragma)) return;
   // The client knows that this one ends with the transaction.
   if (pragma === 'defer_foreign_keys' && inTransaction) return;
-  // No earlier release has a tenant with foreign keys off, so no level is needed to protect one.
-  if (!hasDefaults(level, '0.7') && !(isOfKeys && !checksForeignKeys)) return;
   const together = 'Send it in one script with the statements that need it';
   throw new ObError('OBS_SQL_SETTING_UNUSED', {
     statement: `PRAGMA ${pragma} = ${value === 0 ? 'OFF' : 'ON'}`,

@@ -1,7 +1,6 @@
 /** What sessions need of the server that runs them. */
 import type { Caller } from '../api/cluster/event-types.ts';
 import type { ServerOperations } from '../api/operations.ts';
-import type { DefaultsLevel } from '../base/defaults-level.ts';
 import type { Clock } from '../platform/clock.ts';
 import type { Random } from '../platform/random.ts';
 import type { EngineSession } from '../tenant/engine.ts';
@@ -15,7 +14,6 @@ export interface SessionHost {
   readonly limits: FrontEndLimits;
   readonly clock: Clock;
   readonly random: Random;
-  readonly defaults?: DefaultsLevel | null | undefined;
   readonly observer?: SqlObserver | undefined;
   /** Whether a server of the cluster runs a release that lacks the functions of collations. */
   readonly hasOlderServer?: (() => boolean) | undefined;

@@ -4,7 +4,6 @@
  * statements and records their outcomes here.
  */
 import type { Cell, Column } from '../base/cell.ts';
-import { hasDefaults } from '../base/defaults-level.ts';
 import { type ObError, reviveError } from '../base/errors.ts';
 import type { WallMicros } from '../base/scalars.ts';
 import { errorFields } from '../mysql/answers.ts';
@@ -91,12 +90,12 @@ export class SessionState implements DialectContext {
 
   constructor(
     owner: SessionOwner,
-    { clock, limits, defaults }: Pick<SessionHost, 'clock' | 'limits' | 'defaults'>,
+    { clock, limits }: Pick<SessionHost, 'clock' | 'limits'>,
     isInTransaction: () => boolean,
   ) {
     this.owner = owner;
     this.shapes = tableShapesOf(owner.tenant.engine);
-    this.databases = new DatabaseNames(owner.tenant.name, !hasDefaults(defaults, '0.7'));
+    this.databases = new DatabaseNames(owner.tenant.name);
     this.#clock = clock;
     this.#limits = limits;
     this.#isInTransaction = isInTransaction;

@@ -391,13 +391,7 @@ export class Session {
       : [];
   }
 
-  /** The database named at login. Throws OBS_SQL_OTHER_DATABASE. */
-  async connectTo(name: string): Promise<void> {
-    this.#state.databases.connectedWith(name);
-    await this.useSchema(name);
-  }
-
-  /** COM_INIT_DB. */
+  /** COM_INIT_DB, or the database named at login. Throws OBS_SQL_OTHER_DATABASE. */
   async useSchema(name: string): Promise<void> {
     await this.run({ text: `USE ${backquoted(name)}`, textIsBytes: false }, []);
   }
@@ -498,7 +492,7 @@ export class Session {
         return plainOk;
       case 'set': {
         if (plan.isLastUse === true)
-          for (const each of plan.assignments) refuseUnusedPragma(each, this.#state, this.#host.defaults);
+          for (const each of plan.assignments) refuseUnusedPragma(each, this.#state);
         const values = plan.values === undefined ? [] : await this.#firstRow(plan.values, parameters);
         for (const { column, ...assignment } of plan.assignments)
           await this.parts.assign(
@@ -741,9 +735,9 @@ export class Session {
     if (plan.statement.kind !== 'show-grants') await this.#transaction.commitOpen();
     await this.owner.tenant.admit();
     const { tenant, user } = this.owner;
-    const { random, defaults } = this.#host;
+    const { random } = this.#host;
     return withInternalSession(tenant.engine, {}, async session =>
-      this.#answer(await executeUserStatement(plan.statement, { session, random, user, defaults })),
+      this.#answer(await executeUserStatement(plan.statement, { session, random, user })),
     );
   }
 

@@ -7,7 +7,6 @@
  * USER of the caller.
  */
 import { unreachable } from '../base/assert.ts';
-import { type DefaultsLevel, hasDefaults } from '../base/defaults-level.ts';
 import { ObError } from '../base/errors.ts';
 import { isTokenUser, tokenUserPrefix } from '../base/tenant-token.ts';
 import type { Random } from '../platform/random.ts';
@@ -30,7 +29,6 @@ interface UserStatementContext {
   readonly session: EngineSession;
   readonly random: Random;
   readonly user: string;
-  readonly defaults?: DefaultsLevel | null | undefined;
 }
 
 export async function executeUserStatement(
@@ -78,7 +76,7 @@ async function createUsers(
 ): Promise<PlanAnswer> {
   const made: (Credentials & { readonly name: string; readonly locked: boolean })[] = [];
   for (const { name, password, locked } of statement.users) {
-    if (isTokenUser(name) && hasDefaults(context.defaults, '0.7'))
+    if (isTokenUser(name))
       throw new ObError('OBS_SQL_USER_INVALID', {
         what: `names that begin with ${tokenUserPrefix} are reserved for tokens`,
         nextStep: 'Choose another name, or create a token with obstandby token create.',

@@ -2,7 +2,6 @@
  * Serves the command of `mysql/libsql-command.ts` in the session of a tenant token, by SQLite's rules where
  * they differ from MySQL's. A token's session runs no other command.
  */
-import { hasDefaults } from '../../base/defaults-level.ts';
 import { isObError, ObError } from '../../base/errors.ts';
 import { lastUseMark } from '../../base/last-use.ts';
 import {
@@ -37,16 +36,13 @@ import { isReadOnlyToken } from './tokens.ts';
 const noText: NumberedText = { sql: '', names: [], uses: [] };
 
 export class TokenSession {
-  /** The server's level, which decides the code of a constraint's error. */
-  readonly defaults: SessionHost['defaults'];
   readonly #session: Session;
   readonly #clock: Clock;
   /** As it was at login, like the connection's. */
   readonly #commandBytesMax: number;
   #checkedAt: number;
 
-  constructor(session: Session, { clock, limits, defaults }: SessionHost) {
-    this.defaults = defaults;
+  constructor(session: Session, { clock, limits }: SessionHost) {
     this.#session = session;
     this.#clock = clock;
     this.#commandBytesMax = limits.statementBytesMax;
@@ -108,7 +104,7 @@ export class TokenSession {
     if (!/^(BEGIN|START)/.test(sql)) return sql;
     if (inTransaction) throw sqliteError('cannot start a transaction within a transaction');
     // The client's next statements would commit one by one, and its ROLLBACK would undo none.
-    if (isLastUse && hasDefaults(this.defaults, '0.7'))
+    if (isLastUse)
       throw new ObError('OBS_SQL_SETTING_UNUSED', {
         statement: 'BEGIN',
         remedy: "Use the client's transaction() or batch()",

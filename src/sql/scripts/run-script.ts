@@ -74,7 +74,7 @@ async function runStatements(
   });
   try {
     await session.useTenantDefaults();
-    await session.connectTo(tenant.name);
+    await session.useSchema(tenant.name);
     if (dialect !== undefined)
       await session.parts.assign({ scope: 'session', name: dialectVariable, value: dialect });
     if (migration !== undefined) await checkAhead(sql, session);

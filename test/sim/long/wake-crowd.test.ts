@@ -209,10 +209,6 @@ test(
       void second.parts.registry.find(name).whenAwake();
       expect(answersEarly(second, name)).toBe(true);
 
-      const limitAt = (defaults: string): number => {
-        Object.assign(second.parts.host.settings, { defaults });
-        return second.sql.waking(name).waitMsMax;
-      };
-      expect(['0.5', '0.6'].map(limitAt)).toEqual([300_000, 3_600_000]);
+      expect(second.sql.waking(name).waitMsMax).toBe(3_600_000);
     }),
 );

@@ -206,7 +206,7 @@ test('version 1 runs a statement or a batch in a stream of its own', async () =>
   const message = 'UNIQUE constraint failed: t.v';
   expect([refused.status, await refused.json()]).toEqual([
     400,
-    { code: 'SQLITE_CONSTRAINT_UNIQUE', message, error: message },
+    { code: 'SQLITE_CONSTRAINT', message, error: message },
   ]);
 });
 
@@ -313,7 +313,7 @@ test('a cursor runs the steps whose conditions hold', async () => {
     { type: 'step_begin', step: 0, cols: [{ name: 'v' }] },
     { type: 'row', row: [integer(1)] },
     { type: 'step_end', affected_row_count: 1, last_insert_rowid: '1' },
-    { type: 'step_error', step: 1, error: { code: 'SQLITE_CONSTRAINT_UNIQUE' } },
+    { type: 'step_error', step: 1, error: { code: 'SQLITE_CONSTRAINT' } },
     { type: 'step_begin', step: 4 },
     { type: 'step_end' },
   ]);

@@ -2,15 +2,14 @@
 import { type Client, createClient } from '@libsql/client';
 import { createConnection } from 'mysql2/promise';
 import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test } from 'vitest';
-import type { DefaultsLevel } from '../../../src/base/defaults-level.ts';
 import { statementOf } from '../../../src/client/library/statement.ts';
 import { runScript } from '../../../src/sql/scripts/run-script.ts';
 import { rootPassword } from '../../support/front-end.ts';
 import { createToken, startLibsql } from '../../support/libsql-port.ts';
 import { startWholeFrontEnd } from '../../support/whole-front-end.ts';
 
-async function start(defaults: DefaultsLevel) {
-  const server = await startWholeFrontEnd({ defaults });
+async function start() {
+  const server = await startWholeFrontEnd();
   const { url, stop } = await startLibsql(server.port);
   const authToken = await createToken(server, 'app');
   return {
@@ -39,7 +38,7 @@ async function connect() {
 }
 
 beforeAll(async () => {
-  site = await start('0.7');
+  site = await start();
   ({ client } = site);
   await site.script(
     'CREATE TABLE parent (id INTEGER PRIMARY KEY); CREATE TABLE child (id REFERENCES parent ON DELETE CASCADE)',
@@ -96,13 +95,9 @@ test("the client library's PRAGMA is refused, since its calls share connections"
   expect((await send('PRAGMA foreign_keys'))[0]).toEqual([[1]]);
 });
 
-test('the level 0.6 accepts them, unless the tenant has foreign keys off', async () => {
-  const earlier = await start('0.6');
-  onTestFinished(earlier.stop);
-  for (const sql of ['PRAGMA foreign_keys = OFF', 'PRAGMA query_only = ON', 'BEGIN'])
-    await earlier.client.execute(sql);
-  await earlier.script('SET GLOBAL foreign_key_checks = OFF');
-  await expect(earlier.client.execute('PRAGMA foreign_keys = ON')).rejects.toMatchObject(refusal);
+test('turning foreign keys on is refused in a tenant that has them off', async () => {
+  await site.script('SET GLOBAL foreign_key_checks = OFF');
+  await expect(client.execute('PRAGMA foreign_keys = ON')).rejects.toMatchObject(refusal);
 });
 
 test("the tenant's foreign key setting applies to streams, connections, resets and migrations", async () => {

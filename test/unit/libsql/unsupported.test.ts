@@ -15,7 +15,7 @@ let port: TestLibsql;
 let client: ReturnType<typeof createClient>;
 
 beforeAll(async () => {
-  server = await startWholeFrontEnd({ defaults: '0.6' });
+  server = await startWholeFrontEnd();
   port = await startLibsql(server.port);
   client = createClient({ url: port.url, authToken: await createToken(server, 'app') });
   await client.executeMultiple('CREATE TABLE t (a UNIQUE NOT NULL); INSERT INTO t VALUES (1)');

@@ -1,4 +1,4 @@
-/** From the level 0.7 on, no name but a tenant's own selects its database: directly, and through a proxy. */
+/** No name but a tenant's own selects its database: directly, and through a proxy. */
 import { type Connection, createConnection } from 'mysql2/promise';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { DatabaseNames } from '../../../src/sql/database-names.ts';
@@ -12,7 +12,7 @@ let proxy: TestProxy;
 const unknown = { errno: 1049 };
 
 beforeAll(async () => {
-  server = await startWholeFrontEnd({ proxyKey: 'key', defaults: '0.7' });
+  server = await startWholeFrontEnd({ proxyKey: 'key' });
   await runOn(server, "CREATE TABLE secrets AS SELECT 'acme' AS owner");
   const table = tableOf(
     { cluster: 'rome', addresses: [`127.0.0.1:${server.port}`], tenants: { acme: 'acme' } },
@@ -83,7 +83,7 @@ test("through the proxy, the tenant's name at another site is its database too",
 });
 
 test('a tenant without tables takes a name only from CREATE DATABASE', () => {
-  const names = new DatabaseNames('acme', false);
+  const names = new DatabaseNames('acme');
   const info = { collation: null, storedName: null, empty: true };
   expect(() => names.useOther('blog', info)).toThrow("Unknown database 'blog'");
   names.useOther('blog', { ...info, storedName: names.create('blog', false, info) });

@@ -23,9 +23,9 @@ import { startWholeFrontEnd } from '../../support/whole-front-end.ts';
 const clock: Clock = { ...nodeClock, after: (ms, run) => nodeClock.after(ms === 1_000 ? 100 : ms, run) };
 
 /** A server whose tenant `acme` is cold, and stays in the queue of wakes until `wake` is called. */
-async function queued(place: 'server' | 'proxy', dialect: 'mysql' | 'sqlite' = 'mysql', waitMsMax?: number) {
+async function queued(place: 'server' | 'proxy', dialect: 'mysql' | 'sqlite' = 'mysql') {
   const ended = Promise.withResolvers<string>();
-  let waking: { identity: string; logins: string | undefined; waitMsMax?: number } | undefined;
+  let waking: { identity: string; logins: string | undefined } | undefined;
   const directory = {
     wake: async () => void (await ended.promise),
     waking: () => waking,
@@ -42,7 +42,7 @@ async function queued(place: 'server' | 'proxy', dialect: 'mysql' | 'sqlite' = '
   await storeTenantDialect(engine, dialect);
   await rememberUsers(engine);
   const closed = vi.spyOn(engine, 'state').mockReturnValue({ ...engine.state(), isSuspended: true });
-  waking = { identity: 'acme', logins: coldLoginsOf(engine), waitMsMax };
+  waking = { identity: 'acme', logins: coldLoginsOf(engine) };
   closed.mockRestore();
 
   const table = tableOf({
@@ -210,8 +210,8 @@ test.for([
 });
 
 /** Sends a write for a queued tenant through a proxy, whose holds end only when the test calls `expire`. */
-async function heldWrite(holdMs: number, waitMsMax?: number) {
-  const { server, table, wake } = await queued('server', 'mysql', waitMsMax);
+async function heldWrite(holdMs: number) {
+  const { server, table, wake } = await queued('server');
   let now = 0;
   const expiries: (() => void)[] = [];
   const stopped: Clock = {
@@ -252,17 +252,9 @@ test('otherwise a proxy holds a request beyond holdMs, but only while its tenant
   expect(await written).toMatchObject({ message: expect.stringContaining('no server leads') });
 });
 
-test('a proxy holds a request for five more minutes if the server names no limit', async () => {
+test('a proxy holds a request for a waking tenant for an hour at most', async () => {
   const { written, expire, expiries } = await heldWrite(12_345);
-  expire(280_000);
-  expect(expiries).toHaveLength(1);
-  expire(40_000);
-  expect(await written).toMatchObject({ message: expect.stringContaining('still waking') });
-});
-
-test('a proxy holds a request for as long as the server allows', async () => {
-  const { written, expire, expiries } = await heldWrite(12_345, 900_000);
-  expire(880_000);
+  expire(3_580_000);
   expect(expiries).toHaveLength(1);
   expire(40_000);
   expect(await written).toMatchObject({ message: expect.stringContaining('still waking') });

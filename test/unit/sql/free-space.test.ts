@@ -23,7 +23,7 @@ const connect = () =>
     port: server.port,
     user: 'root@acme',
     password: rootPassword,
-    database: 'app',
+    database: 'acme',
   });
 
 beforeEach(async () => {
@@ -45,7 +45,7 @@ const fileBytes = async (): Promise<number> => {
   return statSync(join(server.site.directory, 'db', 'tenant.db')).size;
 };
 
-test.each(['VACUUM', 'OPTIMIZE TABLE t', 'ALTER TABLE t ENGINE=InnoDB', 'ALTER TABLE app.t FORCE'])(
+test.each(['VACUUM', 'OPTIMIZE TABLE t', 'ALTER TABLE t ENGINE=InnoDB', 'ALTER TABLE acme.t FORCE'])(
   '%s makes the file smaller, after it has committed what was open',
   async sql => {
     expect(await fileBytes()).toBeGreaterThan(2_000_000);
@@ -62,20 +62,20 @@ test('OPTIMIZE and ANALYZE answer a row for each table, and what is wrong with o
   const answers = async (sql: string) =>
     (await client.query<RowDataPacket[]>({ sql, rowsAsArray: true }))[0] as unknown;
   expect(await answers('OPTIMIZE LOCAL TABLE t, `acme`.`u`, gone, w')).toEqual([
-    ['app.t', 'optimize', 'status', 'OK'],
+    ['acme.t', 'optimize', 'status', 'OK'],
     ['acme.u', 'optimize', 'status', 'OK'],
-    ['app.gone', 'optimize', 'Error', "Table 'app.gone' doesn't exist"],
-    ['app.gone', 'optimize', 'status', 'Operation failed'],
-    ['app.w', 'optimize', 'Error', "'app.w' is not BASE TABLE"],
-    ['app.w', 'optimize', 'status', 'Operation failed'],
+    ['acme.gone', 'optimize', 'Error', "Table 'acme.gone' doesn't exist"],
+    ['acme.gone', 'optimize', 'status', 'Operation failed'],
+    ['acme.w', 'optimize', 'Error', "'acme.w' is not BASE TABLE"],
+    ['acme.w', 'optimize', 'status', 'Operation failed'],
   ]);
   expect(await answers('ANALYZE TABLE t, gone')).toEqual([
-    ['app.t', 'analyze', 'status', 'OK'],
-    ['app.gone', 'analyze', 'Error', "Table 'app.gone' doesn't exist"],
-    ['app.gone', 'analyze', 'status', 'Operation failed'],
+    ['acme.t', 'analyze', 'status', 'OK'],
+    ['acme.gone', 'analyze', 'Error', "Table 'acme.gone' doesn't exist"],
+    ['acme.gone', 'analyze', 'status', 'Operation failed'],
   ]);
   const [prepared] = await client.execute<RowDataPacket[]>('OPTIMIZE TABLE t');
-  expect(prepared).toEqual([{ Table: 'app.t', Op: 'optimize', Msg_type: 'status', Msg_text: 'OK' }]);
+  expect(prepared).toEqual([{ Table: 'acme.t', Op: 'optimize', Msg_type: 'status', Msg_text: 'OK' }]);
   await expect(client.query('ALTER TABLE gone ENGINE=InnoDB')).rejects.toMatchObject({ errno: 1146 });
   await expect(client.query("VACUUM INTO '/tmp/copy'")).rejects.toMatchObject({ errno: 1064 });
 });

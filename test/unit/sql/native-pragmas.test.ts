@@ -119,7 +119,7 @@ test('the snapshot that a proxy carries has the PRAGMAs', () => {
   for (const name of ['recursive_triggers', 'query_only', 'busy_timeout'])
     first.assign({ scope: 'session', name: `pragma.${name}`, value: 1 });
   const rest = {
-    names: new DatabaseNames('t', false).save(),
+    names: new DatabaseNames('t').save(),
     warnings: [],
     deferred: false,
     locksTables: false,

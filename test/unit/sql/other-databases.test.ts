@@ -38,10 +38,14 @@ async function script(client: Connection, text: string): Promise<number[]> {
   return numbers;
 }
 
+const nameDatabase = async (name: string) =>
+  (await connect()).query('SET GLOBAL ob_database_name = ?', [name]);
+
 beforeAll(async () => {
   server = await startWholeFrontEnd();
 });
 beforeEach(async () => {
+  await nameDatabase('app');
   app = await connect('app');
 });
 afterEach(async () => {
@@ -112,12 +116,14 @@ describe('a tenant with tables', () => {
     ["SHOW TABLE STATUS IN DB LIKE 'u%'", 1049],
     ['SHOW CREATE DATABASE DB', 1049],
     ['USE DB', 1049],
-  ])('%s fails with %i unless the client connected with that name', async (template, number) => {
+  ])('%s fails with %i unless the tenant has that name', async (template, number) => {
     const text = template.replaceAll(/\bDB\b/g, 'other');
     expect(await errno(app.query(text))).toBe(number);
     expect(await errno(app.execute(text))).toBe(number);
     expect(await state()).toEqual(untouched);
+    await nameDatabase('other');
     expect(await errno((await connect('Other')).query(text))).toBe(0);
+    await nameDatabase('app');
     // The translation may now be cached.
     expect(await errno(app.query(text))).toBe(number);
   });
@@ -197,10 +203,9 @@ describe('a tenant with tables', () => {
     expect(await rows(app, "SHOW TABLES LIKE 'VIEWS'")).toEqual([['VIEWS']]);
   });
 
-  test('a client that connected without a database chooses one name', async () => {
-    const text =
-      'SELECT * FROM app.users; USE app; SELECT * FROM app.users; USE other; SELECT * FROM users; USE acme';
-    expect(await script(await connect(), text)).toEqual([1146, 0, 0, 1049, 0, 0]);
+  test('a client that connected without a database selects only a name of the tenant', async () => {
+    const text = 'USE other; USE app; SELECT * FROM app.users; USE other; SELECT * FROM users; USE acme';
+    expect(await script(await connect(), text)).toEqual([1049, 0, 0, 1049, 0, 0]);
   });
 
   test('its database is neither created again nor dropped', async () => {
@@ -210,7 +215,7 @@ describe('a tenant with tables', () => {
     expect(await state()).toEqual(untouched);
   });
 
-  test('CREATE DATABASE IF NOT EXISTS stores the name that the client connected with', async () => {
+  test('CREATE DATABASE IF NOT EXISTS keeps the stored name', async () => {
     await app.query('CREATE DATABASE IF NOT EXISTS app');
     expect(
       await script(await connect(), 'CREATE DATABASE IF NOT EXISTS app; USE app; SELECT * FROM users'),
@@ -230,7 +235,7 @@ describe('a tenant without tables', () => {
       await script(await connect(), 'CREATE DATABASE IF NOT EXISTS x; USE x; SELECT * FROM users'),
     ).toEqual([0, 0, 0]);
     expect(await script(await connect(), 'USE y; DROP TABLE users')).toEqual([1049, 1046]);
-    expect(await script(await connect('y'), 'SELECT * FROM y.users')).toEqual([0]);
+    expect(await errno(connect('y'))).toBe(1049);
   });
 
   test('refuses a script that creates two databases', async () => {

@@ -169,16 +169,8 @@ test('a client is asked again in the way it knows', () => {
   expect(pluginToSwitchTo('caching_sha2_password', 'sha256_password')).toBe('caching_sha2_password');
 });
 
-test("from the level 0.7, no user can be named like a token's", async () => {
-  const createAt = (defaults: '0.6' | '0.7') =>
-    executeUserStatement(create('__obs_token_app', 'pw'), {
-      session,
-      random: nodeRandom,
-      user: 'root',
-      defaults,
-    });
-  await expect(createAt('0.7')).rejects.toMatchObject({ code: 'OBS_SQL_USER_INVALID' });
-  expect(await createAt('0.6')).toEqual({ kind: 'ok' });
+test("no user can be named like a token's", async () => {
+  await expect(root(create('__obs_token_app', 'pw'))).rejects.toMatchObject({ code: 'OBS_SQL_USER_INVALID' });
 });
 
 test('a user whose name only begins like a token is not listed as one', async () => {
@@ -188,7 +180,15 @@ test('a user whose name only begins like a token is not listed as one', async ()
     'b\u001b[2J',
     `c~${'9'.repeat(30)}`,
   ];
-  for (const name of names) await root(create(`__obs_token_${name}`, 'pw'));
+  // CREATE USER refuses these names, but a tenant may have stored them.
+  for (const name of names) {
+    await root(create('renamed', 'pw'));
+    await session.execute({
+      sql: "UPDATE __obs_user SET name = ? WHERE name = 'renamed'",
+      parameters: [`__obs_token_${name}`],
+      rowsMax: 0,
+    });
+  }
   expect(await tenantTokens.list({ name: 'shop', engine: engine.engine })).toEqual([
     { name: 'app', readOnly: true, expireTime: 1_900_000_000_000_000 },
   ]);
