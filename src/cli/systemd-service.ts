@@ -9,6 +9,7 @@ import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { isObError, messageOf, ObError, reviveError } from '../base/errors.ts';
 import { checkedArchive, readConfig } from '../server/config/server-config.ts';
+import { authorityVariables } from '../server/security/authorities.ts';
 import { usageError } from './exit-codes.ts';
 import { defaultFiles } from './options/program-options.ts';
 import type { Output } from './output.ts';
@@ -86,10 +87,16 @@ function wordsOf({ command, options }: SetUp): string[] {
   return [command, ...flags, '--json', ...(command === 'join' ? ['--exit'] : [])];
 }
 
-const awsVariables = (): [string, string][] =>
-  Object.entries(process.env).flatMap(([name, value]) =>
-    /^AWS_\w+$/.test(name) && value ? [[name, value]] : [],
+/** The variables with which this command reaches a store: its credentials, the HTTP proxy and the CAs. */
+function storeVariables(): [string, string][] {
+  const own = Object.entries(process.env).filter(([name]) => /^(AWS_\w+|(https?|no)_proxy)$/i.test(name));
+  return Object.entries({ ...Object.fromEntries(own), ...authorityVariables() }).flatMap(([name, value]) =>
+    // The service runs in another directory.
+    value ? [[name, isPathVariable(name) ? resolve(value) : value]] : [],
   );
+}
+
+const isPathVariable = (name: string): boolean => /_(FILE|CERTS|BUNDLE)$/.test(name);
 
 /** In double quotes, systemd reads a backslash as an escape. */
 const quoted = (text: string): string => `"${text.replaceAll(/["\\]/g, '\\$&')}"`;
@@ -151,7 +158,7 @@ class Service {
     const line = ['setpriv', `--reuid=${user}`, `--regid=${user}`, '--init-groups', 'obstandby', ...words];
     const { status, stdout } = spawnSync('env', line, {
       cwd: dirname(this.config),
-      env: { PATH: this.#machine.searchPath, ...quiet, ...Object.fromEntries(awsVariables()) },
+      env: { PATH: this.#machine.searchPath, ...quiet, ...Object.fromEntries(storeVariables()) },
       input,
       stdio: ['pipe', 'pipe', 'inherit'],
       encoding: 'utf8',
@@ -180,13 +187,19 @@ class Service {
     this.#mustRun(['systemctl', 'enable', '--now', this.unit]);
   }
 
-  /** Stores the credentials of S3, and returns the unit's setting for a directory archive. */
+  /** Stores the variables for S3, and returns the unit's setting for a directory archive. */
   #archiveAccess(output: Output): string[] {
     const file = join(this.#machine.root, 'etc/obstandby/environment');
-    const variables = awsVariables().map(([name, value]) => `${name}=${quoted(value)}\n`);
+    const variables = storeVariables().map(([name, value]) => `${name}=${quoted(value)}\n`);
     if (variables.length > 0 && !existsSync(file)) write(file, variables.join(''), 0o600);
     if (variables.some(line => !readFileSync(file, 'utf8').includes(line)))
-      output.note(`${file} exists, so it counts instead of this command's AWS variables.`);
+      output.note(`${file} exists, so it counts instead of this command's AWS, proxy and CA variables.`);
+    for (const [name, path] of storeVariables())
+      if (isPathVariable(name) && hiddenPaths.test(path))
+        output.note(
+          `The unit hides ${path}, which ${name} names. Copy it to /etc/obstandby, and change ${name} in ${file}. ` +
+            `Then run: systemctl restart ${this.unit}`,
+        );
     if (existsSync(file) && /^AWS_SESSION_TOKEN=/m.test(readFileSync(file, 'utf8')))
       output.note(
         `${file} has an AWS_SESSION_TOKEN. The service never renews it, so archiving stops when it expires. ` +

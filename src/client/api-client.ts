@@ -12,6 +12,7 @@ import type {
   TenantSelection,
 } from '../api/status/overview-types.ts';
 import type { Progress, StepReport } from '../api/tenant-types.ts';
+import { decodeWarning, warningHeader } from '../api/warning-header.ts';
 import { isObError, ObError, reviveError } from '../base/errors.ts';
 import { apiLineBytesMax, httpBodyBytesMax } from '../base/limits.ts';
 import type { Resources } from '../base/resource-plan.ts';
@@ -182,8 +183,8 @@ export class ApiClient {
     warn: (text: string) => void,
   ): Promise<ReadableStream<Uint8Array>> {
     const { headers, body } = await this.#post('/api/v1/files/export', { name, untilScn });
-    const warning = headers.get('obstandby-warning');
-    if (warning !== null) warn(warning);
+    const warning = headers.get(warningHeader);
+    if (warning !== null) warn(decodeWarning(warning));
     return body as ReadableStream<Uint8Array>;
   }
 

@@ -4,6 +4,7 @@ import { errorCodes, type FastifyInstance, type FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { Caller } from '../api/cluster/event-types.ts';
 import { exportRequest, newUpload } from '../api/file-requests.ts';
+import { encodeWarning, warningHeader } from '../api/warning-header.ts';
 import { BufferPool, freeBuffer } from '../base/buffer-pool.ts';
 import { ObError } from '../base/errors.ts';
 import { uploadChunkBytesMax } from '../base/limits.ts';
@@ -76,7 +77,7 @@ export function addTransferRoutes(
       caller,
     );
     const { size } = await file.stat();
-    if (warning !== null) void reply.header('obstandby-warning', warning);
+    if (warning !== null) void reply.header(warningHeader, encodeWarning(warning));
     return reply.type('application/vnd.sqlite3').header('content-length', size).send(file.createReadStream());
   });
 }

@@ -98,6 +98,12 @@ describe.runIf(isPresent('the systemd test', programs))('under systemd', () => {
     expect(existsSync(join(directory, 'etc'))).toBe(false);
 
     vi.stubEnv('AWS_SECRET_ACCESS_KEY', 'hunter"2');
+    const network = {
+      https_proxy: 'http://127.0.0.1:3128',
+      NO_PROXY: 'internal',
+      OBSTANDBY_CA_FILE: '/etc/ca.pem',
+    };
+    for (const [name, value] of Object.entries(network)) vi.stubEnv(name, value);
     onTestFinished(() => void vi.unstubAllEnvs());
     init();
     init({ name: 'other' });
@@ -106,6 +112,8 @@ describe.runIf(isPresent('the systemd test', programs))('under systemd', () => {
     const dropIn = read('etc/systemd/system/obstandby.service.d/installed.conf');
     expect(dropIn).toContain(`server --config ${config}\nReadWritePaths="-${directory}/100%% \\"safe\\""\n`);
     expect(read('etc/obstandby/environment')).toContain('AWS_SECRET_ACCESS_KEY="hunter\\"2"\n');
+    for (const [name, value] of Object.entries(network))
+      expect(read('etc/obstandby/environment')).toContain(`${name}="${value}"\n`);
     expect(statSync(join(directory, 'etc/obstandby/environment')).mode & 0o777).toBe(0o600);
     expect(read('commands')).toMatch(/daemon-reload\nsystemctl enable --now obstandby\n$/);
     const unit = join(directory, 'etc/systemd/system/obstandby.service');

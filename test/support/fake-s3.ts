@@ -24,6 +24,11 @@ export type FakeFault =
   | 'cutBody'
   /** The listing is empty. */
   | 'staleList'
+  /** A gateway or a proxy responds in place of the store, with that status and a page of its own or none. */
+  | 'gateway404'
+  | 'empty404'
+  | 'proxy403'
+  | 'proxy407'
   | 'full'
   /** The object is in a cold storage class. */
   | 'cold'
@@ -110,6 +115,10 @@ export class FakeS3 {
     this.requests.push(told);
     const fault = this.faultFor(told);
     if (fault === 'silent') return;
+    if (fault === 'gateway404') return void response.writeHead(404).end('404 page not found\n');
+    if (fault === 'empty404') return void response.writeHead(404).end();
+    if (fault === 'proxy403' || fault === 'proxy407')
+      return void response.writeHead(Number(fault.slice(-3))).end('<html><body>Denied</body></html>');
     if (fault === 'errorBefore') return fail(response, 500, 'InternalError');
     if (fault === 'conflict') return fail(response, 409, 'ConditionalRequestConflict');
     if (fault === 'denied' || request.headers.authorization?.includes(`=${this.#accessKeyId}/`) !== true)

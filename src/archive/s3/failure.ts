@@ -9,7 +9,7 @@ export interface S3Failure {
    */
   readonly kind: 'doubt' | 'refused';
   readonly cause: 'full' | 'cold' | 'region' | 'clock' | 'credentials' | 'permission' | 'other';
-  /** HTTP status; 0 if there was no answer. */
+  /** HTTP status; 0 if the store itself did not respond. */
   readonly status: number;
   readonly name: string;
   /** The store's own answer. */
@@ -28,15 +28,21 @@ const errorSchema = z.object({
   $metadata: z.object({ httpStatusCode: z.number().optional() }).optional(),
   $response: z.object({ headers: z.record(z.string(), z.string()) }).optional(),
   Region: z.string().optional(),
+  Code: z.string().optional(),
 });
 
 export function s3Failure(error: unknown): S3Failure {
   const name = error instanceof Error ? error.name : 'Error';
   const message = messageOf(error);
-  const { $metadata, $response, Region } = errorSchema.safeParse(error).data ?? {};
+  const { $metadata, $response, Region, Code } = errorSchema.safeParse(error).data ?? {};
   const status = $metadata?.httpStatusCode ?? 0;
   // It becomes a part of AWS's host name.
   const region = /^[a-z0-9-]+$/.exec($response?.headers['x-amz-bucket-region'] ?? Region ?? '')?.[0] ?? null;
+  if (status >= 400 && Code === undefined) {
+    // A gateway responds in place of a store that is down, and a proxy in place of one that it does not reach.
+    const why = `status ${status} without an S3 error code, probably from a gateway or a proxy`;
+    return { kind: 'doubt', cause: 'other', status: 0, name, why, region: null };
+  }
   const cause = causeOf(name, status, message);
   const serverSide = status >= 500 && status !== 501;
   // An error with a success status means that the body was truncated.

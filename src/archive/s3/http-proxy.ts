@@ -16,12 +16,18 @@ const socketsMax = 50;
 
 /**
  * Returns undefined if no proxy is set. `connectMs` limits the wait for a tunnel, which an aborted request
- * does not end. Throws OBS_ARCHIVE_PROXY_INVALID.
+ * does not end. A null `endpoint` is AWS's. Throws OBS_ARCHIVE_PROXY_INVALID.
  */
-export function proxyAgents(variables: Variables, connectMs: number): ProxyAgents | undefined {
+export function proxyAgents(
+  variables: Variables,
+  connectMs: number,
+  endpoint: string | null,
+): ProxyAgents | undefined {
   const [plain, secure] = [proxyUrl(variables, 'HTTP_PROXY'), proxyUrl(variables, 'HTTPS_PROXY')];
   if (plain === undefined && secure === undefined) return undefined;
-  const exceptions = (valueOf(variables, 'NO_PROXY') ?? '').split(/[\s,]+/).flatMap(inNodeSyntax);
+  const exceptions = (valueOf(variables, 'NO_PROXY') ?? '')
+    .split(/[\s,]+/)
+    .flatMap(exception => inNodeSyntax(exception, portOf(endpoint)));
   const proxyEnv = { HTTP_PROXY: plain, HTTPS_PROXY: secure, NO_PROXY: exceptions.join(',') };
   const options = { proxyEnv, keepAlive: true, maxSockets: socketsMax, timeout: connectMs };
   // The SDK also accepts options for agents of its own, but would then send large uploads without them.
@@ -47,20 +53,35 @@ const valueOf = (variables: Variables, name: string): string | undefined =>
 function proxyUrl(variables: Variables, name: string): string | undefined {
   const value = valueOf(variables, name);
   if (value === undefined) return undefined;
-  const url = URL.parse(value.includes('://') ? value : `http://${value}`);
+  // A URL's host would end at the backslash of the login `DOMAIN\user`.
+  const url = URL.parse((value.includes('://') ? value : `http://${value}`).replaceAll('\\', '%5C'));
   // Node's error would show the value, which may contain a password.
-  if (url === null || /%(?![\da-f]{2})/i.test(url.href))
+  if (
+    url === null ||
+    `${url.pathname}${url.search}${url.hash}`.includes('@') ||
+    /%(?![\da-f]{2})/i.test(url.href)
+  )
     throw new ObError('OBS_ARCHIVE_PROXY_INVALID', { variable: name });
   // Node ignores other kinds of proxy, such as SOCKS.
   return url.href;
 }
 
-/** Other programs match the subdomains of a name, and CIDR blocks. Node needs `.name` and `first-last`. */
-function inNodeSyntax(exception: string): string[] {
+function portOf(endpoint: string | null): string {
+  if (endpoint === null) return '443';
+  const { port, protocol } = new URL(endpoint);
+  return port || (protocol === 'http:' ? '80' : '443');
+}
+
+/**
+ * Other programs match the subdomains of a name, also with a port, CIDR blocks and `[::1]`. Node needs `.name`
+ * without a port, `first-last` and `::1`.
+ */
+function inNodeSyntax(exception: string, storePort: string): string[] {
   const [, address = '', bits] = /^(.*)\/(\d|[12]\d|3[0-2])$/.exec(exception) ?? [];
   if (isIPv4(address)) return [addressRange(address, Number(bits))];
-  const isName = /^\w[\w.-]*$/.test(exception) && isIP(exception) === 0;
-  return isName ? [exception, `.${exception}`] : [exception];
+  const [, name, port = storePort] = /^\.?(\w[\w.-]*)(?::(\d+))?$/.exec(exception) ?? [];
+  if (name !== undefined && isIP(name) === 0 && port === storePort) return [name, `.${name}`];
+  return [exception.replaceAll(/[[\]]/g, '')];
 }
 
 function addressRange(address: string, bits: number): string {

@@ -60,7 +60,7 @@ export class S3ObjectStore implements ObjectStore {
     this.#bucket = location.bucket;
     this.#prefix = location.prefix === '' ? '' : `${location.prefix}/`;
     this.name = printStoreLocation(location);
-    const agents = proxyAgents(variables, timing.requestMs);
+    const agents = proxyAgents(variables, timing.requestMs, location.endpoint);
     this.#proxyNote =
       agents === undefined ? '' : ' (HTTPS_PROXY or HTTP_PROXY is set; NO_PROXY lists exceptions)';
     this.#connection = new S3Connection(location, region, agents);

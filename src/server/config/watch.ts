@@ -3,13 +3,16 @@
  * to other keys are logged and need a restart. An invalid file changes nothing. Environment variables keep
  * overriding the file.
  */
-import { watch } from 'chokidar';
-import { isObError, messageOf } from '../../base/errors.ts';
+import { unwatchFile, watchFile } from 'node:fs';
+import { isObError } from '../../base/errors.ts';
 import type { Logger } from '../../platform/logger.ts';
 import { readConfig } from './server-config.ts';
 import { configKeys, type ServerConfig } from './schema.ts';
 import { valueAt } from './values.ts';
 
+/** Polling follows the path. A watch would stay with a directory or a link that has been replaced. */
+const pollMs = 1_000;
+/** The file may still be being written when a poll finds it changed. */
 const settleMs = 200;
 
 /**
@@ -26,10 +29,6 @@ export function watchConfig(
   effective: (config: ServerConfig) => ServerConfig = config => config,
 ): () => Promise<void> {
   let current = initial;
-  const watcher = watch(path ?? [], {
-    ignoreInitial: true,
-    awaitWriteFinish: { stabilityThreshold: settleMs, pollInterval: 50 },
-  });
   const reload = (): void => {
     let next: ServerConfig;
     try {
@@ -55,14 +54,12 @@ export function watchConfig(
     }
     current = next;
   };
-  watcher
-    .on('change', reload)
-    .on('add', reload)
-    // Watching is a convenience, so running out of watches must not stop the server.
-    .on('error', error => {
-      const message = messageOf(error);
-      logger.warn({ path, message }, 'cannot watch the configuration file; changes may require a restart');
-    });
+  let settling: NodeJS.Timeout | undefined;
+  const onChanged = (): void => {
+    clearTimeout(settling);
+    settling = setTimeout(reload, settleMs);
+  };
+  if (path !== null) watchFile(path, { interval: pollMs }, onChanged);
   const onHangUp = (): void => {
     logger.info({ path }, 'reloading the configuration');
     reload();
@@ -70,6 +67,8 @@ export function watchConfig(
   process.on('SIGHUP', onHangUp);
   return () => {
     process.off('SIGHUP', onHangUp);
-    return watcher.close();
+    if (path !== null) unwatchFile(path, onChanged);
+    clearTimeout(settling);
+    return Promise.resolve();
   };
 }

@@ -4,6 +4,7 @@ import { createServer, request as forward } from 'node:http';
 import { connect } from 'node:net';
 import { createServer as createTlsServer, getCACertificates, setDefaultCACertificates } from 'node:tls';
 import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
+import { proxyAgents } from '../../../src/archive/s3/http-proxy.ts';
 import { openObjectStore } from '../../../src/archive/store/open.ts';
 import { storeVariables } from '../../../src/archive/store/variables.ts';
 import { nodeClock } from '../../../src/platform/clock.ts';
@@ -131,7 +132,7 @@ test.each([
   await expect.poll(() => sockets.length > 0 && sockets.every(socket => socket.closed)).toBe(true);
 });
 
-test.each(['http://me:hidden@[', 'http://me:hidden%@127.0.0.1:1'])(
+test.each(['http://me:hidden@[', 'http://me:hidden%@127.0.0.1:1', 'http://127.0.0.1:1/hidden@127.0.0.1:2'])(
   'the proxy %s is refused',
   async HTTPS_PROXY => {
     const error = await open(`http://127.0.0.1:${storePort}`, { HTTPS_PROXY }).catch(thrown => thrown);
@@ -139,3 +140,27 @@ test.each(['http://me:hidden@[', 'http://me:hidden%@127.0.0.1:1'])(
     expect(error.message).not.toContain('hidden');
   },
 );
+
+test('a login may have a Windows domain', async () => {
+  await open(`http://127.0.0.1:${storePort}`, { HTTP_PROXY: `http://DOMAIN\\me:word@${proxyAddress}` });
+  expect(seen).toEqual([{ method: 'GET', login: `Basic ${btoa('DOMAIN\\me:word')}` }]);
+});
+
+test.each([
+  ['[::1]', '::1', false],
+  ['[::1]:PORT', '::1', false],
+  ['[::2]', '::1', true],
+  ['store.test:PORT', 'bucket.store.test', false],
+  ['.store.test:PORT', 'bucket.store.test', false],
+  ['store.test:1', 'bucket.store.test', true],
+])('with NO_PROXY=%s, a request to %s uses the proxy: %s', async (exception, host, isUsed) => {
+  const variables = { HTTP_PROXY: proxyAddress, NO_PROXY: exception.replace('PORT', storePort) };
+  const { httpAgent: agent } = proxyAgents(variables, 20_000, `http://store.test:${storePort}`);
+  onTestFinished(() => agent.destroy());
+  const lookup = (_name, _options, done) => done(null, [{ address: '127.0.0.1', family: 4 }]);
+  // Nothing listens at ::1, so a direct request there fails.
+  await new Promise(resolve =>
+    forward({ host, port: storePort, agent, lookup }, resolve).on('error', resolve).end(),
+  );
+  expect(seen.length).toBe(Number(isUsed));
+});

@@ -102,6 +102,23 @@ describe('with faults', () => {
     },
   );
 
+  test.each(['gateway404', 'empty404', 'proxy403', 'proxy407'] as const)(
+    "a response that is not the store's (%s) is retried, and never taken for a missing object",
+    async fault => {
+      faultOnce('PUT', fault);
+      expect(await store.putIfAbsent('key', first)).toBe('created');
+      faultOnce('GET', fault);
+      expect(await store.get('key')).toEqual(first);
+      faultOnce('GET', fault);
+      expect(await store.list('key')).toEqual(['key']);
+      server.faultFor = () => fault;
+      await expect(store.get('key')).rejects.toMatchObject({
+        code: 'OBS_ARCHIVE_UNAVAILABLE',
+        message: expect.stringContaining(`status ${fault.slice(-3)} without an S3 error code`),
+      });
+    },
+  );
+
   test('a conditional write to a store that never answers is unknown after the deadline', async () => {
     server.faultFor = () => 'silent';
     await expect(store.putIfAbsent('key', first)).rejects.toMatchObject({

@@ -1,7 +1,8 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { rename, stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
-import { afterAll, afterEach, expect, test, vi } from 'vitest';
+import { afterAll, afterEach, expect, onTestFinished, test, vi } from 'vitest';
 import { connectTarget } from '../../../../src/cli/options/target.ts';
 import { arbiterKeys, readArbiterConfig } from '../../../../src/server/arbiter/config.ts';
 import { observerKeys } from '../../../../src/server/observer/config.ts';
@@ -171,6 +172,24 @@ test.each([true, false])('a reload keeps the overrides (with a file: %s)', async
   process.listeners('SIGHUP').at(-1)?.('SIGHUP');
   await stop();
   expect(onChange.mock.calls).toMatchObject([[{ logLevel: 'debug', role: { drainMs: 2000 } }]]);
+});
+
+test('changes are noticed after the directory of the file has been replaced', async () => {
+  const write = (folder: string, level: string) =>
+    fileWith(`${folder}/server.yaml`, `dataDirectory: /data\nlogLevel: ${level}`);
+  for (const folder of ['etc', 'next']) mkdirSync(join(directory, folder));
+  const [path, onChange] = [write('etc', 'info'), vi.fn()];
+  const logger = { info: vi.fn(), warn: vi.fn(), error: vi.fn() };
+  onTestFinished(watchConfig(path, readConfig(path), logger, onChange));
+  const applied = () => expect.poll(() => onChange.mock.lastCall?.[0].logLevel, { timeout: 20_000 });
+  // The first poll, which finds nothing to compare with, is asynchronous.
+  await stat(path);
+  write('next', 'debug');
+  await rename(join(directory, 'etc'), join(directory, 'previous'));
+  await rename(join(directory, 'next'), join(directory, 'etc'));
+  await applied().toBe('debug');
+  write('etc', 'warn');
+  await applied().toBe('warn');
 });
 
 test('an edit that needs a restart is reported until it is undone', async () => {
