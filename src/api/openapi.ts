@@ -105,7 +105,7 @@ const filePaths = (): object => ({
       'files-export',
       "Download a tenant from this server's replica, or from its archive.",
       jsonBody(exportRequest),
-      'The database file, including the `__obs_` tables.',
+      'The database file, without users, tokens and the remains of deleted rows. With `raw`, all its pages.',
       'application/vnd.sqlite3',
     ),
   },

@@ -142,13 +142,14 @@ export async function exportTenant(
   name: string,
   untilScn: number | undefined,
   to: string,
+  isSalvage = false,
 ): Promise<string[]> {
   const warnings: string[] = [];
   const warn = (text: string): void => {
     warnings.push(text);
     printWarning(text);
   };
-  const unfinished = await writeExport(to, async path => {
+  const unfinished = await writeExport(to, isSalvage, async path => {
     if (typeof source !== 'string')
       return pipeline(await source.download(name, untilScn, warn), createWriteStream(path, { mode: 0o600 }));
     await using archive = await ArchiveLocation.open(source);
@@ -186,15 +187,19 @@ export function makeFolder(path: string): void {
 
 /**
  * Makes a plain database of the tenant that `copy` writes, and returns warnings. The file appears only when
- * it is complete.
+ * it is complete. A salvage also keeps a file whose deleted rows could not be removed.
  */
-export async function writeExport(to: string, copy: (path: string) => Promise<void>): Promise<string[]> {
+export async function writeExport(
+  to: string,
+  isSalvage: boolean,
+  copy: (path: string) => Promise<void>,
+): Promise<string[]> {
   try {
     const taken = [to, `${to}-wal`, `${to}-journal`].find(path => existsSync(path));
     if (taken !== undefined) throw new Error(`${taken} already exists`);
     return await inTemporaryDirectory(newDirectoryIn(dirname(to)), async path => {
       await copy(path);
-      const warnings = finishExport(path);
+      const warnings = finishExport(path, isSalvage);
       await using file = await open(path, 'r+');
       await file.sync();
       await rename(path, to);

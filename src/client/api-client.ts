@@ -177,12 +177,13 @@ export class ApiClient {
     }
   }
 
+  /** Downloads all pages. The caller cleans the file, which spares the server that work. */
   async download(
     name: string,
     untilScn: number | undefined,
     warn: (text: string) => void,
   ): Promise<ReadableStream<Uint8Array>> {
-    const { headers, body } = await this.#post('/api/v1/files/export', { name, untilScn });
+    const { headers, body } = await this.#post('/api/v1/files/export', { name, untilScn, raw: true });
     const warning = headers.get(warningHeader);
     if (warning !== null) warn(decodeWarning(warning));
     return body as ReadableStream<Uint8Array>;

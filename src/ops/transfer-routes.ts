@@ -16,7 +16,8 @@ import { parse } from './http-checks.ts';
 
 export interface Transfers {
   readonly staging: Staging;
-  openExport(tenant: string, until: Scn | null, caller: Caller): Promise<ExportedFile>;
+  /** A raw export has all pages, with the remains of deleted rows and the password hashes. */
+  openExport(tenant: string, until: Scn | null, caller: Caller, isRaw: boolean): Promise<ExportedFile>;
 }
 
 const chunkPlace = z.object({ id: z.string(), offset: z.coerce.number().int().min(0) });
@@ -65,7 +66,7 @@ export function addTransferRoutes(
     });
   });
   app.post('/api/v1/files/export', { onRequest }, async (request, reply) => {
-    const { name, untilScn } = parse(exportRequest, request.body);
+    const { name, untilScn, raw } = parse(exportRequest, request.body);
     const caller = {
       via: 'token',
       name: access.check(request, 'token').token.name,
@@ -75,6 +76,7 @@ export function addTransferRoutes(
       name,
       untilScn === undefined ? null : scn(untilScn),
       caller,
+      raw === true,
     );
     const { size } = await file.stat();
     if (warning !== null) void reply.header(warningHeader, encodeWarning(warning));

@@ -12,6 +12,7 @@ import { LocalCluster } from '../../src/lab/local-cluster.ts';
 import { program } from '../../src/lab/local-process.ts';
 import { LocalProxy } from '../../src/lab/local-proxy.ts';
 import type { LocalSite } from '../../src/lab/local-site.ts';
+import { doubleHash } from '../../src/mysql/scrambles.ts';
 import { obstandby } from '../support/command.ts';
 import { atEnd, connect, endAll, password, startSite, temporaryDirectory } from '../support/lone-site.ts';
 import { isPresent } from '../support/requirement.ts';
@@ -55,6 +56,37 @@ test.each([
   await (await connect(site, name)).query(write);
   source.exec(write);
   expect(await exported(site, name)).toEqual(contentOf(source.name));
+});
+
+test.each([
+  ['light', 1],
+  ['heavy', 2_000_000],
+])('the download of the API has no deleted word and no password hash: %s', async (name, bytes) => {
+  const source = new Database(newPath());
+  source.exec(`CREATE VIRTUAL TABLE notes USING fts5(body); CREATE TABLE t AS SELECT zeroblob(${bytes}) a`);
+  await adoptAt(site, name, source.close().name);
+  const client = await connect(site, name);
+  await client.query("INSERT INTO notes VALUES ('kept'), ('zqxdiagnosis')");
+  await client.query("DELETE FROM notes WHERE body <> 'kept'");
+  const download = async (request: object): Promise<Buffer> => {
+    const response = await fetch(`${site.api.url}/api/v1/files/export`, {
+      method: 'POST',
+      headers: { authorization: `Bearer ${site.token}`, 'content-type': 'application/json' },
+      body: JSON.stringify({ name, ...request }),
+    });
+    return Buffer.from(await response.arrayBuffer());
+  };
+  const secrets = ['zqxdiagnosis', Buffer.from(doubleHash('mysql_native_password', password))];
+  const [clean, raw] = [await download({}), await download({ raw: true })];
+  expect(secrets.map(secret => clean.includes(secret))).toEqual([false, false]);
+  expect(secrets.map(secret => raw.includes(secret))).toEqual([true, true]);
+  expect(readdirSync(join(site.dataDirectory, 'transfers'))).toEqual([]);
+
+  const path = newPath();
+  writeFileSync(path, clean);
+  await adoptAt(site, `${name}-again`, path);
+  const [found] = await (await connect(site, `${name}-again`)).query("SELECT body FROM notes('kept')");
+  expect(found).toEqual([{ body: 'kept' }]);
 });
 
 test('schema changes in the MySQL dialect copy bytes as UTF-8 in a UTF-16 database', async () => {

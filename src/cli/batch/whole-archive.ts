@@ -41,6 +41,7 @@ export async function exportAll(
   time: number | null,
   folder: string,
   sites: readonly string[] | undefined,
+  isSalvage: boolean,
 ): Promise<number> {
   await using archive = await ArchiveLocation.open(uri);
   const { histories, warnings } = await archive.inventory(time, sites);
@@ -52,7 +53,7 @@ export async function exportAll(
       const file = join(folder, `${basename(name)}.db`);
       const notes = [file];
       const doubts: string[] = [];
-      const warnings = await writeExport(file, async path => {
+      const warnings = await writeExport(file, isSalvage, async path => {
         const head = await archive.copy({ incarnation }, until, path, text => notes.push(text));
         const why = time === null ? whyOutdated(tenant, head) : null;
         if (why !== null) doubts.push(why);

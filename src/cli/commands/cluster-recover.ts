@@ -55,6 +55,9 @@ export function addRecover(cluster: CliCommand): void {
     .run(recover);
 }
 
+/** The surviving replica may have the last copy of its rows, so even a damaged file is kept. */
+const isSalvage = true;
+
 async function recover(output: Output, options: RecoverOptions): Promise<number> {
   if ([options.plan, options.export, options.acceptLoss].filter(Boolean).length !== 1)
     throw usageError('specify exactly one of --plan, --export FOLDER and --accept-loss');
@@ -72,7 +75,7 @@ async function recover(output: Output, options: RecoverOptions): Promise<number>
     if (folder === undefined || part === null) throw damage;
     const file = join(folder, `${tenant.name}.db`);
     makeFolder(folder);
-    await writeExport(file, path => part.copyTo(path));
+    await writeExport(file, isSalvage, path => part.copyTo(path));
     const detail = `${file} has only the commits up to ${momentText(part.endScn)}: ${damage.message}`;
     return { state: 'incomplete', detail };
   };
@@ -90,7 +93,7 @@ async function recover(output: Output, options: RecoverOptions): Promise<number>
     const file = join(folder, `${name}.db`);
     if (!options.plan && (isExport || !existsSync(file))) {
       makeFolder(folder);
-      for (const warning of await writeExport(file, path => replica.copyTo(path)))
+      for (const warning of await writeExport(file, isSalvage, path => replica.copyTo(path)))
         output.note(`warning: ${file}: ${warning}`);
     }
     const note = ended.has(tenant.id) ? '; its archive says that it was dropped or erased' : '';

@@ -10,6 +10,7 @@ import { type CommonOptions, withTarget } from '../command.ts';
 import { exitCodes } from '../exit-codes.ts';
 import { connectTarget } from '../options/target.ts';
 import { durationMs } from '../options/times.ts';
+import { makeOutputPrivate } from '../private-output.ts';
 import { addArbiterOf } from './cluster-arbiter.ts';
 import { addBalance } from './cluster-balance.ts';
 import { addRaiseDefaults } from './cluster-defaults.ts';
@@ -29,6 +30,7 @@ export function addCluster(program: CliCommand): void {
     .description('Generate a cluster secret for the cluster.secretFile of every server')
     .addHelpText('after', '\nExample:\n  (umask 077; obstandby cluster secret --tls > cluster.secret)')
     .run(async (output, options: { tls?: boolean }) => {
+      makeOutputPrivate();
       const secret = clusterSecret(options.tls);
       output.result({ ok: true, secret }, secret);
     });

@@ -4,6 +4,7 @@ import type { CliCommand } from '../cli-command.ts';
 import { withTarget } from '../command.ts';
 import { table } from '../output.ts';
 import { durationMs } from '../options/times.ts';
+import { makeOutputPrivate } from '../private-output.ts';
 
 const kinds = [
   ['site', '<name>', 'name of the new site', 'a standby site of all tenants', 'oslo'],
@@ -25,6 +26,7 @@ export function addInvite(program: CliCommand): void {
       .examples(`invite ${kind} ${example} > ${example}.invitation`)
       .runOnServer(async ({ api, output }, invitee: string, options: { valid: string }) => {
         const validMs = durationMs(options.valid);
+        makeOutputPrivate();
         const created = await api.call('invitation-create', { kind, invitee, validMs });
         output.note(
           `This invitation is a secret. It works once, until ${timeText(created.expireTime)}.\n` +

@@ -21,6 +21,7 @@ import {
 import { exitCodes, usageError } from '../exit-codes.ts';
 import { table } from '../output.ts';
 import { durationMs } from '../options/times.ts';
+import { makeOutputPrivate } from '../private-output.ts';
 
 /** Of each table; `--json` has all. */
 const rowsMax = 20;
@@ -177,7 +178,10 @@ function addFleetCommands(fleet: CliCommand): void {
 function addMemberCommands(parent: CliCommand): void {
   change(
     define(parent, 'add <fleet> <proxy>', 'Add a proxy to a fleet, and print its join token', 'add web app3'),
-    (request, { api, words: [, proxy = ''] }) => api.call('proxy-add', { ...request, proxy }),
+    (request, { api, words: [, proxy = ''] }) => {
+      makeOutputPrivate();
+      return api.call('proxy-add', { ...request, proxy });
+    },
   );
   change(
     define(parent, 'take-over <fleet> <proxy>', 'Add a running proxy to a fleet', 'take-over web app3:2883'),

@@ -7,6 +7,7 @@ import type { CliCommand } from '../cli-command.ts';
 import { type CommonOptions, withTarget } from '../command.ts';
 import { usageError } from '../exit-codes.ts';
 import { connectTarget, readSecretFile } from '../options/target.ts';
+import { makeOutputPrivate } from '../private-output.ts';
 
 interface FollowOptions extends CommonOptions {
   readonly from?: string;
@@ -108,6 +109,7 @@ function addPairing(standby: CliCommand): void {
     )
     .examples('standby credential site-b --config site-a.yaml > site-b.credential')
     .runOnServer(async ({ api, output }, site: string) => {
+      makeOutputPrivate();
       const { secret, from } = await api.call('standby-credential', { site });
       output.result({ ok: true, site, secret, from }, secret);
       output.note(

@@ -10,12 +10,14 @@ import { type CommandContext, type CommonOptions, withTarget } from '../command.
 import { exitCodes, usageError } from '../exit-codes.ts';
 import { connectTarget } from '../options/target.ts';
 import { type UntilOptions, untilScnOf } from '../options/times.ts';
+import { makeOutputPrivate } from '../private-output.ts';
 import { orWholePrefix } from '../whole-prefix.ts';
 
 interface ExportOptions extends CommonOptions, UntilOptions, SelectionOptions {
   readonly site?: string;
   readonly to: string;
   readonly from?: string;
+  readonly salvage?: boolean;
 }
 
 export async function adoptFiles(
@@ -66,12 +68,17 @@ export function addExport(tenant: CliCommand): void {
       '--until-time <time>',
       'export the state at this time, e.g. 2026-12-18T15:13:00Z; needs an archive',
     )
+    .option(
+      '--salvage',
+      'keep the file even if deleted rows cannot be removed from it, as from a damaged tenant',
+    )
     .description('Write a tenant to a plain SQLite file')
     .examples('tenant export orders --to orders.db --config site-a.yaml', 'tenant export --all --to copies')
     .run(async (output, given: string | undefined, options: ExportOptions) => {
       const { exportTenant, makeFolder, streamExport } = await import('../transfer.ts');
       const selection = selectionOf(given, options);
       const untilScn = untilScnOf(options);
+      const isSalvage = options.salvage === true;
       const isStream = options.to === '-';
       if (isStream && (selection.kind === 'many' || output.json || process.stdout.isTTY))
         throw usageError('--to - writes one tenant to a pipe or a redirected file, and excludes --json');
@@ -87,13 +94,14 @@ export function addExport(tenant: CliCommand): void {
             untilScn ?? null,
             options.to,
             options.site?.split(','),
+            isSalvage,
           );
         }
         const api = connectTarget(options);
         makeFolder(options.to);
         return forEachTenant({ api, output }, selection, async ({ name }) => {
           const file = join(options.to, `${basename(name)}.db`);
-          const warnings = await exportTenant(api, name, untilScn, file);
+          const warnings = await exportTenant(api, name, untilScn, file, isSalvage);
           return { state: 'done', detail: [file, ...warnings].join('; ') };
         });
       }
@@ -101,13 +109,14 @@ export function addExport(tenant: CliCommand): void {
       const { to: file } = options;
       const source = options.from ?? connectTarget(options);
       if (isStream) {
+        makeOutputPrivate();
         const streamed = await orWholePrefix(untilScn, until =>
-          streamExport(path => exportTenant(source, name, until, path)),
+          streamExport(path => exportTenant(source, name, until, path, isSalvage)),
         );
         return streamed.exitCode;
       }
       const { result: warnings, exitCode } = await orWholePrefix(untilScn, until =>
-        exportTenant(source, name, until, file),
+        exportTenant(source, name, until, file, isSalvage),
       );
       const bytes = statSync(file).size;
       output.result(

@@ -21,6 +21,7 @@ import { exitCodes, usageError } from '../exit-codes.ts';
 import { table } from '../output.ts';
 import { placementOf, withPlacement } from '../options/placement.ts';
 import { readSecretFile } from '../options/target.ts';
+import { makeOutputPrivate } from '../private-output.ts';
 import { addTenantData } from './tenant-data.ts';
 import { addExport, adoptFiles } from './tenant-files.ts';
 import { addTenantMigrations } from './tenant-migrations.ts';
@@ -64,6 +65,7 @@ async function signUp(
   const { secretFile } = options;
   const secret = secretFile === undefined ? randomUUID() : readSecretFile('--secret-file', secretFile).trim();
   const rootPassword = passwordFrom(options) || undefined;
+  makeOutputPrivate();
   const made = await api.call('tenant-sign-up', { name, template, secret, rootPassword });
   output.note(`Tenant ${name} is ready. Its token for libSQL clients:`);
   output.result({ ok: true, ...made }, made.token);

@@ -11,6 +11,7 @@ import { exitCodes, usageError } from '../exit-codes.ts';
 import { table } from '../output.ts';
 import { addTenantOptions, forTenants, type TenantOptions } from '../batch/tenant-tokens.ts';
 import { durationMs } from '../options/times.ts';
+import { makeOutputPrivate } from '../private-output.ts';
 
 interface CreateOptions extends TenantOptions {
   readonly scope: TokenScope;
@@ -61,6 +62,7 @@ export function addToken(program: CliCommand): void {
     .runOnServer(async ({ api, output }, name: string, options: CreateOptions) => {
       const readOnly = options.readOnly === true;
       const validity = options.valid === undefined ? {} : { validMs: durationMs(options.valid) };
+      makeOutputPrivate();
       const code = await forTenants({ api, output }, options, 'OBS_LIBSQL_TOKEN_EXISTS', async tenant => {
         const made = await api.call('tenant-token-create', { tenant, name, readOnly, ...validity });
         return [{ value: made, text: made.token }];

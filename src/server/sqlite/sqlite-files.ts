@@ -111,8 +111,11 @@ export function prepareCopy(source: string, path: string, dialect?: DialectName)
   }
 }
 
-/** Turns a copy of a tenant into a plain database. Returns warnings. Throws SQLite's errors. */
-export function finishExport(path: string): string[] {
+/**
+ * Turns a copy of a tenant into a plain database without the remains of deleted rows. A salvage keeps a file
+ * that cannot be cleaned, and returns a warning. Throws SQLite's errors.
+ */
+export function finishExport(path: string, isSalvage = false): string[] {
   withDatabase(path, database => {
     database.pragma('journal_mode = DELETE');
     if (serverTablesOf(database).length === 0) throw new Error('the tenant did not exist yet at that time');
@@ -121,11 +124,16 @@ export function finishExport(path: string): string[] {
     rewriteSchema(database, withoutCollated);
   });
   try {
+    withDatabase(path, forgetDeletedRows);
     dropUnusedSpace(path);
     return [];
   } catch (error) {
-    // An export may be the last way to save the rows of a damaged tenant, or to save them on a small disk.
-    return [`the file may contain deleted rows, because it could not be rewritten: ${messageOf(error)}`];
+    if (isSalvage)
+      return [`the file may contain deleted rows, because it could not be rewritten: ${messageOf(error)}`];
+    throw new Error(
+      `its deleted rows could not be removed (${messageOf(error)}); to keep the file with them, add --salvage`,
+      { cause: error },
+    );
   }
 }
 

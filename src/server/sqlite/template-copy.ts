@@ -33,14 +33,14 @@ export function templateStager(
     const bytes = databasePages * pageBytes;
     return staging.stage(bytes, async path => {
       await copyApplied(tenant, { path });
-      const file = { path, users: users.map(rowOfUser) };
-      if (bytes <= templateInlineBytesMax) finishTemplateCopy(file);
-      else await finishInThread(file);
+      await finishCopy({ path, users: users.map(rowOfUser) }, bytes);
     });
   };
 }
 
-async function finishInThread(workerData: TemplateFile): Promise<void> {
+/** Runs `finishTemplateCopy`, in a thread unless the file is small. */
+export async function finishCopy(workerData: TemplateFile, bytes: number): Promise<void> {
+  if (bytes <= templateInlineBytesMax) return finishTemplateCopy(workerData);
   const thread = startThread('./template-thread', import.meta.url, { workerData });
   try {
     const [failure] = (await once(thread, 'message')) as [string | null];

@@ -5,6 +5,7 @@ import type { Transfers } from '../../ops/transfer-routes.ts';
 import { openColdExport } from '../../replica/transfer/cold-export.ts';
 import { type ExportedFile, openExport } from '../../replica/transfer/export.ts';
 import { Staging } from '../../replica/transfer/staging.ts';
+import { cleanDownload } from '../sqlite/clean-download.ts';
 import type { TenantComponents } from './tenants.ts';
 
 /** Only `host` and `registry` need to exist yet. */
@@ -19,7 +20,7 @@ export function createTransfers(
     parts.local.whileAwake(name, 'elected', tenant => openExport(host, staging, tenant, until), 'guest');
   return {
     staging,
-    openExport: (name, until, caller) =>
+    openExport: (name, until, caller, isRaw) =>
       auditedCall(
         {
           operation: 'tenant-export',
@@ -28,7 +29,10 @@ export function createTransfers(
         },
         caller,
         { logger: host.logger, record: event => parts.events.record(event) },
-        () => exportOf(name, until),
+        async () => {
+          const raw = await exportOf(name, until);
+          return isRaw ? raw : cleanDownload(staging, raw);
+        },
       ),
   };
 }

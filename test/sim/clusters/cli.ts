@@ -67,7 +67,10 @@ function fileTransfers({ process, parts: { transfers } }: Serving): Partial<ApiC
     async download(name, untilScn, warn) {
       const until = untilScn === undefined ? null : scn(untilScn);
       const caller = { via: 'token', name: 'simulated', from: '' } as const;
-      const exported = await request(() => transfers.openExport(name, until, caller), unknown('export'));
+      const exported = await request(
+        () => transfers.openExport(name, until, caller, true),
+        unknown('export'),
+      );
       await using file = exported.file;
       if (exported.warning !== null) warn(exported.warning);
       return ReadableStream.from([await file.readFile()]);

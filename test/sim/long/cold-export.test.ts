@@ -11,7 +11,12 @@ import { withSites } from '../clusters/wakes.ts';
 
 /** Returns the number of rows in the exported file. */
 async function exportedRows({ parts }: Serving): Promise<unknown> {
-  const exported = await parts.transfers.openExport('t0', null, { via: 'token', name: 'test', from: '' });
+  const exported = await parts.transfers.openExport(
+    't0',
+    null,
+    { via: 'token', name: 'test', from: '' },
+    true,
+  );
   await using file = exported.file;
   expect(exported.warning).toBeNull();
   // A database in memory cannot be in WAL mode.

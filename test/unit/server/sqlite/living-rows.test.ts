@@ -58,42 +58,53 @@ describe.each([
   });
 });
 
-test.each([
-  ['fts5(a)', "DELETE FROM f WHERE a <> 'kept'"],
-  ['fts4(a)', "DELETE FROM f WHERE a <> 'kept'"],
-  ['fts4(a, content=t)', 'DELETE FROM f WHERE rowid = 1'],
-  ['fts5(a, content=t)', "INSERT INTO f (f, rowid, a) VALUES ('delete', 1, 'private')"],
-  ["fts5(a, content='', contentless_delete=1)", 'DELETE FROM f WHERE rowid = 1'],
-])('the copy of a template has no deleted word in %s', (module, remove) => {
-  const path = tenantFile(`CREATE TABLE t (a); INSERT INTO t VALUES ('private'), ('kept');
+describe.each([
+  ['the copy of a template', copyTemplate],
+  ['an export', finishExport],
+])('%s', (_, finish) => {
+  test.each([
+    ['fts5(a)', "DELETE FROM f WHERE a <> 'kept'"],
+    ['fts4(a)', "DELETE FROM f WHERE a <> 'kept'"],
+    ['fts4(a, content=t)', 'DELETE FROM f WHERE rowid = 1'],
+    ['fts5(a, content=t)', "INSERT INTO f (f, rowid, a) VALUES ('delete', 1, 'private')"],
+    ["fts5(a, content='', contentless_delete=1)", 'DELETE FROM f WHERE rowid = 1'],
+  ])('has no deleted word in %s', (module, remove) => {
+    const path = tenantFile(`CREATE TABLE t (a); INSERT INTO t VALUES ('private'), ('kept');
     CREATE VIRTUAL TABLE f USING ${module}; INSERT INTO f (rowid, a) SELECT rowid, a FROM t;
     ${remove}; DELETE FROM t WHERE rowid = 1`);
-  copyTemplate(path);
-  expect(readFileSync(path).includes('private')).toBe(false);
-  expect(rows(path, "SELECT rowid FROM f WHERE f MATCH 'kept'")).toEqual([[2]]);
-});
+    finish(path);
+    expect(readFileSync(path).includes('private')).toBe(false);
+    expect(rows(path, "SELECT rowid FROM f WHERE f MATCH 'kept'")).toEqual([[2]]);
+  });
 
-test('a full-text index of only some rows gets no others', () => {
-  const path = tenantFile(`CREATE TABLE t (a); INSERT INTO t VALUES ('word'), ('word');
+  test('adds no rows to a full-text index of only some rows', () => {
+    const path = tenantFile(`CREATE TABLE t (a); INSERT INTO t VALUES ('word'), ('word');
     CREATE VIRTUAL TABLE f USING fts5(a, content=t); INSERT INTO f (rowid, a) VALUES (2, 'word')`);
-  copyTemplate(path);
-  expect(rows(path, "SELECT rowid FROM f('word')")).toEqual([[2]]);
-});
+    finish(path);
+    expect(rows(path, "SELECT rowid FROM f('word')")).toEqual([[2]]);
+  });
 
-test('the copy of a template has no deleted key in its statistics, and no deleted cell in an R-tree', () => {
-  const id = Buffer.from('private!').readBigInt64BE();
-  const path = tenantFile(`CREATE TABLE t (a UNIQUE); INSERT INTO t ${secrets(99)}; ANALYZE; DELETE FROM t;
+  test('has no deleted key in its statistics, and no deleted cell in an R-tree', () => {
+    const id = Buffer.from('private!').readBigInt64BE();
+    const path = tenantFile(`CREATE TABLE t (a UNIQUE); INSERT INTO t ${secrets(99)}; ANALYZE; DELETE FROM t;
     CREATE VIRTUAL TABLE r USING rtree(id, low, high, +note);
     INSERT INTO r VALUES (1, 2, 3, 'a'), (2, 4, 5, 'b'), (${id}, 6, 7, 'c'); DELETE FROM r WHERE id > 2`);
-  copyTemplate(path);
-  expect(readFileSync(path).includes('private')).toBe(false);
-  expect(rows(path, "SELECT *, rtreecheck('r') FROM r WHERE high > 4")).toEqual([[2, 4, 5, 'b', 'ok']]);
+    finish(path);
+    expect(readFileSync(path).includes('private')).toBe(false);
+    expect(rows(path, "SELECT *, rtreecheck('r') FROM r WHERE high > 4")).toEqual([[2, 4, 5, 'b', 'ok']]);
+  });
 });
 
-test('an export that cannot be rewritten is kept, with a warning', () => {
+function damagedFile(): string {
   const path = tenantFile('CREATE TABLE damaged (a); CREATE TABLE t (a); INSERT INTO t VALUES (1)');
   writeFileSync(path, readFileSync(path).fill(0xff, 4096, 8192));
-  expect(finishExport(path)).toEqual([expect.stringMatching(/may contain deleted rows.*malformed/)]);
+  return path;
+}
+
+test('an export that cannot be rewritten is refused, and a salvage keeps it with a warning', () => {
+  expect(() => finishExport(damagedFile())).toThrow(/could not be removed.*malformed.*--salvage/);
+  const path = damagedFile();
+  expect(finishExport(path, true)).toEqual([expect.stringMatching(/may contain deleted rows.*malformed/)]);
   expect(rows(path, 'SELECT a FROM t')).toEqual([[1]]);
   expect(readdirSync(directory).filter(name => !name.endsWith('.db'))).toEqual([]);
 });
