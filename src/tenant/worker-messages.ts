@@ -143,7 +143,10 @@ export interface WorkerOperations {
   };
   /** One autocommit statement that may write. It shares a commit with its neighbours in the message. */
   write: { request: { statement: Statement; foreignKeys: boolean }; answer: StatementResult };
-  describe: { request: { sql: string; internal: boolean }; answer: StatementDescription };
+  describe: {
+    request: { session: SessionHandle; sql: string; internal: boolean };
+    answer: StatementDescription;
+  };
   /** `upgrade` turns an upgradable or optimistic transaction into a write transaction, or ends it. */
   begin: {
     request: {

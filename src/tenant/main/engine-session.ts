@@ -174,7 +174,7 @@ export class TenantSession implements EngineSession {
 
   describe(sql: string): Promise<StatementDescription> {
     return this.#inOrder(() =>
-      askAgain(this.#host, 'describe', { sql, internal: this.#internal }, undefined),
+      askAgain(this.#host, 'describe', { session: this.#handle, sql, internal: this.#internal }, undefined),
     );
   }
 

@@ -259,7 +259,7 @@ export class TenantRequestHandler {
         if (!request.statement.internal) core.refuseIfDamaged();
         return core.read(request.statement, request.mayLeave);
       case 'describe':
-        return core.runner.describe(request.sql, request.internal);
+        return core.runner.describe(request);
       case 'begin':
         return begin(core, request);
       case 'beginOptimistic':

@@ -259,7 +259,11 @@ export class SqlConnection {
   #followSchema(): void {
     if (this.#schemaKnown) return;
     const schema = this.#schemaVersion.get() as number;
-    if (schema !== this.#schema) this.#statements.clear();
+    if (schema !== this.#schema) {
+      this.#statements.clear();
+      // The PRAGMA leaves SQLite's parsed schema as it is. Only a statement that uses a table reloads it.
+      this.connection.exec('SELECT 1 FROM sqlite_schema LIMIT 1');
+    }
     this.#schema = schema;
     this.#schemaKnown = true;
   }

@@ -7,6 +7,7 @@
  * silently.
  */
 import type Database from 'better-sqlite3';
+import { assert } from '../../base/assert.ts';
 import type { Cell, Column } from '../../base/cell.ts';
 import { ObError } from '../../base/errors.ts';
 import { sqliteTokens } from '../../base/sqlite-script.ts';
@@ -272,6 +273,7 @@ export class PreparedStatement {
       }
       rows.push(row);
     }
+    assert(rows[0] === undefined || rows[0].length === this.columns().length, 'a row has its columns');
     return rows;
   }
 

@@ -157,9 +157,10 @@ export class StatementRunner {
     return outcome;
   }
 
-  describe(sql: string, internal: boolean): StatementDescription {
+  /** Uses the schema that the session's transaction sees. */
+  describe({ session, sql, internal }: WorkerOperations['describe']['request']): StatementDescription {
     const kind = this.#guard.kind(sql, internal);
-    return this.#outside(connection =>
+    const describeOn = (connection: SqlConnection): StatementDescription =>
       translated(sql, () => {
         const prepared = connection.statement(sql, kind);
         if (kind === 'unknown') throw unknownStatement();
@@ -168,8 +169,9 @@ export class StatementRunner {
           columns: prepared.columns(),
           readOnly: prepared.readOnly,
         };
-      }),
-    );
+      });
+    const own = this.#writing === session ? this.#writer : this.#reads.get(session)?.reader;
+    return own === undefined ? this.#outside(describeOn) : describeOn(own);
   }
 
   beginWrite(session: SessionHandle, foreignKeys: boolean): void {
