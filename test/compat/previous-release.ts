@@ -6,9 +6,9 @@ import { isPresent } from '../support/requirement.ts';
 import { thisCheckout } from './deployment.ts';
 
 export const previousRelease = {
-  version: '0.6.0',
-  defaults: '0.6',
-  commit: '9104b63dbb9570adfb343eb754f8f42078a36036',
+  version: '0.7.0',
+  defaults: '0.7',
+  commit: '8e994867a8bf1e8107b93e6dd1bd9145de61d75a',
 };
 
 export const hasPreviousRelease = (): boolean =>
