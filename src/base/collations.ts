@@ -71,10 +71,3 @@ export const withoutCollated = (sql: string): string =>
 /** Undoes `withoutCollated`. */
 export const withCollated = (sql: string): string =>
   sql.replaceAll(removedCalls, (found, name?: string) => name ?? found);
-
-/** Returns a definition as release 0.2.0 stored it: `_ci` columns ignore the case of ASCII letters only. */
-export const withoutWeights = (sql: string): string =>
-  withoutCollated(sql).replaceAll(new RegExp(quotedOrComment, 'g'), found => {
-    if (isCollated(found.slice(2, -2))) return '';
-    return found.startsWith('/*mysql ') ? found.replace(/,"weights":"\w+"/, '') : found;
-  });

@@ -19,12 +19,7 @@ export const proxyCommand = {
   restore: 0xf0,
   /** Carries a u32 statement id, a u16 count, as many u16 parameter types, and the text. No response. */
   define: 0xf1,
-  /** A JSON array of tenant names. The response's body is a JSON array of as many `ReplicaReport`s. */
-  probe: 0xf2,
-  /**
-   * A `WatchProbe`. The response's body is a JSON array of `[name, ReplicaReport]`. Only for a server that
-   * has answered the probe's login with `watchOffer`, which releases before 0.5.0 do not.
-   */
+  /** A `WatchProbe`. The response's body is a JSON array of `[name, ReplicaReport]`. */
   watch: 0xf3,
   /**
    * Gives the next command a request id: an f64 slot and an f64 sequence number. No response. This and the
@@ -199,18 +194,16 @@ export const replicaReportSchema = z.object({
   /** How long a read would have waited for the replica's worker thread by now. */
   stalledMs: z.number(),
   leader: refusalSchema.shape.leader,
-  /** The replica's wake is queued or running. Releases before 0.5.0 do not report it. */
+  /** The replica's wake is queued or running. */
   isWaking: z.boolean().optional(),
   /** Until 0.9: without this limit, a proxy of 0.7.0 waits only five minutes for that wake. */
   wakeWaitMsMax: z.number().optional(),
-  /**
-   * A primary's leader has every commit that was acknowledged in this role epoch and later. Releases before
-   * 0.7.0 do not report it.
-   */
+  /** A primary's leader has every commit that was acknowledged in this role epoch and later. */
   intactSince: z.number().optional(),
 });
 export type ReplicaReport = z.infer<typeof replicaReportSchema>;
 
+/** The response to a probe's login. Until 0.9: a proxy of the previous release needs this text. */
 export const watchOffer = 'watch';
 
 /**
@@ -228,7 +221,7 @@ export const watchProbeSchema = z.object({
   wantsChanges: z.boolean(),
   /** A change of `stalledMs` counts when it crosses this value. */
   stalledMsMax: z.number(),
-  /** Passwords to check early. Releases before 0.6.0 ignore them. */
+  /** Passwords to check early. */
   logins: z.array(earlyCheckSchema).max(probedLoginsMax).optional(),
 });
 export type WatchProbe = z.infer<typeof watchProbeSchema>;

@@ -21,7 +21,7 @@ const anyClaim = z.object({
   /** The incarnation of the tenant; a probe that is signed with the site's key may ask for any. */
   identity: z.string(),
   signedWith: z.enum(['site-key', 'tenant-key']),
-  /** Shows that the proxy holds an API token of this site. Release 0.2.0 neither sends nor checks it. */
+  /** Shows that the proxy holds an API token of this site. */
   tokenProof: z.string().max(64).optional(),
 });
 
@@ -40,11 +40,11 @@ const sessionClaim = anyClaim.extend({
   scramble: z.base64(),
   /** After COM_CHANGE_USER, the challenge that identifies the client's connection. */
   firstChallenge: z.base64().optional(),
-  /** The `_client_name` of the client's driver; proxies of 0.2.0 do not send it. */
+  /** The `_client_name` of the client's driver, if it sent one. */
   clientName: z.string().max(64).optional(),
-  /** The name by which the client asked for the tenant; a standby may have another. Sent from 0.7.0 on. */
+  /** The name by which the client asked for the tenant; a standby may have another. */
   tenantName: z.string().optional(),
-  /** Whether a logged-in session is moving or adding a link. Proxies of 0.2.0 do not send it. */
+  /** Whether a logged-in session is moving or adding a link. */
   isOpen: z.boolean().optional(),
   /**
    * Asks only for the early check of the password (`sql/early-login.ts`), and opens no session. It is sent
@@ -53,7 +53,7 @@ const sessionClaim = anyClaim.extend({
   isEarly: z.boolean().optional(),
   /** Whether each response should carry the SCN that the server has reached. */
   wantsScn: z.boolean(),
-  /** The proxy can resolve a write of unknown outcome. Releases before 0.7.0 do not send it. */
+  /** The proxy can resolve a write of unknown outcome. */
   resolves: z.boolean().optional(),
 });
 const proxyClaim = z.union([sessionClaim, anyClaim.extend({ purpose: z.literal('probe') })]);
@@ -180,7 +180,7 @@ export function encodeProxyLogin(
 
 interface ProxyAccepted {
   readonly statementBytesMax: number;
-  /** The server takes request ids. Releases before 0.7.0 end the packet before this byte. */
+  /** The server takes request ids. */
   readonly offersContinuity: boolean;
 }
 

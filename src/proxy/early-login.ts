@@ -54,7 +54,7 @@ async function ask(
   return { packet: Buffer.from(options.writer.take()), statementBytesMax };
 }
 
-/** For a server of release 0.5.0, or one whose probe has failed. */
+/** For a server whose probe has failed. */
 async function askOnOwnLink(
   options: WatchOptions,
   { login: { user, capabilities, collation, client } }: RoutedSession,

@@ -4,19 +4,12 @@
  * request is spent on re-admission.
  *
  * A probe names only the tenants that need a report. The server adds those whose state has changed, so an
- * idle tenant costs no message. A server before release 0.5.0 cannot do that, and is asked for all.
+ * idle tenant costs no message.
  */
-import { z } from 'zod';
 import { isObError } from '../base/errors.ts';
 import type { Member, Observation } from '../client/routing.ts';
 import { probedLoginsMax } from '../mysql/limits.ts';
-import {
-  proxyCommand,
-  replicaReportSchema,
-  type WatchProbe,
-  watchOffer,
-  watchResponseSchema,
-} from '../mysql/proxy-frames.ts';
+import { proxyCommand, type WatchProbe, watchResponseSchema } from '../mysql/proxy-frames.ts';
 import { decodeJson, type EarlyCheck } from '../mysql/proxy-login.ts';
 import { type Clock, sleep } from '../platform/clock.ts';
 import type { Logger } from '../platform/logger.ts';
@@ -57,7 +50,6 @@ interface Response {
   readonly statuses: readonly (number | null)[];
 }
 
-const reportsSchema = z.array(replicaReportSchema);
 const probeLogin = { name: '', schema: null, capabilities: 0 };
 
 export class ServerProbe implements LinkOwner {
@@ -75,7 +67,6 @@ export class ServerProbe implements LinkOwner {
   readonly #left = new Set<string>();
   /** One for each login that waits for the next probe, even if its client has left meanwhile. */
   readonly #logins: WaitingLogin[] = [];
-  #reportsChanges = false;
   #allDueAt = 0;
   #link: ServerLink | undefined;
   #response: Buffer[] = [];
@@ -103,7 +94,7 @@ export class ServerProbe implements LinkOwner {
   /** Returns true if this was the last listener; the probe has stopped then. */
   unlisten(listener: ProbeListener): boolean {
     const tenant = this.#listeners.get(listener);
-    if (tenant !== undefined && this.#reportsChanges) this.#left.add(tenant);
+    if (tenant !== undefined) this.#left.add(tenant);
     this.#listeners.delete(listener);
     this.#informed.delete(listener);
     this.#unopened.delete(listener);
@@ -124,7 +115,7 @@ export class ServerProbe implements LinkOwner {
   /**
    * Has a password checked in the next probe. A busy server accepts only one connection in each turn of its
    * event loop, so a connection for each check would make a crowd time out. Resolves with undefined if the
-   * probe fails, or the server's release lacks this.
+   * probe fails.
    */
   checkLogin(check: EarlyCheck): Promise<CheckedLogin | undefined> {
     if (this.#isStopped) return Promise.resolve(undefined);
@@ -186,15 +177,13 @@ export class ServerProbe implements LinkOwner {
     this.#informed.clear();
     this.#left.clear();
     const opened = await this.#link.open(this.#options, probeLogin, { purpose: 'probe' });
-    if (opened.kind !== 'answered') return opened.why;
-    this.#reportsChanges = Buffer.concat(this.#response).toString() === watchOffer;
-    return null;
+    return opened.kind === 'answered' ? null : opened.why;
   }
 
   /** Returns the tenants that the next probe asks for. */
   #takeDue(isForAll: boolean): Due {
     const isCovered = (listener: ProbeListener): boolean =>
-      this.#reportsChanges && this.#informed.has(listener) && !listener.needsReport();
+      this.#informed.has(listener) && !listener.needsReport();
     const isDue = (listener: ProbeListener): boolean =>
       this.#hurried.has(listener) || (isForAll && !isCovered(listener));
     const postponed = new Set([...this.#unopened].filter(isDue).slice(probedUnopenedMax));
@@ -215,7 +204,7 @@ export class ServerProbe implements LinkOwner {
     if (outcome.kind !== 'answered') return outcome.why;
     let response: Response;
     try {
-      response = this.#decode(due.ask);
+      response = this.#decode();
     } catch (error) {
       if (!isObError(error)) throw error;
       return error.message;
@@ -239,34 +228,25 @@ export class ServerProbe implements LinkOwner {
 
   #request(due: Due, wantsChanges: boolean, logins: readonly WaitingLogin[]): Buffer {
     const { settings, writer } = this.#options;
-    const encoded = (command: number, body: string[] | WatchProbe): Buffer =>
-      writer.start(0).begin().u8(command).text(JSON.stringify(body)).end().take();
-    if (!this.#reportsChanges) return encoded(proxyCommand.probe, due.ask);
     // A dropped tenant and its successor may share a name.
     if (this.#left.size > 0) for (const tenant of this.#listeners.values()) this.#left.delete(tenant);
     const forget = [...this.#left];
     this.#left.clear();
-    return encoded(proxyCommand.watch, {
+    const probe: WatchProbe = {
       ...due,
       forget,
       wantsChanges,
       stalledMsMax: settings.probeTimeoutMs,
       ...(logins.length > 0 && { logins: logins.map(({ check }) => check) }),
-    });
+    };
+    return writer.start(0).begin().u8(proxyCommand.watch).text(JSON.stringify(probe)).end().take();
   }
 
   /** The reports are by tenant name. Throws OBS_SQL_MALFORMED_PACKET. */
-  #decode(asked: readonly string[]): Response {
+  #decode(): Response {
     const body = Buffer.concat(this.#response);
-    if (this.#reportsChanges) {
-      const { reports, statuses } = decodeJson(watchResponseSchema, body, 'probe response');
-      return { reports: new Map(reports), statuses };
-    }
-    const reports = decodeJson(reportsSchema, body, 'probe response');
-    return {
-      reports: new Map(asked.map((tenant, index) => [tenant, reports[index] ?? 'dead'])),
-      statuses: [],
-    };
+    const { reports, statuses } = decodeJson(watchResponseSchema, body, 'probe response');
+    return { reports: new Map(reports), statuses };
   }
 
   #failed(failure: 'dead' | 'hung', why: string): void {

@@ -319,7 +319,7 @@ export class TenantWatch {
     this.#decide();
   }
 
-  /** Undefined unless the member last reported that it leads a primary, in release 0.7.0 or later. */
+  /** Undefined unless the member last reported that it leads a primary. */
   historyOf({ key, copy }: Member): History | undefined {
     const report = this.#reports.get(key);
     if (report?.primary !== true || report.intactSince === undefined) return undefined;

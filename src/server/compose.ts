@@ -14,7 +14,6 @@ import { addressText } from '../base/address.ts';
 import { must } from '../base/assert.ts';
 import type { DefaultsLevel } from '../base/defaults-level.ts';
 import type { MonoMs } from '../base/scalars.ts';
-import { serverWithout } from '../cluster/topology.ts';
 import { twoPrimariesOf } from '../ops/config-server/proxy-list.ts';
 import { audited } from '../ops/events/audit.ts';
 import { HttpApi, type HttpApiBackend } from '../ops/http-api.ts';
@@ -513,7 +512,6 @@ async function listenForSql(
     operations,
     operationsFor,
     services,
-    hasOlderServer: () => serverWithout(parts.control.node.topology, 'collationFunctions') !== undefined,
     limits: frontEndLimitsOf(config),
     budget,
     observer: instruments,

@@ -47,7 +47,6 @@ export interface MysqlFrontEndOptions extends ServicePorts {
   readonly random: Random;
   readonly budget?: ResourceBudget | undefined;
   readonly observer?: SqlObserver;
-  readonly hasOlderServer?: () => boolean;
   /** No proxy can log in without this key. */
   readonly proxyKey?: string;
   readonly proxyTokens?: ProxyTokens;
@@ -69,7 +68,6 @@ export class MysqlFrontEnd implements ConnectionHost {
   readonly random: Random;
   readonly logger: Logger;
   readonly observer: SqlObserver | undefined;
-  readonly hasOlderServer: (() => boolean) | undefined;
   readonly continuity: boolean;
   /** Changed as a whole when the certificate is renewed; a login keeps what it began with. */
   login: LoginOptions;
@@ -98,7 +96,6 @@ export class MysqlFrontEnd implements ConnectionHost {
     this.random = options.random;
     this.logger = options.logger;
     this.observer = options.observer;
-    this.hasOlderServer = options.hasOlderServer;
     this.continuity = options.continuity ?? false;
     this.#budget = options.budget;
     this.#address = options.address;

@@ -2,7 +2,6 @@
  * Answers a proxy's probes from what the server has in memory. A tenant that a probe names is in demand. One
  * that is merely watched is not touched, so its database can close.
  */
-import { z } from 'zod';
 import { isObError, isSurvivable, ObError } from '../base/errors.ts';
 import { watchedTenantsMax } from '../mysql/limits.ts';
 import type { PacketChannel } from '../mysql/packet-channel.ts';
@@ -18,8 +17,6 @@ import {
 import { decodeJson, type EarlyCheck, type ProxyClaim } from '../mysql/proxy-login.ts';
 import type { TenantDirectory, TenantInterest } from './directory.ts';
 import { leaderOf, type ProxyConnection } from './proxy-connection.ts';
-
-const namesSchema = z.array(z.string());
 
 type Reporter = (name: string, interest: TenantInterest) => ReplicaReport;
 
@@ -62,15 +59,11 @@ export async function serveProbes(
   };
   const watched = new WatchedTenants(reportOf);
   const responseTo = (payload: Buffer): unknown => {
-    const json = payload.subarray(1);
-    if (payload[0] === proxyCommand.watch) {
-      const probe = decodeJson(watchProbeSchema, json, 'probe');
-      const reports = watched.serve(probe);
-      return probe.logins === undefined ? reports : { reports, statuses: probe.logins.map(statusOf) };
-    }
-    if (payload[0] === proxyCommand.probe)
-      return decodeJson(namesSchema, json, 'probe').map(name => reportOf(name, 'use'));
-    throw new ObError('OBS_SQL_UNKNOWN_COMMAND', { command: payload[0] ?? 'none' });
+    if (payload[0] !== proxyCommand.watch)
+      throw new ObError('OBS_SQL_UNKNOWN_COMMAND', { command: payload[0] ?? 'none' });
+    const probe = decodeJson(watchProbeSchema, payload.subarray(1), 'probe');
+    const reports = watched.serve(probe);
+    return probe.logins === undefined ? reports : { reports, statuses: probe.logins.map(statusOf) };
   };
   await proxy.send(Buffer.from(watchOffer));
   for (let packet = await channel.next(); packet !== undefined; packet = await channel.next())

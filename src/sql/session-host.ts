@@ -15,8 +15,6 @@ export interface SessionHost {
   readonly clock: Clock;
   readonly random: Random;
   readonly observer?: SqlObserver | undefined;
-  /** Whether a server of the cluster runs a release that lacks the functions of collations. */
-  readonly hasOlderServer?: (() => boolean) | undefined;
   sessions(): readonly SessionRow[];
   /** Undefined if there is no such connection that this tenant may end. */
   connection(connectionId: number, tenant: string): KillableConnection | undefined;

@@ -8,7 +8,6 @@
  */
 import { must, unreachable } from '../base/assert.ts';
 import type { Cell, Column } from '../base/cell.ts';
-import { withoutWeights } from '../base/collations.ts';
 import { isObError, ObError, reviveError } from '../base/errors.ts';
 import { backquoted } from '../base/sqlite-script.ts';
 import { status } from '../mysql/wire-constants.ts';
@@ -596,7 +595,7 @@ export class Session {
     this.#state.hasBegun = true;
     return {
       plannedFor,
-      sql: plan.class === 'ddl' ? this.#storable(plan.sql) : plan.sql,
+      sql: plan.sql,
       parameters: bindTyped(plan, parameters, keepsReal),
       requestId: applyClause(plan, parameters, this.#state, this.#host.clock),
       rowsMax: this.#host.limits.resultRowsMax,
@@ -614,15 +613,6 @@ export class Session {
           mayVary(plan.sql)),
       hidesRowid: plan.ids === undefined,
     };
-  }
-
-  /** The next leader may run 0.2.0, which cannot write to a table whose index calls a function it lacks. */
-  #storable(sql: string): string {
-    if (this.#host.hasOlderServer?.() !== true || !/^(CREATE|ALTER) /.test(sql)) return sql;
-    const older = withoutWeights(sql);
-    if (older !== sql && this.warningCount === 0)
-      this.#state.addWarnings([new ObError('OBS_SQL_COLLATION_ASCII')]);
-    return older;
   }
 
   #executed(plan: EnginePlan, result: StatementResult, parameters: readonly Cell[]): StatementAnswer {
@@ -716,7 +706,7 @@ export class Session {
       const encoding = await engine.execute({ sql: 'PRAGMA encoding', parameters: [], rowsMax });
       const isUtf16 = encoding.kind === 'rows' && encoding.rows[0]?.[0] !== 'UTF-8';
       await plan.apply(async (text, parameters = []) => {
-        const sql = this.#storable(isUtf16 ? withUtf8Conversions(text) : text);
+        const sql = isUtf16 ? withUtf8Conversions(text) : text;
         const result = await engine.execute({ sql, parameters, rowsMax, timeoutMs });
         return result.kind === 'rows' ? result : { kind: 'rows', columns: [], rows: [] };
       });

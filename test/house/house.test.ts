@@ -70,15 +70,12 @@ test('error codes are defined once', () => {
   expect(defined.length).toBe(Object.keys(catalogue).length);
 });
 
-/** Released codes stay in the catalogue, because servers of that release still report them. */
-const retiredCodes = ['OBS_SQL_COLUMN_POSITION'];
-
 test('each error code is raised somewhere', () => {
   const text = sources
     .filter(path => !path.startsWith('src/base/catalogue'))
     .map(readSource)
     .join('\n');
-  expect(Object.keys(catalogue).filter(code => !text.includes(`'${code}'`))).toEqual(retiredCodes);
+  expect(Object.keys(catalogue).filter(code => !text.includes(`'${code}'`))).toEqual([]);
 });
 
 test('the lockfile keeps npm ci from running node-gyp, which needs Python and make', () => {

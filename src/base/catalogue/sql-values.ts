@@ -89,12 +89,6 @@ export const sqlValueErrors = {
     hint: 'Narrow the subquery, add LIMIT 1, or compare with IN.',
     mysql: { number: 1242, sqlState: '21000' },
   },
-  OBS_SQL_COLLATION_ASCII: {
-    message:
-      'A server of the cluster runs an older release, so this collation ignores the case of ASCII letters only',
-    hint: 'Upgrade every server, then run ALTER TABLE … CONVERT TO CHARACTER SET utf8mb4 COLLATE with this collation.',
-    mysql: { number: 1235, sqlState: '42000' },
-  },
   OBS_SQL_NO_FULL_TEXT_KEY: {
     message: "Can't find FULLTEXT index matching the column list",
     hint: 'Name exactly the columns of one FULLTEXT key in MATCH, or add such a key.',

@@ -422,11 +422,6 @@ export const sqlErrors = {
     hint: 'Rewrite the statement without it. Queries and DML may also use SQLite syntax.',
     mysql: { number: 1235, sqlState: '42000' },
   },
-  OBS_SQL_COLUMN_POSITION: {
-    message: "Column '{column}' can only be added as the last column",
-    hint: 'Only version 0.1.0 reports this. Upgrade the server, or omit FIRST and AFTER.',
-    mysql: { number: 1235, sqlState: '42000' },
-  },
   OBS_SQL_NOT_SUPPORTED_YET: {
     message: "This version of obstandby doesn't yet support {what}",
     hint: 'Omit it. Nothing was changed.',

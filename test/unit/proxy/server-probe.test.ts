@@ -2,7 +2,6 @@
 import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
 import { expect, onTestFinished, test } from 'vitest';
-import { watchOffer } from '../../../src/mysql/proxy-frames.ts';
 import { nodeClock } from '../../../src/platform/clock.ts';
 import { lagAfterReadMs, probedUnopenedMax, probeGapMsPerTenant } from '../../../src/proxy/limits.ts';
 import { relayTo } from '../../support/client-rig.ts';
@@ -80,7 +79,7 @@ test('a server that stays down is probed less often the more tenants wait for it
 });
 
 /** A session that has been idle for a while, at a primary `a` with a standby `b`. */
-async function idleSession(hidesOffer = false) {
+async function idleSession() {
   const [a, b] = await Promise.all([startServer('a'), startServer('b')]);
   onTestFinished(async () => void (await Promise.all([a.stop(), b.stop()])));
   Object.assign(b.report, { primary: false, writable: false });
@@ -88,12 +87,9 @@ async function idleSession(hidesOffer = false) {
   const [probes, responses]: string[][] = [[], []];
   relay.alter = (bytes, direction) => {
     const text = Buffer.from(bytes).toString('latin1');
-    const json =
-      direction === 'to server' ? /[\xf2\xf3]([[{].*[\]}])$/.exec(text)?.[1] : /\[[[{\]].*$/.exec(text)?.[0];
+    const json = direction === 'to server' ? /\xf3(\{.*\})$/.exec(text)?.[1] : /\[[[{\]].*$/.exec(text)?.[0];
     if (json !== undefined) (direction === 'to server' ? probes : responses).push(json);
-    return hidesOffer && text.endsWith(watchOffer)
-      ? Buffer.from(text.replace(/watch$/, 'other'), 'latin1')
-      : bytes;
+    return bytes;
   };
   const tenants = { acme: 'acme' };
   const table = tableOf(
@@ -140,14 +136,6 @@ test('a new connection to a server watches the idle tenants again', async () => 
   const { b, client, relay, moreProbes } = await idleSession();
   relay.cut();
   await moreProbes();
-  promote(b);
-  await moreProbes();
-  expect(await serverOf(client)).toBe('b');
-});
-
-test('a server that does not offer to watch is asked for every tenant with the old command', async () => {
-  const { b, client, moreProbes } = await idleSession(true);
-  expect(await moreProbes()).toBe('["acme"]');
   promote(b);
   await moreProbes();
   expect(await serverOf(client)).toBe('b');

@@ -6,8 +6,7 @@ import { expect, test } from 'vitest';
 import { weightTables } from '../../../src/builtins/values/weight-tables.ts';
 import { useSqlClient } from '../../support/sql-client.ts';
 
-let hasOlderServer = false;
-const { rows, firsts, failure } = useSqlClient({ hasOlderServer: () => hasOlderServer });
+const { rows, firsts, failure } = useSqlClient();
 
 test('the weights that indexes store never change', () => {
   expect(createHash('sha256').update(JSON.stringify(weightTables)).digest('hex')).toBe(
@@ -60,15 +59,12 @@ test('keys keep their collation through schema changes, and their hidden indexes
   expect(await failure('ALTER TABLE t ADD UNIQUE (c)')).toMatch(/^1062 /);
 });
 
-test('beside an older server a table is stored as that release does, and stays so until it is converted', async () => {
-  hasOlderServer = true;
-  await rows('CREATE TABLE t (n INT, v VARCHAR(9) UNIQUE) COLLATE utf8mb4_general_ci').finally(
-    () => (hasOlderServer = false),
-  );
-  expect(String(await rows('SHOW WARNINGS'))).toContain('ASCII letters only');
-  expect(
-    await firsts("SELECT name FROM sqlite_schema WHERE sql LIKE '%obs_mysql%' OR sql LIKE '%weights%'"),
-  ).toEqual([]);
+test('a stored _ci column without weights ignores only the case of ASCII letters, until it is converted', async () => {
+  await rows("SET ob_sql_dialect = 'sqlite'");
+  await rows(`CREATE TABLE "t" (/*mysql {"collation":"utf8mb4_general_ci"}*/ "n" /*mysql {"type":"int"}*/ INT,
+    "v" /*mysql {"type":"varchar(9)","collation":"utf8mb4_general_ci"}*/ VARCHAR(9) COLLATE NOCASE)`);
+  await rows('CREATE UNIQUE INDEX "t$v" ON "t" ("v")');
+  await rows("SET ob_sql_dialect = 'mysql'");
   await rows("INSERT INTO t VALUES (1, 'é'), (2, 'E'); ALTER TABLE t MODIFY n BIGINT");
   expect(await firsts("SELECT n FROM t WHERE v = 'e'")).toEqual([2]);
   expect(await failure('ALTER TABLE t CONVERT TO CHARACTER SET utf8mb4 COLLATE utf8mb4_general_ci')).toMatch(
