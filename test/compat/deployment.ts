@@ -3,7 +3,7 @@
  * the tests.
  */
 import { execFile } from 'node:child_process';
-import { mkdirSync, readdirSync, readFileSync } from 'node:fs';
+import { appendFileSync, mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import Database from 'better-sqlite3';
@@ -34,6 +34,9 @@ export const hasColdDebts = (release: string): boolean => hasColdTenants(release
 /** The releases that have levels of defaults, archive ids and stamps, and settings in exports. */
 export const hasLevels = (release: string): boolean => hasColdDebts(release) && release !== '0.5.0';
 
+/** The releases that store the outcomes of a proxy's writes, and standbys' reports in the archive. */
+export const hasOutcomes = (release: string): boolean => hasLevels(release) && release !== '0.6.0';
+
 /** The label of the last row that `outage.tar.gz` has in the log of `notes`. */
 export const lastLabel = 'the last write before the kill';
 
@@ -41,7 +44,7 @@ export const password = 'fixture-password';
 export const clusterServers = ['cluster-1', 'cluster-2', 'cluster-3'];
 export const allServers = ['single', ...clusterServers];
 export const groupMembers = ['orders', 'payments'];
-const allProcesses = [...allServers, 'remote', 'observer', 'bucket'];
+const allProcesses = [...allServers, 'remote', 'observer', 'bucket', 'proxy'];
 
 const firstPort = 19_400;
 const listeners = ['sql', 'peer', 'http', 'cluster'] as const;
@@ -102,13 +105,31 @@ export class Deployment {
     await started.start(command);
   }
 
+  /** Starts a proxy for the server, and runs one statement through it as `user@tenant`. */
+  async queryThroughProxy(name: string, user: string, sql: string): Promise<void> {
+    const [port, httpPort] = [portOf('proxy', 'sql'), portOf('proxy', 'http')];
+    const flags = ['--site', `${name}.yaml`, '--port', String(port), '--http-port', String(httpPort)];
+    await this.#run(['proxy', 'init', ...flags]);
+    const path = join(this.directory, 'proxy.yaml');
+    appendFileSync(path, 'workers: 1\ndrainMs: 0\n');
+    await this.start('proxy', 'proxy run');
+    const connection = await until(() => createConnection({ host: '127.0.0.1', port, user, password }));
+    await connection.query(sql).finally(() => connection.destroy());
+    await this.kill(['proxy']);
+    rmSync(path);
+  }
+
   async kill(names = [...this.#processes.keys()]): Promise<void> {
     await Promise.all(names.map(async name => this.#processes.get(name)?.kill()));
   }
 
   /** Runs the checkout's command against a server, and rejects unless it exits with 0. */
-  async command(name: string, ...words: string[]): Promise<void> {
-    await promisify(execFile)(process.execPath, [this.#program, ...words, '--config', `${name}.yaml`], {
+  command(name: string, ...words: string[]): Promise<void> {
+    return this.#run([...words, '--config', `${name}.yaml`]);
+  }
+
+  async #run(words: string[]): Promise<void> {
+    await promisify(execFile)(process.execPath, [this.#program, ...words], {
       cwd: this.directory,
       env: { ...process.env, OBSTANDBY_PASSWORD: password },
     });
@@ -165,9 +186,10 @@ export class Deployment {
     };
   }
 
-  /** The rows of a table of the sys tenant, read from the running server's file. */
-  sysRows(name: string, table: string): unknown[] {
-    const database = new Database(join(this.directory, name, 'tenants/1/db/tenant.db'), { readonly: true });
+  /** The rows of a hidden table, by default of the sys tenant, read from the running server's file. */
+  hiddenRows(name: string, table: string, tenantId = 1): unknown[] {
+    const path = join(this.directory, name, `tenants/${tenantId}/db/tenant.db`);
+    const database = new Database(path, { readonly: true });
     try {
       return database.prepare(`SELECT * FROM ${table}`).all();
     } finally {

@@ -7,9 +7,11 @@ import { execFileSync } from 'node:child_process';
 import { globSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import Database from 'better-sqlite3';
 import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { newestDefaults } from '../../src/base/defaults-level.ts';
 import { ApiClient } from '../../src/client/api-client.ts';
+import { resolveOutcome } from '../../src/tenant/stored-outcomes.ts';
 import { inShards } from '../support/shards.ts';
 import {
   allServers,
@@ -23,6 +25,7 @@ import {
   hasLevels,
   hasObserver,
   hasOperations,
+  hasOutcomes,
   lastLabel,
   releases,
   reserveFixedPorts,
@@ -202,10 +205,10 @@ describe.each(selected.filter(hasObserver))('release %s', release => {
     await expect
       .poll(() => remote.call('group-list', {}))
       .toMatchObject([{ name: 'shop', role: 'PRIMARY', certificate: expected.certificate }]);
-    expect(sites.sysRows('remote', '__obs_waiver')).toMatchObject(expected.waivers);
+    expect(sites.hiddenRows('remote', '__obs_waiver')).toMatchObject(expected.waivers);
     // These markers keep earlier releases from leading sys.
     const markers = expect.arrayContaining([{ version: 1_000 }, { version: 1_001 }]);
-    expect([expected.versions, sites.sysRows('remote', '__obs_version')]).toEqual([markers, markers]);
+    expect([expected.versions, sites.hiddenRows('remote', '__obs_version')]).toEqual([markers, markers]);
 
     await sites.start('single');
     for (const name of groupMembers) {
@@ -257,7 +260,7 @@ describe.each(selected.filter(hasColdDebts))('release %s', release => {
     const [single, remote] = [sites.api('single'), sites.api('remote')];
     // No client wakes `stock`, so only its stored debts can.
     const debts = () =>
-      sites.sysRows('single', '__obs_cold').filter(({ record }) => record?.includes('"owes"'));
+      sites.hiddenRows('single', '__obs_cold').filter(({ record }) => record?.includes('"owes"'));
     await until(async () => debts().length === 0);
     expected.rows.orders.push(await append(sites, ['single'], 'orders', 9000));
     for (const name of Object.keys(expected.rows)) {
@@ -340,6 +343,45 @@ describe.each(selected.filter(hasLevels))('release %s', release => {
     expect(await query('SELECT 1 / 2 > 0')).toEqual([[1]]);
     expect(await sites.api('single').call('tenant-limit', { name: 'orders' })).toMatchObject({
       bytes: 2 ** 30,
+    });
+  });
+});
+
+describe.each(selected.filter(hasOutcomes))('release %s', release => {
+  test("a standby's report is read from the archive, and the standby goes on following", async () => {
+    const { sites, expected } = await openWithBucket(release, 'reports');
+    await sites.start('single');
+    const [{ site, id }] = expected.standbys;
+    await expect
+      .poll(() => sites.api('single').call('site-status', {}))
+      .toMatchObject({ archiveStandbys: [{ site, id }] });
+    const row = await append(sites, ['single'], 'orders', 1000);
+    await sites.start('remote');
+    await expectRows(sites, ['single', 'remote'], 'orders', [...expected.rows, row]);
+  });
+
+  test("the stored outcome of a proxy's write is resolved, and later writes store theirs", async () => {
+    const { sites, expected } = await openWithBucket(release, 'reports');
+    await sites.start('single');
+    await sites.queryThroughProxy('single', 'root@orders', 'DELETE FROM items WHERE id = 50');
+    const { tenantId } = await sites.api('single').call('tenant-show', { name: 'orders' });
+    const outcomes = sites.hiddenRows('single', '__obs_outcome', tenantId);
+    const [stored] = expected.outcomes;
+    expect(outcomes.some(({ sequence }) => sequence > stored.sequence)).toBe(true);
+
+    // Only the proxy that sent the write could ask a server, so the stored row is resolved in a copy.
+    const copy = new Database(':memory:');
+    onTestFinished(() => void copy.close());
+    copy.exec('CREATE TABLE __obs_outcome (slot, sequence, used_ms, results)');
+    copy.prepare('INSERT INTO __obs_outcome VALUES (@slot, @sequence, @used_ms, @results)').run(stored);
+    const execute = async ({ sql, parameters }) => {
+      const statement = copy.prepare(sql);
+      if (statement.reader) return { kind: 'rows', rows: statement.raw().all(parameters) };
+      return { kind: 'done', ...statement.run(parameters) };
+    };
+    expect(await resolveOutcome({ execute }, stored, Date.now())).toMatchObject({
+      outcome: 'committed',
+      results: [{ kind: 'done', changes: 2 }],
     });
   });
 });

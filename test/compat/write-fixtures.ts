@@ -35,6 +35,9 @@
  * From 0.6.0 on, `level.tar.gz` has two paired sites at the release's level of defaults, and their bucket
  * with its id and stamps. Each has promised the other to use that archive. `orders.db` is an export that
  * carries a dialect and a size limit.
+ *
+ * From 0.7.0 on, `reports.tar.gz` has two sites that share only their bucket, where `remote` has reported its
+ * standby. `orders` has the stored outcome of a write that came through a proxy.
  */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
@@ -56,6 +59,7 @@ import {
   hasLevels,
   hasObserver,
   hasOperations,
+  hasOutcomes,
   lastLabel,
   password,
   portOf,
@@ -101,8 +105,9 @@ try {
       log: { blockBytes: 262_144, quiesceAfterMs: 1 },
       tenant: { collation: 'utf8mb4_0900_ai_ci', coolAfterMs: 10_000 },
     });
-  if (hasLevels(release))
-    await record('level', ['single', 'remote'], writeLevel, { defaults: release.replace(/\.\d+$/, '') });
+  const level = { defaults: release.replace(/\.\d+$/, '') };
+  if (hasLevels(release)) await record('level', ['single', 'remote'], writeLevel, level);
+  if (hasOutcomes(release)) await record('reports', ['single', 'remote'], writeReports, level);
   writeFileSync(join(output, 'surface.txt'), `${(await surfaceOf(checkout)).join('\n')}\n`);
   cpSync(output, target, { recursive: true });
 } finally {
@@ -254,8 +259,8 @@ async function writePair(sites: Deployment): Promise<object> {
     certificate,
     settings,
     tokens: await remote.call('tenant-token-list', { tenant: 'orders' }),
-    versions: sites.sysRows('remote', '__obs_version'),
-    waivers: sites.sysRows('remote', '__obs_waiver'),
+    versions: sites.hiddenRows('remote', '__obs_version'),
+    waivers: sites.hiddenRows('remote', '__obs_waiver'),
     observer: await sites.observerStatus(),
   };
 }
@@ -280,7 +285,7 @@ async function writeCold(sites: Deployment): Promise<object> {
     await single.call('tenant-drop', { name: 'gone', force: true });
     await remote.call('standby-follow', await single.call('standby-credential', { site: 'remote' }));
     const stored = (table: string, column: string) =>
-      sites.sysRows('remote', table).flatMap(row => JSON.parse(row[column]) ?? []);
+      sites.hiddenRows('remote', table).flatMap(row => JSON.parse(row[column]) ?? []);
     await until(async () =>
       assert.equal(stored('__obs_cold', 'record').filter(({ isPending }) => !isPending).length, 3),
     );
@@ -353,7 +358,7 @@ async function writeOutage(sites: Deployment): Promise<object> {
   rows['stock'] = await settledRows(sites, ['single'], 'stock', 100);
   const { tenantId } = await show('stock');
   await until(async () => {
-    const records = sites.sysRows('single', '__obs_cold').map(({ record }) => JSON.parse(record));
+    const records = sites.hiddenRows('single', '__obs_cold').map(({ record }) => JSON.parse(record));
     const { owes, isPending } = records.find(record => record?.id === tenantId) ?? {};
     assert(owes?.standby && owes.archive && !isPending);
   });
@@ -401,6 +406,35 @@ async function writeLevel(sites: Deployment): Promise<object> {
         `the bucket lacks ${part}`,
       );
     return { rows, defaults, objects: Object.fromEntries(objects) };
+  } finally {
+    await bucket.close();
+  }
+}
+
+async function writeReports(sites: Deployment): Promise<object> {
+  const [single, remote] = [sites.api('single'), sites.api('remote')];
+  const name = 'orders';
+  const bucket = await serveBucket();
+  try {
+    await single.call('archive-default', { dest: bucketLocation });
+    await createTenant(sites, ['single'], name);
+    await until(async () => assert((await single.call('tenant-show', { name })).archive?.lastBackupTime));
+    await remote.call('standby-follow', { archive: bucketLocation });
+    const insert = "INSERT INTO items (id, label) VALUES (50, 'proxied'), (51, 'proxied')";
+    await sites.queryThroughProxy('single', `root@${name}`, insert);
+    await change(sites, ['single'], name, 100);
+    const rows = await settledRows(sites, ['single', 'remote'], name, 100);
+    const { tenantId } = await single.call('tenant-show', { name });
+    const outcomes = sites.hiddenRows('single', '__obs_outcome', tenantId);
+    assert.equal(outcomes.length, 1);
+    const standbys = await until(async () => {
+      const { archiveStandbys } = await single.call('site-status', {});
+      assert.equal(archiveStandbys?.length, 1);
+      return archiveStandbys;
+    });
+    await sites.kill();
+    const objects = [...bucket.objects].map(([key, bytes]) => [key, Buffer.from(bytes).toString('base64')]);
+    return { rows, outcomes, standbys, objects: Object.fromEntries(objects) };
   } finally {
     await bucket.close();
   }
