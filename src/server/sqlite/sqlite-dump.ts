@@ -4,8 +4,8 @@
  */
 import { createReadStream } from 'node:fs';
 import { DatabaseSync } from 'node:sqlite';
-import { isObError } from '../../base/errors.ts';
-import { firstToken } from '../../base/sqlite-script.ts';
+import { isObError, ObError } from '../../base/errors.ts';
+import { firstToken, sqliteTokens, tokenName } from '../../base/sqlite-script.ts';
 import { decodeScript } from '../../sql/scripts/script-decoder.ts';
 import { ScriptReader } from '../../sql/scripts/script-reader.ts';
 
@@ -23,14 +23,29 @@ export function requoteStrings(path: string): void {
     CREATE TABLE __obs_requote (a); ALTER TABLE __obs_requote RENAME a TO b; DROP TABLE __obs_requote; COMMIT`);
 }
 
+/** The words that may come before the table of a statement. */
+const beforeTable =
+  /^(create|drop|table|if|not|exists|insert|replace|or|ignore|into|update|delete|from|main|\.)$/;
+
 /**
  * A dump or a schema names SQLite's own tables of counters and statistics, although SQLite creates each only
  * when it is needed, and some only in other builds. The sqlite3 shell goes on after these errors too.
  */
-const isAboutOwnTable = (verb: string, { message }: Error): boolean =>
-  verb === 'create'
-    ? /^object name reserved for internal use: sqlite_(sequence|stat[1-4])$/.test(message)
-    : /^(insert|delete)$/.test(verb) && /^no such table: sqlite_(sequence|stat[1-4])$/.test(message);
+function isAboutOwnTable(sql: string, message: string): boolean {
+  const table = sqliteTokens(sql)
+    .map(token => tokenName(sql, token))
+    .find(name => !beforeTable.test(name));
+  return (
+    /^sqlite_(sequence|stat[1-4])$/.test(table ?? '') &&
+    /^(object name reserved for internal use: |no such table: (main\.)?sqlite_|table \w+ may not be dropped)/.test(
+      message,
+    )
+  );
+}
+
+/** A dump that meant to replace the counters has added a second row for each. SQLite reads only the first. */
+const keepHighestCounters = `DELETE FROM sqlite_sequence WHERE rowid NOT IN
+  (SELECT id FROM (SELECT rowid AS id, max(CAST(seq AS INTEGER)) FROM sqlite_sequence GROUP BY name))`;
 
 /** Loads a script into a new database, one statement at a time. An error says what is wrong with it. */
 export async function loadDump(source: string, path: string): Promise<void> {
@@ -43,13 +58,19 @@ export async function loadDump(source: string, path: string): Promise<void> {
     const verb = firstToken(sql) ?? '';
     count += 1;
     lastVerb = verb;
+    if (verb === '.')
+      throw new ObError('OBS_ADOPT_SOURCE', {
+        path: source,
+        why: `statement ${count} is a command of the sqlite3 shell, and not SQL`,
+        nextStep: 'No tenant was created. Run the script with sqlite3, and adopt the database that it makes.',
+      });
     try {
       if (verb === 'attach' || verb === 'vacuum') throw new Error(`${verb.toUpperCase()} is not allowed`);
       database.exec(sql);
     } catch (error) {
-      if ((error as Error).message === 'no such table: sqlite_sequence') earlyCounters.push(sql);
-      if (isAboutOwnTable(verb, error as Error)) return;
-      throw new Error(`statement ${count}: ${(error as Error).message}`, { cause: error });
+      const { message } = error as Error;
+      if (!isAboutOwnTable(sql, message)) throw new Error(`statement ${count}: ${message}`, { cause: error });
+      if (verb !== 'drop' && /^no such table: .*sqlite_sequence$/.test(message)) earlyCounters.push(sql);
     }
   };
   try {
@@ -60,7 +81,7 @@ export async function loadDump(source: string, path: string): Promise<void> {
       throw new Error('it ends with ROLLBACK, as the dump of a damaged database does');
     if (count === 0) throw new Error('it has no SQL statement');
     if (database.prepare("SELECT 1 FROM sqlite_schema WHERE name = 'sqlite_sequence'").get() !== undefined)
-      for (const sql of earlyCounters) database.exec(sql);
+      for (const sql of [...earlyCounters, keepHighestCounters]) database.exec(sql);
   } finally {
     database.close();
   }
