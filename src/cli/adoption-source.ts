@@ -11,6 +11,7 @@ import { open } from 'node:fs/promises';
 import { pipeline } from 'node:stream/promises';
 import { createGunzip } from 'node:zlib';
 import { messageOf, ObError } from '../base/errors.ts';
+import { headerOf, isInWalMode } from '../server/sqlite/sqlite-source.ts';
 
 /** Returns `source` itself, or `spare` after writing the content there. Throws OBS_ADOPT_SOURCE. */
 export async function plainSource(source: string, spare: string): Promise<string> {
@@ -43,6 +44,11 @@ export async function plainSource(source: string, spare: string): Promise<string
   }
   if (plain === spare && statSync(spare).size === 0)
     throw refusal('it is empty', 'Check the command that wrote it.');
+  if (plain === spare && isInWalMode(headerOf(spare)))
+    throw refusal(
+      'it is a database in WAL mode, whose last commits may be in a -wal file that a pipe or a gzip file lacks',
+      'Give the path of the unpacked database, with its -wal file beside it if it has one. Or pipe the output of sqlite3 FILE .dump.',
+    );
   return plain;
 }
 

@@ -38,6 +38,8 @@ export function headerOf(path: string): Buffer | null {
   }
 }
 
+export const isInWalMode = (header: Buffer | null): boolean => header?.[18] === 2;
+
 /** The copy may have its own `-wal` file. Throws OBS_ADOPT_HOT_JOURNAL, and SQLite and system errors. */
 export async function copySource(given: string, path: string): Promise<void> {
   const source = realpathSync(given);
@@ -45,7 +47,7 @@ export async function copySource(given: string, path: string): Promise<void> {
   const pageBytes = header?.readUInt16BE(16) === 1 ? 65_536 : header?.readUInt16BE(16);
   if (pageBytes !== undefined && statSync(source).size % pageBytes > 0)
     throw new Error('the file is truncated');
-  if (header?.[18] !== 2 || existsSync(`${source}-journal`)) return backUp(source, path);
+  if (!isInWalMode(header) || existsSync(`${source}-journal`)) return backUp(source, path);
 
   // Even a read-only connection creates the side files of a database in WAL mode, so files that do not change
   // are copied directly.
