@@ -22,7 +22,6 @@ export type NotComparedReason =
   | 'behind'
   /** The source of a standby that has no network connection to it. */
   | 'archive-only'
-  | 'old-version'
   | 'not-privileged'
   | 'other-epoch'
   | 'no-other-copy'

@@ -127,11 +127,7 @@ export async function adopt(
       report('upload', sent === size, `${sent} of ${size} bytes`);
     }
     report('create the tenant', false, '');
-    await api.call('tenant-adopt', { ...tenant, upload, origin }, progress).catch((error: unknown) => {
-      // Release 0.2.0 refuses the origin.
-      if (!isObError(error, 'OBS_API_ARGUMENTS')) throw error;
-      return api.call('tenant-adopt', { ...tenant, upload }, progress);
-    });
+    await api.call('tenant-adopt', { ...tenant, upload, origin }, progress);
     return warnings;
   });
 }

@@ -90,10 +90,6 @@ export async function askForSignUp(request: Omit<ConfigServerRequest, 'path'>): 
     throw new ObError('OBS_API_UNREACHABLE', { url: "the template's site", why, nextStep }, error);
   }
   if (!('error' in last)) return last.value;
-  // The peer port of a release before 0.6.0 serves only routes.
-  if (last.error.code === 'OBS_API_FORBIDDEN')
-    last.error.details['nextStep'] =
-      "Upgrade the template's site, or sign up at the HTTP port of its servers.";
   throw reviveError(last.error);
 }
 

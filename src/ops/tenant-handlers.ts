@@ -476,13 +476,7 @@ export class TenantHandlers implements LocalOperations {
     const names = this.#host.siteNames.all();
     const about = (site: string): string => `the standby of ${name} at site ${names[site] ?? site}`;
     for (const poll of protection.polls) {
-      const { standby, request } = poll;
-      if (request.hasGroups !== true) {
-        // The standby's site may have been upgraded since it sent this poll. Answering the poll makes the
-        // standby send a new one, which the next check sees.
-        poll.answer();
-        return `${about(standby.site)} runs a release without groups`;
-      }
+      const { standby } = poll;
       if (standby.tenant !== name) return `${about(standby.site)} has another name, ${standby.tenant}`;
       if (joined !== null && !protection.isUpToDate(poll))
         return `${about(standby.site)} has not stored ${joined}`;

@@ -1,20 +1,15 @@
 /**
- * Finds the rule of `sql/whole-doubles.ts` for tenants that have not stored one. At a site that never ran
- * release 0.3.0, it also stores the rule in each open primary, so that the rule reaches standbys and
- * archives.
+ * Finds the rule of `sql/whole-doubles.ts` for tenants that have not stored one. At a site that binds
+ * integers, it also stores the rule in each open primary, so that the rule reaches standbys and archives.
  */
 import { isSurvivable } from '../base/errors.ts';
-import { serverWithout, type Topology } from '../cluster/topology.ts';
+import type { Topology } from '../cluster/topology.ts';
 import type { UserTenant } from '../replica/user-tenant.ts';
 import { writeInternally } from '../sql/internal-session.ts';
 import { initializeWholeDoubles, readWholeDoubles, type WholeDoubles } from '../sql/whole-doubles.ts';
 
-/** In a rolling upgrade, a root service of 0.2.0 cannot report the site's history, but its version does. */
-export const inheritedRule = ({ bindsIntegers, root, servers }: Topology): WholeDoubles =>
-  bindsIntegers === true ||
-  serverWithout({ servers: servers.filter(({ nodeId }) => nodeId === root) }, 'bindingHistory')
-    ? 'integer'
-    : 'real';
+export const inheritedRule = ({ bindsIntegers }: Topology): WholeDoubles =>
+  bindsIntegers === true ? 'integer' : 'real';
 
 export class BindingRecorder {
   readonly #recorded = new WeakSet<UserTenant>();

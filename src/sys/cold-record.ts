@@ -120,7 +120,7 @@ export interface ColdContact {
   /** The uptime periods of this site and of the other at that time, under their stored names. */
   readonly run: number;
   readonly peerRun: number;
-  /** All its servers mark a wake in the archive and know `ColdDebts`. Releases before 0.5.0 do neither. */
+  /** All its servers mark a wake in the archive and know `ColdDebts`. A stored contact may lack it. */
   readonly marksWakes?: boolean;
 }
 

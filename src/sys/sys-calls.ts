@@ -34,17 +34,9 @@ const calls = {
   insertRole: repeatable((store, ...of: Of<'insertRole'>) => store.insertRole(...of)),
   role: repeatable((store, ...of: Of<'role'>) => store.role(...of)),
   roleSummaries: repeatable((store, ...of: Of<'roleSummaries'>) => store.roleSummaries(...of)),
-  unitState: repeatable(
-    async (store, id: TenantId, honoursLease?: true, hasGroups?: true, leads?: boolean) => {
-      const state = await store.startState(id, leads);
-      const cause =
-        (state.needsLease === true && honoursLease !== true && 'automatic failover is enabled') ||
-        (state.isMember === true && hasGroups !== true && 'it belongs to a group') ||
-        (state.isCold === true && leads === undefined && 'it is cold');
-      if (cause === false) return state;
-      const why = `${cause}, and the release of this server cannot lead a tenant safely`;
-      throw new ObError('OBS_CLUSTER_NO_LEADER', { what: `tenant ${id}`, why });
-    },
+  // Until 0.9: the previous release sends and needs the two flags before `leads`.
+  unitState: repeatable((store, id: TenantId, _honoursLease: true, _hasGroups: true, leads: boolean) =>
+    store.startState(id, leads),
   ),
   // A repeat of a successful call is refused, with the row that the first call stored.
   compareAndSet: repeatable((store, ...[id, ...of]: OfRole<'compareAndSet'>) =>

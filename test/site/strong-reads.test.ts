@@ -106,23 +106,6 @@ test('every replica of a delayed standby answers strong reads from the delayed s
   for (const node of there.running) expect(await tables(node)).toEqual([['t']]);
 });
 
-test('a follower gets its read index from a leader of the last release', async () => {
-  const { there, writer } = await startPair();
-  const leader = await there.led();
-  const follower = must(there.followersOf(leader)[0], 'a follower');
-  const { links } = must(follower.host.cluster, 'a cluster');
-  const request = links.request.bind(links);
-  vi.spyOn(links, 'request').mockImplementation(async (to, op, body, options) => {
-    const { end, isActive } = there.node(to).userTenant.log.state();
-    if (op === 'replica.look') return { replicaId: 1, endLsn: end.lsn, isImpaired: false, leads: isActive };
-    const { keptFrom, delayMs, serves } = (await request(to, op, body, options)) as Record<string, unknown>;
-    return { keptFrom, delayMs, serves };
-  });
-  await run(writer, 'UPDATE t SET n = 2');
-  await expect.poll(() => read(leader)).toBe(2);
-  expect(await read(follower)).toBe(2);
-});
-
 test('with its standby down, a primary stays open through leader changes, and names the cause after a full restart', async () => {
   const here = await start({ site: 'here' });
   const first = await here.writable();

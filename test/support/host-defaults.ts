@@ -41,12 +41,12 @@ export const ungrantedLease = (clock: Clock, onFatal: (error: unknown) => void):
       ),
   });
 
-/** As while a release that stores no ids leads the sys tenant. */
+/** Treats every use of an archive as a one-off, so that neither the site nor the archive stores an id. */
 export function withoutArchiveIds(clock: Clock): ArchiveIds {
-  const refuse = () =>
-    Promise.reject(new ObError('OBS_NODE_BAD_REQUEST', { what: 'malformed sys store call' }));
-  const store = { archiveId: refuse, offerArchiveId: refuse, archiveUsers: refuse };
-  return new ArchiveIds({ store, clock, random: nodeRandom, logger: silentLogger });
+  const store = { archiveId: async () => undefined, offerArchiveId: async () => {} };
+  const ids = new ArchiveIds({ store, clock, random: nodeRandom, logger: silentLogger });
+  const open = ids.open.bind(ids);
+  return Object.assign(ids, { open: (location, access, opener) => open(location, access, opener, true) });
 }
 
 /** As for a site whose stores have never failed a test. */

@@ -41,7 +41,7 @@ export interface Advice {
   readonly text: string;
 }
 
-/** Servers before release 0.6.0 send no code. Their wording can no longer change, so it stands in for one. */
+/** The status that a cold replica has stored may have no code. Its wording then stands in for one. */
 type ReportedAdvice = Pick<TenantInfo, 'nextStep' | 'nextStepCode'>;
 
 /** Whether the reported condition ends without an operator. */

@@ -8,20 +8,11 @@ import type { TenantInfo } from '../../api/tenant-types.ts';
 import { isObError, ObError, reviveError } from '../../base/errors.ts';
 import type { ApiClient } from '../../client/api-client.ts';
 import { dialectDifference } from '../../sql/scripts/dialect-difference.ts';
-import { hasLoneCarriageReturn } from '../../sql/scripts/script-reader.ts';
 import { awakeTenant } from '../awake-tenant.ts';
 import type { ManyTenants } from './batch.ts';
 
 export const isRestoredCopy = (tenant: TenantInfo): boolean =>
   tenant.role !== 'PRIMARY' && whyNotFollowing(tenant) !== null;
-
-/** Release 0.4.0 has only `tenant-sql`, in which a carriage return never ends a comment. */
-export function sendScript(api: ApiClient, name: string, request: ScriptRequest): Promise<ScriptOutcome> {
-  const { sql, migration, action, dialect } = request;
-  return action === 'run' && dialect === undefined && !hasLoneCarriageReturn(sql)
-    ? api.call('tenant-sql', { name, sql, migration })
-    : api.call('tenant-script', { name, ...request });
-}
 
 /** What is already known of a tenant's result. Undefined means that it may run the script. */
 export type Survey = (tenant: string) => ScriptOutcome | ObError | undefined;
@@ -42,11 +33,11 @@ export async function surveyTenants(
     async tenant => {
       const { name } = tenant;
       if (isRestoredCopy(await awakeTenant(api, name, tenant))) return { state: 'skipped', detail: '' };
-      const found = await migrationsOf(api, name);
+      const found = await api.call('tenant-migrations', { name });
       tenantOfDialect.set(found.dialect, name);
-      // A tenant that has the name runs nothing, and compares the texts by the rule of its own release.
+      // A tenant that has the name runs nothing, and compares the texts.
       if (found.migrations.some(each => each === migration))
-        known.set(name, await sendScript(api, name, request));
+        known.set(name, await api.call('tenant-script', { name, ...request }));
       return { state: 'done', detail: '' };
     },
     { parallel, now: () => performance.now() },
@@ -58,18 +49,4 @@ export async function surveyTenants(
       : [...known.values()].find(each => isObError(each, 'OBS_MIGRATION_CHANGED'));
   const copies = new Set(outcomes.filter(({ state }) => state === 'skipped').map(({ tenant }) => tenant));
   return tenant => (copies.has(tenant) ? undefined : (known.get(tenant) ?? refusal));
-}
-
-/** A server of release 0.4.0 refuses the operation, whether it gets it directly or forwarded. */
-async function migrationsOf(
-  api: ApiClient,
-  name: string,
-): Promise<{ readonly dialect: string; readonly migrations: readonly string[] }> {
-  try {
-    return await api.call('tenant-migrations', { name });
-  } catch (error) {
-    if (!isObError(error, 'OBS_API_NO_SUCH_VERB') && !isObError(error, 'OBS_NODE_BAD_REQUEST')) throw error;
-    const { results } = await api.call('tenant-sql', { name, sql: 'SELECT @@ob_sql_dialect' });
-    return { dialect: String(results[0]?.rows[0]?.[0]), migrations: [] };
-  }
 }

@@ -6,7 +6,7 @@ import type { CommandContext } from '../command.ts';
 import { usageError } from '../exit-codes.ts';
 import { type Output, verbatimTable } from '../output.ts';
 import { wholeScript } from '../script-input.ts';
-import { isRestoredCopy, sendScript, surveyTenants } from './script-survey.ts';
+import { isRestoredCopy, surveyTenants } from './script-survey.ts';
 
 export interface ScriptOptions {
   readonly execute?: string;
@@ -49,7 +49,8 @@ export async function runOnTenants(
     const maySkip = selection.kind === 'many' && isRestoredCopy(tenant);
     if (maySkip && migration !== null) return skippedCopy;
     try {
-      const { wasApplied, changes, results } = known ?? (await sendScript(api, tenant.name, request));
+      const { wasApplied, changes, results } =
+        known ?? (await api.call('tenant-script', { name: tenant.name, ...request }));
       hasChangedRows ||= action === 'run' && changes > 0;
       if (wasApplied) return { state: 'skipped', detail: `${migration} was already applied` };
       if (action === 'mark') return { state: 'done', detail: `${migration} is marked as applied` };

@@ -5,7 +5,6 @@ import {
   autoFailoverThresholdMs,
   isAutoFailoverReady,
 } from '../../api/site/auto-failover-types.ts';
-import { isObError, ObError } from '../../base/errors.ts';
 import { autoFailoverText, othersMeanings } from '../text/auto-failover-text.ts';
 import type { CliCommand } from '../cli-command.ts';
 import { type CommonOptions, withTarget } from '../command.ts';
@@ -85,7 +84,7 @@ export function addAutoFailover(program: CliCommand): void {
         secret: await secretOf(options),
         planOnly,
       };
-      const info = await api.call('auto-failover-enable', request).catch(explainOldRelease);
+      const info = await api.call('auto-failover-enable', request);
       output.result(
         { ok: true, planOnly, ...withReadiness(info) },
         autoFailoverText(info, planOnly ? 'plan' : 'enabled'),
@@ -101,7 +100,7 @@ export function addAutoFailover(program: CliCommand): void {
     .description('Disable automatic failover at both sites')
     .examples('auto-failover disable --config site-a.yaml')
     .runOnServer(async ({ api, output }, { force = false, plan: planOnly = false }: DisableOptions) => {
-      const result = await api.call('auto-failover-disable', { force, planOnly }).catch(explainOldRelease);
+      const result = await api.call('auto-failover-disable', { force, planOnly });
       output.result({ ok: true, planOnly, ...result }, disableText(result, { force, planOnly }));
       return planOnly || !result.wasEnabled || result.isPeerDone ? exitCodes.done : exitCodes.incomplete;
     });
@@ -159,18 +158,5 @@ async function secretOf({ observer, secretFile }: EnableOptions): Promise<string
   if (/^.{1,256}$/.test(secret)) return secret;
   throw usageError(
     "specify a copy of observer.secret, from the observer's data directory, with --secret-file or $OBSTANDBY_OBSERVER_SECRET",
-  );
-}
-
-function explainOldRelease(error: unknown): never {
-  if (!isObError(error, 'OBS_API_NO_SUCH_VERB')) throw error;
-  throw new ObError(
-    'OBS_FAILOVER_REFUSED',
-    {
-      what: 'manage automatic failover',
-      why: 'the server runs a release without it',
-      next: 'upgrade every server of both sites to 0.3.0 or later',
-    },
-    error,
   );
 }

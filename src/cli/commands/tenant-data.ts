@@ -1,6 +1,5 @@
 /** `obstandby tenant rewind|limit`: the commands on the content of a tenant's database. */
 import type { RewindOutcome } from '../../api/data-operations.ts';
-import { isObError } from '../../base/errors.ts';
 import { momentText } from '../../base/moment.ts';
 import { bytesText } from '../../base/quantities.ts';
 import { parseSize } from '../../base/size.ts';
@@ -57,17 +56,8 @@ async function rewind(
   if (untilScn === undefined) throw usageError('specify --until-time or --until-scn');
   if (options.once && options.again) throw usageError('specify --once or --again, not both');
   const once = options.once ?? (isOneOfMany && !options.again);
-  const outcome = await api
-    .call('tenant-rewind', { name, untilScn, once }, output.progress)
-    .catch((error: unknown) => {
-      // Release 0.4.0 refuses the field.
-      if (!isObError(error, 'OBS_API_ARGUMENTS') || options.once) throw error;
-      return api.call('tenant-rewind', { name, untilScn });
-    });
-  const { undoScn, wasRewound = false } = outcome;
-  const warnings = [...outcome.warnings];
-  if (once && outcome.wasRewound === undefined)
-    warnings.push('its server runs an earlier release, so repeating this command would rewind it again');
+  const outcome = await api.call('tenant-rewind', { name, untilScn, once }, output.progress);
+  const { undoScn, wasRewound = false, warnings } = outcome;
   const [{ untilTime, text }, undoTime] = [untilReport(untilScn), momentText(undoScn)];
   output.result(
     { ok: true, tenant: name, untilScn, untilTime, undoScn, undoTime, wasRewound, warnings },

@@ -98,9 +98,7 @@ async function dropOne(
   if (info && !force && !isConfirmed) {
     const why = lastCopy((await awakeTenant(api, name, info).catch(nullOnObError)) ?? info);
     if (why !== null) await confirmDrop(name, why);
-    // A server of an earlier release has no such list, and would refuse `withStandbys`.
-    isConfirmed =
-      why !== null && (await api.call('tenant-list-dropped', { name }).catch(nullOnObError)) !== null;
+    isConfirmed = why !== null;
   }
   if (force && info?.protection?.isAwaited === true)
     note(

@@ -159,7 +159,7 @@ function revokeTenantToken(
 
 /** The primaries have already revoked the token, so a failure here leaves the command incomplete. */
 async function revokeInCopies(
-  { api, output }: CommandContext,
+  { api }: CommandContext,
   tenant: string | null,
   name: string,
 ): Promise<CopiesRevocation> {
@@ -167,10 +167,7 @@ async function revokeInCopies(
     return await api.call('tenant-token-revoke-copies', { tenant, name });
   } catch (error) {
     if (!isObError(error)) throw error;
-    if (error.code !== 'OBS_API_NO_SUCH_VERB')
-      return { dropped: [], unconfirmedCopies: [`standbys and dropped tenants (${error.message})`] };
-    output.note('Warning: a server before release 0.5.0 checks neither standbys nor dropped tenants.');
-    return { dropped: [], unconfirmedCopies: [] };
+    return { dropped: [], unconfirmedCopies: [`standbys and dropped tenants (${error.message})`] };
   }
 }
 

@@ -68,7 +68,6 @@ const retrySteps: Readonly<Record<NotComparedReason, ((copy: CopyResult) => stri
     `Verify again when ${nameOf(copy)} has caught up. obstandby status there shows its lag, recovery target and apply delay.`,
   'archive-only': ({ tenant }) =>
     `To compare a standby with its source, add a network source: obstandby standby source ${tenant} --from HOST:PORT --user root@${tenant} --password-file FILE --location URI`,
-  'old-version': copy => `Upgrade ${nameOf(copy)} and verify again.`,
   'not-privileged': copy =>
     `To include ${nameOf(copy)}, the standby must log in to its source as a user with SUPER. Set the user and its current password with obstandby standby source.`,
   'other-epoch': copy => `Follow the next step of obstandby status at ${copy.siteName}, then verify again.`,

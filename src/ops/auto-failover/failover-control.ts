@@ -14,7 +14,7 @@ import {
   type Takeover,
 } from '../../api/site/auto-failover-types.ts';
 import { parseAddress } from '../../base/address.ts';
-import { isObError, ObError } from '../../base/errors.ts';
+import { ObError } from '../../base/errors.ts';
 import { SerialQueue } from '../../base/serial-queue.ts';
 import { FailureLog } from '../../platform/failure-log.ts';
 import { type FailoverPlan, planFailover } from '../../role/observer/eligibility.ts';
@@ -198,12 +198,7 @@ export class FailoverControl implements AutoFailoverOperations {
     await this.#check(routes);
     const there = parseBody(
       checked,
-      await peer
-        .ask({ kind: 'check', from: own, others, observer }, peerCommandMs)
-        .catch((error: unknown) => {
-          if (!isObError(error, 'OBS_PEER_BAD_REQUEST')) throw error;
-          throw cannotEnable('the other site runs a release without it', 'upgrade all its servers');
-        }),
+      await peer.ask({ kind: 'check', from: own, others, observer }, peerCommandMs),
     );
     const enrolment = enrolmentSchema.parse({ ...request, id: random.uuid(), sites: [own, there.site] });
     const takeovers = [await this.#preview(there.site, others), there.takeover].flatMap(each => each ?? []);

@@ -140,16 +140,11 @@ function siteDifferences(
   const add = (problem: string, nextStep: string): void =>
     void findings.push({ subject: site, problem, nextStep });
   const { entries } = store;
-  const [keys, keepMs] = [configDifferences(theirs.config, own.config), ownKeepMs(own)];
+  const keys = configDifferences(theirs.config, own.config);
   if (keys !== '')
     add(
       `its configuration differs in ${keys}`,
       'Unless that is intended, give both sites the same values and restart their servers.',
-    );
-  if (theirs.config === undefined && keepMs && store.copies.some(({ isPrimary }) => isPrimary))
-    add(
-      'it runs an earlier release, which applies its own retention window after a role change',
-      `Upgrade it. Until then, make sure that its jobs.retentionMs is at least ${durationText(keepMs)}.`,
     );
   const taken = entries.filter(({ isHeld, previous }) => isHeld === true && previous?.origin === site);
   if (taken.length === 0 || taken.some(({ inherits }) => inherits)) return findings;

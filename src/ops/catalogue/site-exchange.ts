@@ -73,11 +73,8 @@ export class SiteExchange {
 
   /** Reports failing exchanges, except with the `unlisted` sites, which the reconciler already reports. */
   findings(unlisted: ReadonlySet<string>): SiteFinding[] {
-    // A site before release 0.4.0 has no catalogue, and refuses every request about it.
-    const isNews = (site: string, { code }: ObError): boolean =>
-      this.pairings.some(each => each.site === site) &&
-      !unlisted.has(site) &&
-      code !== 'OBS_PEER_BAD_REQUEST';
+    const isNews = (site: string): boolean =>
+      this.pairings.some(each => each.site === site) && !unlisted.has(site);
     return stuckFindings(this.#calls, isNews);
   }
 

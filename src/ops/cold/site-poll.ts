@@ -37,7 +37,6 @@ const pageSchema = z.object({
 export const sitePollPageOf = (
   { entries, gone, cursor, head }: ColdPage,
   site: string,
-  marksWakes: boolean,
 ): z.output<typeof pageSchema> => ({
   entries: entries
     .filter(({ peer }) => peer === site)
@@ -51,7 +50,8 @@ export const sitePollPageOf = (
     })),
   gone: [...gone, ...entries.filter(({ peer }) => peer !== site).map(({ id }) => id)],
   cursor,
-  head: head && { run: head.run, scn: head.scn, marksWakes },
+  // Until 0.9: without `marksWakes`, a site of the previous release cools no tenant during an outage.
+  head: head && { run: head.run, scn: head.scn, marksWakes: true },
 });
 
 type Verdict = 'keep' | 'confirm' | 'release' | 'wake' | 'doubt' | 'trust';

@@ -5,7 +5,7 @@
  */
 import type { ServerEventInfo } from '../../api/cluster/cluster-types.ts';
 import type { ClusterEvent, EventFilter, EventModule } from '../../api/cluster/event-types.ts';
-import { isFatal, isObError } from '../../base/errors.ts';
+import { isFatal } from '../../base/errors.ts';
 import { sysTenantId } from '../../base/scalars.ts';
 import type { Topology } from '../../cluster/topology.ts';
 import { type Timer, within } from '../../platform/clock.ts';
@@ -99,13 +99,7 @@ export class EventLog {
   /** Adds the newest recorded events to the root service's degrades and upgrades, oldest first. */
   async withRecorded(degrades: readonly ServerEventInfo[]): Promise<ServerEventInfo[]> {
     const filter = { module: null, tenant: null, limit: recordedServerEventsMax };
-    const recorded = await readPages(query => this.#options.store.history(query), filter).catch(
-      (error: unknown) => {
-        // A server of an earlier release leads the root service.
-        if (isObError(error, 'OBS_NODE_BAD_REQUEST')) return [];
-        throw error;
-      },
-    );
+    const recorded = await readPages(query => this.#options.store.history(query), filter);
     return byTime([...degrades, ...recorded]);
   }
 

@@ -142,18 +142,6 @@ const jobs: Readonly<Record<JobKind, Job>> = {
   },
 };
 
-/**
- * Release 0.1.0 refuses the operations of these jobs as bad requests. For other jobs, that error is a failure
- * caused by an oversized result.
- */
-const newerKinds: ReadonlySet<JobKind> = new Set([
-  'verify',
-  'restore-test',
-  'drill',
-  'reinstate',
-  'expire-cells',
-]);
-
 /** Rejects only for a broken invariant: any other error fails the run, not the server. */
 export async function executeJob(operations: JobOperations, assignment: Assignment): Promise<RunReport> {
   try {
@@ -171,8 +159,6 @@ export async function executeJob(operations: JobOperations, assignment: Assignme
   } catch (thrown) {
     if (thrown instanceof AssertionError) throw thrown;
     const error = isObError(thrown) ? thrown : new ObError('OBS_BUG', { what: String(thrown) });
-    if (error.code === 'OBS_NODE_BAD_REQUEST' && newerKinds.has(assignment.kind))
-      return skipped("the tenant's leader runs an earlier release");
     return failed(error, isTransient(error));
   }
 }

@@ -98,7 +98,6 @@ interface PolicyKeeperOptions {
 
 export class PolicyKeeper {
   #failures: readonly SiteFinding[] = [];
-  #outdated: readonly SiteFinding[] = [];
   readonly #options: PolicyKeeperOptions;
   readonly #coldChanges: BackgroundWork;
   /**
@@ -116,7 +115,7 @@ export class PolicyKeeper {
   }
 
   get findings(): readonly SiteFinding[] {
-    return [...this.#outdated, ...this.#failures, ...stuckFindings(this.#coldChanges)];
+    return [...this.#failures, ...stuckFindings(this.#coldChanges)];
   }
 
   async set({ site, ...order }: PolicyRequest): Promise<PolicyOutcome> {
@@ -160,16 +159,7 @@ export class PolicyKeeper {
   /** Resolves once the changes are planned. They run in the background; the next call retries failed ones. */
   async apply(observation: Observation): Promise<void> {
     const { store, operations, ports, clock, onFatal } = this.#options;
-    const { state, local, remote } = observation;
-    this.#outdated = state.pairings
-      .filter(
-        ({ site, id, protection }) => protection && strengthOf(protection) > 0 && !id && remote.has(site),
-      )
-      .map(({ site }) => ({
-        subject: site,
-        problem: 'the protection policy is not in force, because that site runs an earlier release',
-        nextStep: 'Upgrade its servers, or set the mode of each tenant.',
-      }));
+    const { state, local } = observation;
     const pass = ++this.#pass;
     const hasWork =
       state.pairings.some(each => each.protection) || local.some(each => each.protection?.pending);

@@ -60,10 +60,8 @@ export interface CoolerOptions {
   readonly registry: TenantRegistry;
   readonly view: ColdView;
   readonly policy: CoolingPolicy;
-  /** The tenant's voters, or null if its placement or a server's release keeps it warm. */
+  /** The tenant's voters, or null if its placement keeps it warm. */
   readonly votersOf: (id: TenantId) => readonly NodeId[] | null;
-  /** Whether all servers of this site know `ColdDebts`. */
-  readonly mayOwe: () => boolean;
   readonly propose: (intent: ColdIntent) => Promise<ColdEntry | null>;
   readonly settle: (entry: ColdEntry, outcome: 'confirm' | 'release') => Promise<unknown>;
   readonly askReplica: (node: NodeId, request: ReplicaRequest) => Promise<unknown>;
@@ -221,9 +219,9 @@ export class Cooler {
     { role, pull, archive: { dest, fault } }: TenantLeader,
     peer: string | null,
   ): ColdDebts | undefined {
-    const { host, view, mayOwe } = this.#options;
+    const { host, view } = this.#options;
     const { head } = view;
-    if (head === null || !mayOwe()) return undefined;
+    if (head === null) return undefined;
     const { row } = role.view();
     const archive =
       dest?.enabled === true
@@ -282,12 +280,12 @@ export class Cooler {
       return 'its primary could become cold, but tenant.coolAfterMs is 0 at this site';
     if (head === null) return 'the root service does not respond';
     if (peer !== null && !owes?.standby && !isHeard(head, peer, host.clock.wall()))
-      return 'the site of its other copy is not paired, does not respond, or runs a release before 0.4.0';
+      return 'the site of its other copy is not paired, or does not respond';
     const { members, learners, degraded, arbiter } = tenant.log.state().config;
     if (learners.length + degraded.length > 0 || arbiter !== null)
       return 'it has an arbiter, or a read-only or columnstore replica';
     if (votersOf(tenant.record.id)?.toSorted().join() !== members.toSorted().join())
-      return 'its replicas are being moved, or a server runs a release before 0.4.0';
+      return 'its replicas are being moved';
     return this.#isUndisturbed(attempt)
       ? null
       : 'its database has not closed (tenant.closeAfterMs), or is at work';

@@ -35,7 +35,7 @@ export function debtsOf(
   const isPeerAway = contact !== undefined && now - contact.time > awayAfterMs * 1_000;
   // A root service that reaches the archive would wake the tenant again at once.
   const isArchiveAway = archive?.isUnavailable === true && head.archives[archive.key]?.problem !== null;
-  // A standby of an earlier release would cool too, and take the archive for complete.
+  // A standby that has not shown that it knows debts might cool too, and take the archive for complete.
   const isUnderstood = peer === null || isPeerAway || contact?.marksWakes === true;
   // Without a shared archive, only the tenant's own notices can stop an old primary that still runs.
   const isClaimSeen = archive !== null && archive.isShared && !archive.isUnavailable;

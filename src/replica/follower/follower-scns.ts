@@ -14,12 +14,12 @@ import type { ClusterPorts, ReplicaHost } from '../host.ts';
 import { closedScnRefreshMs, followerScnsMax, followerScnsWaitMs } from '../limits.ts';
 import type { TenantRegistry } from '../lifecycle/tenant-registry.ts';
 
-/** Name of the request between nodes. Release 0.1.0 rejects it, and has keep-alive entries. */
+/** Name of the request between nodes. */
 export const closedEndsOp = 'replica.closed-ends';
 
 const id = z.int().min(1).transform(tenantId);
 const whole = z.int().min(0);
-/** Without `tenants` the response has all, as that of release 0.2.0 always does. */
+/** Without `tenants` the response has all. */
 const request = z.object({ tenants: z.array(id).optional() });
 const closedEnds = z.array(z.tuple([id, whole.transform(lsn), whole.transform(scn)]));
 
@@ -56,7 +56,7 @@ export class ClosedEndRequests {
   readonly #links: Links;
   readonly #clock: Pick<Clock, 'now'>;
   readonly #requests = new Map<NodeId, (tenant: TenantId) => Promise<ClosedEnds>>();
-  /** The last response of each server. One of release 0.2.0 answers for tenants that ask later, too. */
+  /** The last response of each server. A tenant that asks again soon gets the same. */
   readonly #last = new Map<NodeId, { readonly ends: ClosedEnds; readonly until: number }>();
 
   constructor(links: Links, clock: Pick<Clock, 'now'>) {

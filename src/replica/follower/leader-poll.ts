@@ -41,7 +41,6 @@ export const guideOp = 'replica.guide';
 const request = z.object({
   tenantId: z.int().min(1).transform(tenantId),
   incarnation: z.string(),
-  /** Earlier releases ignore this field. */
   want: z.literal('last-served').optional(),
 });
 const reply = z.object({
@@ -70,11 +69,11 @@ export interface Guidance {
   readonly applyBound?: ApplyBound | undefined;
   /** The tenant accepts writes at the leader. */
   readonly serves: boolean;
-  /** See `Leadership.owes`. A leader of an earlier release omits it. */
+  /** See `Leadership.owes`. */
   readonly owes?: boolean | undefined;
-  /** The committed end of the log. Null outside the lease; absent if the leader runs an earlier release. */
+  /** The committed end of the log. Null outside the lease. */
   readonly readIndex?: Lsn | null | undefined;
-  /** The committed end with its closed SCN. A leader of an earlier release omits it. */
+  /** The committed end with its closed SCN. */
   readonly closed?: ClosedEnd | undefined;
 }
 

@@ -3,13 +3,10 @@
  * after the read began. No replica has shown log beyond it. Concurrent reads share requests, and at most one
  * request is in flight.
  */
-import { z } from 'zod';
 import { isSurvivable } from '../../base/errors.ts';
-import { type Lsn, lsn, type NodeId } from '../../base/scalars.ts';
+import type { Lsn } from '../../base/scalars.ts';
 import { askLeader, type LeaderPollOptions } from './leader-poll.ts';
 import { memberRequestMs } from '../limits.ts';
-
-const replicaLook = z.object({ endLsn: z.int().min(0).transform(lsn), leads: z.boolean() });
 
 type ReadIndexOptions = Pick<LeaderPollOptions, 'host' | 'links' | 'tenant' | 'onTold'> & {
   readonly log: Pick<LeaderPollOptions['log'], 'state'>;
@@ -44,21 +41,10 @@ export class ReadIndex {
       if (told === null) return null;
       // The response has the current apply delay, which decides how much of that log is shown.
       onTold(told.guidance, told.asked);
-      const { readIndex } = told.guidance;
-      return readIndex === undefined ? await this.#look(leader) : readIndex;
+      return told.guidance.readIndex ?? null;
     } catch (error) {
       if (!isSurvivable(error)) throw error;
       return null;
     }
-  }
-
-  /** An earlier release sends no read index, but reports the same two values to the root service. */
-  async #look(leader: NodeId): Promise<Lsn | null> {
-    const { links, tenant } = this.#options;
-    const body = { tenantId: tenant.id };
-    const look = replicaLook.safeParse(
-      await links.request(leader, 'replica.look', body, { timeoutMs: memberRequestMs }),
-    );
-    return look.success && look.data.leads ? look.data.endLsn : null;
   }
 }

@@ -238,15 +238,9 @@ export class SiteArchives implements KnownArchives {
     });
   }
 
-  async #promises(): Promise<readonly ArchivePromises[]> {
+  #promises(): Promise<readonly ArchivePromises[]> {
     const { host, term } = this.#options;
-    try {
-      return await term.race(host.store.archivePromises());
-    } catch (error) {
-      // A site makes no promise while one of its servers runs a release that lacks this call.
-      if (isObError(error, 'OBS_NODE_BAD_REQUEST')) return [];
-      throw error;
-    }
+    return term.race(host.store.archivePromises());
   }
 
   /** The archive that this site has promised to the tenant's primary. A restored copy replaces no primary. */

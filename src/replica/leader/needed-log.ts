@@ -16,7 +16,7 @@ import type { TenantLeaderOptions } from './leader-services.ts';
 import { archiveBefore } from './next-step.ts';
 import type { TenantLeader } from './tenant-leader.ts';
 
-/** A standby's request to its source. Releases before 0.5.0 refuse it, so their standbys keep their log. */
+/** A standby's request to its source. */
 export const neededLogOp = 'needed-log';
 
 /** `sites` are those that `from` accounts for. */
@@ -31,10 +31,6 @@ type Positions = readonly (readonly [site: string, from: number])[];
 
 const everything: Need = { from: lsn(0), sites: [] };
 
-/** An earlier release takes the request for a role request, which is unknown or not permitted. */
-const isRefusal = (error: unknown): boolean =>
-  isObError(error, 'OBS_ROLE_REQUEST_INVALID') || isObError(error, 'OBS_PEER_NOT_PRIVILEGED');
-
 export class NeededLog {
   readonly #leader: TenantLeader;
   readonly #options: TenantLeaderOptions;
@@ -45,8 +41,6 @@ export class NeededLog {
   /** The connection and the sites of the last announcement. */
   #announced = '';
   #isAsking = false;
-  /** The connection on which the source has refused the request. */
-  #refusedOn: number | null = null;
 
   constructor(leader: TenantLeader, options: TenantLeaderOptions) {
     this.#leader = leader;
@@ -86,7 +80,7 @@ export class NeededLog {
   announce(): void {
     const { host, record } = this.#options;
     const { connection, serial } = this.#leader.pull.session;
-    if (connection === null || serial === this.#refusedOn) return;
+    if (connection === null) return;
     const downstream = this.#downstream();
     const announced = [serial, ...downstream.map(([site]) => site)].join();
     if (downstream.length === 0 || announced === this.#announced) return;
@@ -167,16 +161,12 @@ export class NeededLog {
     // Its log came from an archive.
     if (source !== null && source.service === null)
       return { from: this.#options.replica.log.state().end.lsn, sites: [] };
-    if (session.serial === this.#refusedOn) return everything;
     // Standbys that follow each other would otherwise pass the request round for ever.
     if (session.connection === null || this.#isAsking) return everything;
     this.#isAsking = true;
     try {
       const reply = await session.connection.control(neededLogOp, { downstream: this.#downstream() });
       return needSchema.safeParse(reply).data ?? everything;
-    } catch (error) {
-      if (isRefusal(error)) this.#refusedOn = session.serial;
-      throw error;
     } finally {
       this.#isAsking = false;
     }

@@ -10,7 +10,7 @@
  * A dormant replica must never vote, acknowledge log, or be reported as missing.
  */
 import { pipelined } from '../../archive/store/pipeline.ts';
-import { isObError, isSurvivable, ObError } from '../../base/errors.ts';
+import { isSurvivable, ObError } from '../../base/errors.ts';
 import { type NodeId, type TenantId, tenantId } from '../../base/scalars.ts';
 import type { Demand } from '../../base/urgency.ts';
 import { decodePalfMessage } from '../../codec/palf-message-codec.ts';
@@ -297,9 +297,6 @@ export class DormantReplicas {
         }
       } catch (error) {
         if (!isSurvivable(error)) throw error;
-        // The sys tenant's leader runs an earlier release. It has opened all its replicas, and their messages
-        // will open the local ones.
-        if (isObError(error, 'OBS_NODE_BAD_REQUEST')) break;
         await sleep(clock, leadRetryMs);
       }
     }

@@ -15,7 +15,7 @@ import {
 } from '../../archive/identity/set-up.ts';
 import { otherArchive } from '../../archive/identity/id-object.ts';
 import type { StoreAccess } from '../../archive/store/location.ts';
-import { isObError, isSurvivable } from '../../base/errors.ts';
+import { isSurvivable } from '../../base/errors.ts';
 import { placeOf } from '../../base/location.ts';
 import type { Clock } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/logger.ts';
@@ -60,13 +60,13 @@ export class ArchiveIds {
     // A past state of a bucket may be older than its id, and cannot be written.
     const row = /[?&]as_of=/.test(location) ? null : await this.#row(place);
     const expected = this.#expecting(location, row?.id);
-    const isKept = row !== undefined && access !== 'read' && !isOneOff;
+    const isKept = access !== 'read' && !isOneOff;
     const users = isKept && row === null ? await sys.archiveUsers(place) : null;
     // Only `begin` creates what an empty mount point lacks.
     const store = await open(access === 'begin' && users?.hasTenants === true ? 'write' : access, expected);
     try {
       if (users !== null) expected.value = await this.#meet(store, place, access, users);
-      else if (row === null || row === undefined) expected.value = await readableId(store);
+      else if (row === null) expected.value = await readableId(store);
       else if (isKept && access === 'begin' && row.origin !== 'own')
         await sys.offerArchiveId({ ...row, origin: 'own' });
       return store;
@@ -160,16 +160,15 @@ export class ArchiveIds {
     return new ExpectedId(id, this.#options.clock, () => this.known(location));
   }
 
-  /** Null if the site knows no id. Undefined while a release that stores none leads the sys tenant. */
-  async #row(place: string): Promise<StoredArchiveId | null | undefined> {
+  /** Null if the site knows no id. */
+  async #row(place: string): Promise<StoredArchiveId | null> {
     try {
       const row = (await this.#options.store.archiveId(place)) ?? null;
       if (row !== null) this.#last.set(place, row);
       return row;
     } catch (error) {
       const last = this.#last.get(place);
-      if (isObError(error, 'OBS_NODE_BAD_REQUEST') || (last !== undefined && isSurvivable(error)))
-        return last;
+      if (last !== undefined && isSurvivable(error)) return last;
       throw error;
     }
   }

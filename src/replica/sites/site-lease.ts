@@ -5,7 +5,7 @@
  */
 import { z } from 'zod';
 import { coalesced } from '../../base/coalesced.ts';
-import { isObError, isSurvivable } from '../../base/errors.ts';
+import { isSurvivable } from '../../base/errors.ts';
 import type { MonoMs } from '../../base/scalars.ts';
 import { type Clock, sleep } from '../../platform/clock.ts';
 import { standbyWaitSlackMs, waiversPerRenewalMax } from '../../role/limits.ts';
@@ -141,14 +141,8 @@ export class SiteLease {
   }
 
   async revoke(request: RevokeRequest): Promise<PeerLease | null> {
-    try {
-      return parseBody(revokeReply, await this.#options.askRoot(siteLeaseOps.revoke, request, waiverCallMs))
-        .lease;
-    } catch (error) {
-      // An earlier release's root service cannot revoke for a manual failover, and gives no assurance either.
-      if (isObError(error, 'OBS_NODE_BAD_REQUEST')) return null;
-      throw error;
-    }
+    const reply = await this.#options.askRoot(siteLeaseOps.revoke, request, waiverCallMs);
+    return parseBody(revokeReply, reply).lease;
   }
 
   /** Refuses the replies that wait. Later ones pass for as long as the lease lasts. */

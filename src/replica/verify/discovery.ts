@@ -30,7 +30,6 @@ const reasons: Readonly<Partial<Record<ObError['code'], NotComparedReason>>> = {
   OBS_PEER_NOT_PRIVILEGED: 'not-privileged',
   OBS_PEER_ACCESS_DENIED: 'not-privileged',
   // How a site without `verify` rejects the request.
-  OBS_ROLE_REQUEST_INVALID: 'old-version',
   OBS_NODE_UNREACHABLE: 'unreachable',
   OBS_NODE_TIMEOUT: 'unreachable',
   OBS_NODE_LOST: 'unreachable',
@@ -41,11 +40,7 @@ const reasons: Readonly<Partial<Record<ObError['code'], NotComparedReason>>> = {
 };
 
 export function exclusionOf({ code, message }: ObError): Exclusion {
-  // How a server without `verify` rejects the request. Its wording depends on the release.
-  const isUnknownToServer =
-    code === 'OBS_NODE_BAD_REQUEST' && /is not known here|unknown operation/.test(message);
-  const reason = isUnknownToServer ? 'old-version' : (reasons[code] ?? 'failed');
-  return { reason, detail: reason === 'old-version' ? 'its release has no verify' : `${code}: ${message}` };
+  return { reason: reasons[code] ?? 'failed', detail: `${code}: ${message}` };
 }
 
 interface Site {

@@ -47,7 +47,7 @@ export interface ArchivePromises {
     readonly stamp: number;
     readonly isWithdrawn: boolean;
   } | null;
-  /** This site's last look in the archive of `request`. Absent in a row that release 0.6.0 has stored. */
+  /** This site's last look in the archive of `request`. A stored row may lack it. */
   readonly look?: StampLook | null;
   /** The sites have the same archive id, but have not shown that it is one store. */
   readonly isCopySuspected?: true;
@@ -57,7 +57,7 @@ const id = z.string().max(128);
 
 /**
  * A site's request, and the token of the other site's request if it has made that promise. `findsStamp` is
- * null until the site has looked, and absent from release 0.6.0, which never looks.
+ * null until the site has looked, and absent while its stored row has no `look`.
  */
 export const promiseMessage = z
   .object({
@@ -96,7 +96,7 @@ export interface PromiseInput {
   readonly own: VerifiedArchive | null;
   /** False while a third site follows this one: the primary can ask that site only through this one. */
   readonly canPromise: boolean;
-  /** The other site's latest message. Undefined from a server of a release before 0.6.0. */
+  /** The other site's latest message. Undefined until that site knows the id of this one. */
   readonly heard: PromiseMessage | undefined;
   /** The look for the stamp that `stampToFind` named. Null if it named none, or the archive failed. */
   readonly look: StampLook | null;
@@ -136,7 +136,7 @@ export function nextPromises(stored: ArchivePromises, input: PromiseInput): Arch
   // An outage of the archive leaves the last result in force, because the promise exists for such outages.
   const look = input.look ?? standingLook(stored, own, heard);
   const isFoundHere = look === undefined ? stored.isReceived : look?.isFound;
-  // A site of release 0.6.0 keeps the promise during an upgrade, unless its location suggests a mirror.
+  // A site whose stored row has no look yet keeps the promise, unless its location suggests a mirror.
   const isFoundThere = heard?.findsStamp === undefined ? input.isNamedAlike : heard.findsStamp;
   const hasSameId = own !== null && heard?.archiveId === own.archiveId;
   const isOneStore = hasSameId && isFoundHere === true && isFoundThere !== false;

@@ -102,8 +102,6 @@ function* tell(context: RoleContext, site: Follower, notice: TargetNotice): Proc
     return reply.untold;
   } catch (error) {
     if (!isObError(error)) throw error;
-    if (error.code !== 'OBS_ROLE_REQUEST_INVALID' || notice.heir.operationId === undefined) return [site];
-    // The site runs a release that cannot withdraw a notice.
-    return yield* tell(context, site, { ...notice, heir: permanent(notice.heir) });
+    return [site];
   }
 }

@@ -5,7 +5,6 @@ import { isSurvivable, ObError } from '../../base/errors.ts';
 import { storePreflightMs, storePreflightRequestMs } from '../../base/limits.ts';
 import { lsn, type NodeId, scn, sysTenantId, type TenantId, wallMicros } from '../../base/scalars.ts';
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
-import { allServersSupport } from '../../cluster/topology.ts';
 import { sitePollPageOf } from '../../ops/cold/site-poll.ts';
 import { ColdKeeper } from '../../ops/cold/keeper.ts';
 import { LocalColdTenants } from '../../ops/cold/local-tenants.ts';
@@ -134,7 +133,6 @@ export class ColdComponents implements Service {
       ...options,
       view,
       votersOf,
-      mayOwe: () => allServersSupport(node.topology, 'coldDebts'),
       propose: intent => encrypted.ask(root, 'cold.propose', intent),
       settle: (entry, outcome) => encrypted.ask(root, `cold.${outcome}`, entry),
       askReplica: (to, request) => encrypted.ask(server(to), 'cold.replica', request),
@@ -291,10 +289,8 @@ export class ColdComponents implements Service {
       throw new ObError('OBS_PEER_BAD_REQUEST', {
         what: 'the request about cold tenants is malformed, or its credential was revoked',
       });
-    if (request.kind === 'beat') {
-      const marksWakes = allServersSupport(node.topology, 'markedWakes');
-      return sitePollPageOf(await this.#changes(request.after, peer.site), peer.site, marksWakes);
-    }
+    if (request.kind === 'beat')
+      return sitePollPageOf(await this.#changes(request.after, peer.site), peer.site);
     if (request.kind === 'hand-over')
       return this.#encrypted.ask(this.#leaderOf(sysTenantId), 'cold.give', [peer.site, request]);
     const id = await node.tenantId(request.name);

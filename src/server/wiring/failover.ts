@@ -4,7 +4,6 @@ import type { AutoFailoverInfo } from '../../api/site/auto-failover-types.ts';
 import { isSurvivable } from '../../base/errors.ts';
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
 import { notRootLeader } from '../../cluster/not-leader.ts';
-import { allServersSupport } from '../../cluster/topology.ts';
 import type { NewEvent } from '../../ops/events/event-log.ts';
 import { cannotEnable, FailoverControl } from '../../ops/auto-failover/failover-control.ts';
 import { FailoverStore } from '../../ops/auto-failover/failover-store.ts';
@@ -115,9 +114,7 @@ export class FailoverComponents implements Service {
       connectObserver: route => FailoverComponents.connectObserver(route, this.#options.host),
       connectPeer: user => this.#connectPeer(user),
       listPeer: user => site().incarnationsAt(user),
-      canAssure: async peer =>
-        allServersSupport(node.topology, 'reportedFailovers') &&
-        !(await store.hasFollowerBeyond([host.siteId, peer])),
+      canAssure: async peer => !(await store.hasFollowerBeyond([host.siteId, peer])),
       askServers: reset => this.#askServers(reset),
     }).catch(async (error: unknown) => {
       await store.close();
@@ -152,9 +149,10 @@ export class FailoverComponents implements Service {
         } catch (error) {
           if (!isSurvivable(error)) throw error;
           const server = `server ${address} of ${host.clusterName}`;
-          throw error.code === 'OBS_NODE_BAD_REQUEST'
-            ? cannotEnable(`${server} runs a release without it`, 'upgrade that server')
-            : cannotEnable(`${server} does not respond`, 'start that server, or remove it from the cluster');
+          throw cannotEnable(
+            `${server} does not respond`,
+            'start that server, or remove it from the cluster',
+          );
         }
       }),
     );

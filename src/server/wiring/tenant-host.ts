@@ -2,11 +2,9 @@
  * Builds the host that a server gives to its replicas. Replicas call the services, and the services are built
  * on the replicas. That cycle is broken here: the host is created first, and finds a service at each call.
  */
-import { isObError } from '../../base/errors.ts';
 import { type NodeId, sysTenantId } from '../../base/scalars.ts';
 import { TaskLimiter } from '../../base/task-limiter.ts';
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
-import { notRootLeader } from '../../cluster/not-leader.ts';
 import { roleEvents } from '../../ops/events/role-events.ts';
 import { DurableEnds } from '../../logstream/durable-ends.ts';
 import type { LeaseCeiling } from '../../logstream/lease-ceiling.ts';
@@ -57,7 +55,7 @@ export function createHost(
     delays: pressure.sysCalls,
     urgencyOf: id => parts.registry.replica(id)?.urgency,
     local: () => parts.replicas.sys?.store ?? null,
-    remote: (body, timeoutMs) => askSysStore(parts.control.node, self, body, timeoutMs),
+    remote: (body, timeoutMs) => askSysStore(parts.control.node, body, timeoutMs),
     box: parts.box,
     clock: options.host.clock,
     onRoleRow: (before, after) => {
@@ -124,19 +122,8 @@ function clusterPorts(
   };
 }
 
-async function askSysStore(
-  { leaders }: ClusterNode,
-  self: NodeId,
-  body: object,
-  timeoutMs: number,
-): Promise<unknown> {
+function askSysStore({ leaders }: ClusterNode, body: object, timeoutMs: number): Promise<unknown> {
   const findMs = Math.min(timeoutMs, sysFindMs);
   const options = { findMs, timeoutMs, repeatable: false, isRepeatedByCaller: true };
-  try {
-    return await leaders.ask(sysTenantId, 'the root service', 'sys.store', body, options);
-  } catch (error) {
-    // Every release has this operation, but 0.1.0 and 0.2.0 report it as unknown while they start or stop.
-    const isMissing = isObError(error, 'OBS_NODE_BAD_REQUEST') && error.message.includes("'sys.store'");
-    throw isMissing ? notRootLeader(self, leaders) : error;
-  }
+  return leaders.ask(sysTenantId, 'the root service', 'sys.store', body, options);
 }

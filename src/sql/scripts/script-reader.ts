@@ -31,7 +31,7 @@ interface Span {
 export const mayChangeMode = (statement: string): boolean =>
   /sql_mode|ob_sql_dialect/i.test(statement) && /\bset\b/i.test(statement);
 
-export const hasLoneCarriageReturn = (text: string): boolean => /\r(?!\n)/.test(text);
+const hasLoneCarriageReturn = (text: string): boolean => /\r(?!\n)/.test(text);
 
 export class ScriptReader {
   readonly #currentMode: () => ScriptMode;

@@ -4,7 +4,7 @@
  */
 import { createConnection } from 'mysql2/promise';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { BindingRecorder, inheritedRule } from '../../../src/server/inherited-binding.ts';
+import { BindingRecorder } from '../../../src/server/inherited-binding.ts';
 import { firstRow, writeInternally } from '../../../src/sql/internal-session.ts';
 import { readWholeDoubles } from '../../../src/sql/whole-doubles.ts';
 import { rootPassword } from '../../support/front-end.ts';
@@ -48,28 +48,17 @@ test("an old tenant has its site's rule, and a statement waits until that is kno
   expect(await bound()).toEqual(['5.0', 'real']);
 });
 
-const topologyOf = (version: string, more = {}) => ({
-  root: 'n',
-  servers: [{ nodeId: 'n', version }],
-  tenants: [{ tenantId: 1002, status: 'NORMAL' }],
-  ...more,
-});
-
-test('during a rolling upgrade, the release of the root service decides', () => {
-  expect(['0.1.0', '0.3.0'].map(version => inheritedRule(topologyOf(version)))).toEqual(['integer', 'real']);
-});
-
 test.each([
   ['old', 'integer'],
   ['new', 'real'],
 ] as const)(
-  'at a site that skipped 0.3.0, the primary of a tenant that is %s stores %s',
+  'at a site that binds integers, the primary of a tenant that is %s stores %s',
   async (age, rule) => {
     const { engine } = await start(age);
     const recorder = new BindingRecorder(() => [
       { engine, record: { id: 1002 }, leadership: { serves: true } },
     ]);
-    await recorder.follow(topologyOf('0.4.0', { bindsIntegers: true }));
+    await recorder.follow({ bindsIntegers: true, tenants: [{ tenantId: 1002, status: 'NORMAL' }] });
     expect(await readWholeDoubles(engine)).toBe(rule);
   },
 );

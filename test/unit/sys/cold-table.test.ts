@@ -1,5 +1,5 @@
 /**
- * Cold records in the sys tenant: late writes, waivers, earlier releases, and the site poll between two
+ * Cold records in the sys tenant: late writes, waivers, and the site poll between two
  * tables.
  */
 import { expect, onTestFinished, test, vi } from 'vitest';
@@ -11,7 +11,6 @@ import { ColdView } from '../../../src/replica/cold/view.ts';
 import { newPrimaryRow, type TenantRole } from '../../../src/role/row.ts';
 import { SecretBox } from '../../../src/rpc/secret-box.ts';
 import { restartCheckWaiverMs } from '../../../src/sys/limits.ts';
-import { runSysCall } from '../../../src/sys/sys-calls.ts';
 import { coldVersion } from '../../../src/sys/sys-schema.ts';
 import { SysSession } from '../../../src/sys/sys-session.ts';
 import { SysTables } from '../../../src/sys/sys-tables.ts';
@@ -113,11 +112,10 @@ test('of the requests that share a transaction, one removes a record and one sto
   expect(proposed).toEqual([null, ...(await entries()), null]);
 });
 
-test('release 0.3.0 leads neither sys nor the tenant while a record exists', async () => {
+test('sys has a marker while a record exists', async () => {
   const { store, id, session } = await site();
   const marks = () => session.query('SELECT 1 FROM __obs_version WHERE version = ?', coldVersion);
   expect(await marks()).toHaveLength(1);
-  await expect(runSysCall(store, 'unitState', [id, true, true])).rejects.toThrow(/it is cold/);
   await store.removeTenant(id);
   expect(await marks()).toEqual([]);
 });

@@ -301,7 +301,7 @@ test('the last contacts of many standbys are stored by one statement, and the la
   expect(rows).toHaveLength(301);
 });
 
-test('the rows of a group change together, and keep earlier releases out until the last has gone', async () => {
+test('the rows of a group change together, and sys has a marker until the last has gone', async () => {
   const { store, engine } = await openStore();
   const session = new SysSession(engine.engine);
   const table = new GroupTable(session);
@@ -314,8 +314,7 @@ test('the rows of a group change together, and keep earlier releases out until t
     ids.push(id);
     rows.push(await store.role(id));
   }
-  // Release 0.2.0 compares the highest version with its own, and asks for a tenant's state by its id alone.
-  const isRefused = async () =>
+  const isMarked = async () =>
     (await session.query('SELECT max(version) AS top FROM __obs_version'))[0].top > sysMigrations.length;
   const joining = rows.map(row => ({
     expected: row,
@@ -326,18 +325,17 @@ test('the rows of a group change together, and keep earlier releases out until t
   expect(await table.store([joining[0], { ...joining[1], expected: { ...rows[1], revision: 9 } }])).toBe(
     false,
   );
-  expect([await table.rows(null), await isRefused()]).toEqual([[], false]);
+  expect([await table.rows(null), await isMarked()]).toEqual([[], false]);
 
   expect(await table.store(joining)).toBe(true);
-  expect([await table.rows('shop'), await isRefused()]).toEqual([joining.map(({ next }) => next), true]);
-  await expect(runSysCall(store, 'unitState', [ids[0]])).rejects.toThrow('belongs to a group');
-  expect(await runSysCall(store, 'unitState', [ids[0], true, true])).toMatchObject({ isMember: true });
+  expect([await table.rows('shop'), await isMarked()]).toEqual([joining.map(({ next }) => next), true]);
+  expect(await runSysCall(store, 'unitState', [ids[0], true, true, false])).toMatchObject({ isMember: true });
   await (await SysTables.open(engine.engine, new SecretBox(key, nodeRandom))).close();
 
   await table.store([{ expected: joining[0].next, next: { ...rows[0], revision: 3 }, journal: [] }]);
-  expect(await isRefused()).toBe(true);
+  expect(await isMarked()).toBe(true);
   await store.removeTenant(ids[1]);
-  expect(await isRefused()).toBe(false);
+  expect(await isMarked()).toBe(false);
   await table.close();
 });
 

@@ -10,7 +10,7 @@ function siteWith(texts: Record<string, string | undefined>) {
     'tenant-list': () => Object.keys(texts).map(name => ({ name, role: 'PRIMARY' })),
     'tenant-list-missing': () => [],
     'tenant-migrations': ({ name }) => ({ dialect: 'sqlite', migrations: texts[name] ? ['m'] : [] }),
-    'tenant-sql': ({ name, sql, migration }) => {
+    'tenant-script': ({ name, sql, migration }) => {
       const wasApplied = texts[name] !== undefined;
       if ((texts[name] ??= sql) !== sql)
         throw new ObError('OBS_MIGRATION_CHANGED', { tenant: name, migration });

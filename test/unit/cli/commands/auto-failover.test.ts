@@ -3,7 +3,6 @@ import { execFile } from 'node:child_process';
 import { createServer } from 'node:http';
 import { json } from 'node:stream/consumers';
 import { expect, test } from 'vitest';
-import { ObError } from '../../../../src/base/errors.ts';
 import { program } from '../../../../src/lab/local-process.ts';
 import { close, listen } from '../../../../src/server/auxiliary/http.ts';
 
@@ -86,13 +85,6 @@ test.each([
   expect({ code, requests }).toEqual({ code: 2, requests: [] });
   expect(text).toMatch(expected);
   expect(text).not.toContain(secret);
-});
-
-test('a server of an earlier release is named as the cause', async () => {
-  const error = new ObError('OBS_API_NO_SUCH_VERB', { verb: 'auto-failover-disable' });
-  const { code, text } = await run({ kind: 'error', error }, ['disable']);
-  expect(code).toBe(1);
-  expect(text).toMatch(/runs a release without it.*upgrade every server/s);
 });
 
 test('disable ends with 4 if the other site has not confirmed', async () => {

@@ -1,4 +1,4 @@
-/** The stored state of automatic failover, and what it means to servers of earlier releases. */
+/** The stored state of automatic failover. */
 import { expect, onTestFinished, test } from 'vitest';
 import { FailoverStore } from '../../../../src/ops/auto-failover/failover-store.ts';
 import { nodeClock } from '../../../../src/platform/clock.ts';
@@ -44,16 +44,17 @@ test('the state and the newest waivers are loaded again, until the next enrolmen
   expect((await store.load()).waivers).toEqual([]);
 });
 
-test('while the site is enrolled, an earlier release can lead neither sys nor another tenant', async () => {
+test('while the site is enrolled, sys has a marker, and every tenant needs the lease', async () => {
   const { engine, tables, session, store } = await enrolled();
   const versionFound = async () => (await session.query('SELECT max(version) AS v FROM __obs_version'))[0].v;
   expect(await versionFound()).toBeGreaterThan(sysMigrations.length);
-  await expect(runSysCall(tables, 'unitState', [1002])).rejects.toThrow('automatic failover is enabled');
   const reopened = await SysTables.open(engine, box);
-  expect(await runSysCall(reopened, 'unitState', [1002, true])).toMatchObject({ needsLease: true });
+  expect(await runSysCall(reopened, 'unitState', [1002, true, true, false])).toMatchObject({
+    needsLease: true,
+  });
 
   store.save({ ...stored, state: { ...stored.state, phase: 'off' } }, []);
   await store.saved;
   expect(await versionFound()).toBe(sysMigrations.length);
-  expect(await runSysCall(tables, 'unitState', [1002])).not.toHaveProperty('needsLease');
+  expect(await runSysCall(tables, 'unitState', [1002, true, true, false])).not.toHaveProperty('needsLease');
 });

@@ -136,16 +136,3 @@ test('the degrades of one server are listed as one event, except when asked for 
   ]);
   expect(await names({ module: 'AUDIT' })).toEqual([]);
 });
-
-test('the degrades are still listed while an earlier release leads the root service', async () => {
-  vi.spyOn(sys, 'history').mockRejectedValue(new ObError('OBS_NODE_BAD_REQUEST', { what: 'malformed' }));
-  const degrade = {
-    time: 1,
-    address: 'a',
-    tenantId: sysTenantId,
-    module: 'ARBITRATION',
-    event: 'DEGRADE',
-    detail: {},
-  };
-  expect(await log.withRecorded([degrade])).toEqual([degrade]);
-});

@@ -60,7 +60,6 @@ test.each([
   ['OBS_ARCHIVE_UNAVAILABLE', 'failed', true],
   ['OBS_CLUSTER_OUTCOME_UNKNOWN', 'failed', true],
   ['OBS_ARCHIVE_CORRUPT', 'failed', false],
-  ['OBS_NODE_BAD_REQUEST', 'skipped', false],
 ] as const)('%s is reported as %s', async (code, outcome, isTransient) => {
   const restoreTest = () => Promise.reject(new ObError(code));
   expect(await execute('restore-test', {}, { restoreTest })).toMatchObject({ outcome, isTransient });

@@ -1,5 +1,4 @@
 import { expect, test, vi } from 'vitest';
-import { ObError } from '../../../../src/base/errors.ts';
 import { NeededLog } from '../../../../src/replica/leader/needed-log.ts';
 import { forkKeepMs } from '../../../../src/replica/rejoin/limits.ts';
 
@@ -36,21 +35,6 @@ test('a new primary keeps its log for a week for the standbys of the old one (L1
   expect(await neededLog(row, [oldPrimary], 1).find()).toEqual({ from: 0, sites: ['a', 'c', 'b'] });
   expect((await neededLog(row, [oldPrimary, sibling], 1).find()).from).toBe(3_000);
   expect((await neededLog(row, [oldPrimary], forkKeepMs * 1_000 + 1).find()).from).toBe(logEnd);
-});
-
-test.each([
-  new ObError('OBS_ROLE_REQUEST_INVALID', { where: 'request', what: 'op is unknown' }),
-  new ObError('OBS_PEER_NOT_PRIVILEGED', { user: 'replicator', tenant: 'shop', op: 'needed-log' }),
-])('a standby asks a source of an earlier release only once, which refuses with $code', async refusal => {
-  const control = vi.fn(() => Promise.reject(refusal));
-  const pull = {
-    source: { service: {} },
-    session: { serial: 1, connection: { control, peer: { site: 'a' } } },
-  };
-  const needed = neededLog({ role: 'STANDBY' }, [], 1, pull);
-  await expect(needed.find()).rejects.toBe(refusal);
-  expect((await needed.find()).from).toBe(0);
-  expect(control).toHaveBeenCalledOnce();
 });
 
 test('a cascaded standby holds log until its source stops reporting it (L12)', async () => {

@@ -186,22 +186,3 @@ test('a target that rolled back before the seal does not block a failover by ref
   command(world, 'C', 'activate');
   expect(primaries(world)).toEqual(['C']);
 });
-
-test.for(['A', 'C'])('site %s of an earlier release gets a notice that cannot be withdrawn', old => {
-  const error = new ObError('OBS_ROLE_REQUEST_INVALID', { where: 'request', what: 'unknown field' });
-  const world = new World({
-    sites: 3,
-    transport: 'network',
-    mutant: (_, effect) => {
-      if (effect.kind !== 'peers.control') return undefined;
-      const [address, request] = effect.parameters;
-      const isNew = request.op === 'heir-notice' && (request.withdraws ?? request.heir.operationId);
-      return isNew && address === `${old}:2882` ? { outcome: { kind: 'failed', error } } : undefined;
-    },
-  });
-  primaryDeadAt('T1', world).settle();
-  restart(world, 'A');
-  command(world, 'B', 'rollback');
-  expect(world.site('C').row.heirs).toEqual([{ site: 'B', address: 'B:2882', sealEpoch: 1 }]);
-  expect(world.site('B').journal.get('op-1/U3')?.detail).toContain(`not notified: site ${old}`);
-});
