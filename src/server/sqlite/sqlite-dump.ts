@@ -32,9 +32,8 @@ const beforeTable =
  * when it is needed, and some only in other builds. The sqlite3 shell goes on after these errors too.
  */
 function isAboutOwnTable(sql: string, message: string): boolean {
-  const table = sqliteTokens(sql)
-    .map(token => tokenName(sql, token))
-    .find(name => !beforeTable.test(name));
+  const names = Array.from(sqliteTokens(sql), token => tokenName(sql, token));
+  const table = names.find(name => !beforeTable.test(name));
   return (
     /^sqlite_(sequence|stat[1-4])$/.test(table ?? '') &&
     /^(object name reserved for internal use: |no such table: (main\.)?sqlite_|table \w+ may not be dropped)/.test(
