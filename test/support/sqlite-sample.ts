@@ -18,7 +18,10 @@ INSERT INTO note (body) VALUES ('it''s; here'), ('größe');
 INSERT INTO tag VALUES ('a');
 `;
 
-/** Header fields, the schema and a digest of each table. */
+/**
+ * Header fields, the schema and a digest of each table. An export rebuilds a full-text index, so its words and
+ * their positions are compared, and not its segments.
+ */
 export function contentOf(path: string) {
   const database = new Database(path, { readonly: true });
   try {
@@ -31,11 +34,20 @@ export function contentOf(path: string) {
       'integrity_check',
     ];
     const objects = database
-      .prepare<[], { name: string; type: string }>('SELECT name, type, sql FROM sqlite_schema ORDER BY name')
+      .prepare<[], { name: string; type: string; sql: string }>(
+        'SELECT name, type, sql FROM sqlite_schema ORDER BY name',
+      )
       .all();
     const digestOf = (table: string) => {
       const hash = createHash('sha256');
-      for (const cell of database.prepare(`SELECT * FROM "${table}"`).raw().all().flat())
+      const index = /^(.*)_(data|idx)$/.exec(table)?.[1];
+      const isSegments = objects.some(({ name, sql }) => name === index && /USING fts5/i.test(sql));
+      if (isSegments)
+        database.exec(
+          `CREATE VIRTUAL TABLE temp."words of ${table}" USING fts5vocab(main, "${index}", instance)`,
+        );
+      const source = isSegments ? `words of ${table}` : table;
+      for (const cell of database.prepare(`SELECT * FROM "${source}"`).raw().all().flat())
         hash.update(Buffer.isBuffer(cell) ? cell : `${JSON.stringify(cell)},`);
       return hash.digest('hex');
     };
