@@ -139,6 +139,8 @@ const hello = z.object({
   hasGroups: z.boolean().optional(),
   /** The caller knows that the tenant is at another site. Releases before 0.5.0 ignore this. */
   isRemote: z.boolean().optional(),
+  /** The `binding` of a TLS connection whose server the caller has not verified. */
+  binding: base64.optional(),
 });
 export type Hello = z.output<typeof hello>;
 
@@ -201,7 +203,8 @@ export type QuietStatement = z.output<typeof quietStatement>;
 const linkHeartbeat = z.object({ direct: quietStatement.nullable(), relayed: quietStatement.nullable() });
 export type LinkHeartbeat = z.output<typeof linkHeartbeat>;
 const streamClosed = z.object({ stream: streamId });
-const move = z.object({ link: base64, stream: streamId });
+/** `binding` is that of the link's connection, as in a hello. */
+const move = z.object({ link: base64, stream: streamId, binding: base64.optional() });
 /** Bytes of the connections in a tunnel. A new number opens a connection, and null closes it. */
 const tunnel = z.object({ parts: z.array(z.tuple([streamId, z.string().nullable()])).max(tunnelPartsMax) });
 const moved = z.object({ isMoved: z.boolean() });

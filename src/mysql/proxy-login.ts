@@ -90,7 +90,7 @@ export function signClaim(key: string, challenge: Uint8Array, claim: ProxyClaim)
 export interface ProxyTokens {
   /** The hashes of the tokens that are valid now. */
   readonly hashes: () => readonly string[];
-  readonly isRequired: boolean;
+  readonly isRequired: () => boolean;
 }
 
 export const tokenProofOf = (tokenHash: string, challenge: Uint8Array): string =>
@@ -99,7 +99,7 @@ export const tokenProofOf = (tokenHash: string, challenge: Uint8Array): string =
 /** Throws OBS_PROXY_TOKEN. A proof is valid for one challenge, so timing the comparison gains nothing. */
 export function verifyToken({ tokenProof }: ProxyClaim, challenge: Uint8Array, tokens: ProxyTokens): void {
   if (tokenProof === undefined) {
-    if (tokens.isRequired) throw new ObError('OBS_PROXY_TOKEN', { why: 'presents no token' });
+    if (tokens.isRequired()) throw new ObError('OBS_PROXY_TOKEN', { why: 'presents no token' });
   } else if (!tokens.hashes().some(hash => tokenProofOf(hash, challenge) === tokenProof))
     throw new ObError('OBS_PROXY_TOKEN', { why: 'has a token that was revoked' });
 }

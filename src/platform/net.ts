@@ -36,6 +36,11 @@ export interface ClientTls {
   readonly authorities?: string;
   /** The server must have one of these keys. Its name, its dates and `authorities` do not count then. */
   readonly pins?: readonly string[];
+  /**
+   * Without `pins`, any key is accepted. The caller must then send the connection's `binding` in an
+   * authenticated message, so that the server notices a man in the middle.
+   */
+  readonly acceptsAnyKey?: boolean;
   /** The client certificate, for servers that verify clients against their own authorities. */
   readonly own?: { readonly certificate: string; readonly key: string };
 }
@@ -51,6 +56,13 @@ export interface Connection {
   /** Whether the remote end is on this machine, regardless of the address used to reach it. */
   readonly sameMachine: boolean;
   readonly isEncrypted?: boolean;
+  /**
+   * Both ends of one TLS connection have the same value, and no other connection has it (RFC 9266). A client
+   * that has verified the server needs none.
+   */
+  readonly binding?: string | undefined;
+  /** Until 0.9: TLS failed, so the client has connected without it. */
+  readonly isFallback?: boolean;
   /** The local IP address. */
   readonly localHost?: string | undefined;
   /** The bytes that the kernel has not accepted yet. */
@@ -86,7 +98,10 @@ export class TlsRefusal extends Error {
 export interface ListenOptions {
   readonly connectionsMax: number;
   readonly tls?: ServerTls;
-  /** A client that pins one of these keys gets it. Without `tls`, others may still connect in plain text. */
+  /**
+   * A client that pins one of these keys gets it, and any other client gets `tls` or else the first.
+   * Until 0.9: without `tls`, a client may also connect in plain text, as servers of 0.7.0 do.
+   */
   readonly keys?: readonly PinnedKey[];
   /** These take the TLS connections that ask for them, which do not count towards `connectionsMax`. */
   readonly services?: Readonly<Record<PeerService, (socket: TLSSocket) => void>>;
@@ -117,22 +132,27 @@ const serviceConnectionsMax = 8_192;
 
 const farEnd = (socket: Socket): string => `${socket.remoteAddress ?? '?'}:${socket.remotePort ?? 0}`;
 
+const bindingOf = (socket: TLSSocket): string =>
+  socket.exportKeyingMaterial(32, 'EXPORTER-Channel-Binding', Buffer.alloc(0)).toString('base64');
+
 class SocketConnection implements Connection {
   readonly remoteAddress: string;
   readonly loopback: boolean;
   readonly sameMachine: boolean;
   readonly isEncrypted: boolean;
+  readonly binding: string | undefined;
   readonly localHost: string | undefined;
   readonly #socket: Socket;
   #closed = false;
   #error: Error | undefined;
 
-  constructor(socket: Socket) {
+  constructor(socket: Socket, isVerified = false) {
     this.#socket = socket;
     this.remoteAddress = farEnd(socket);
     this.loopback = isLoopback(socket.remoteAddress);
     this.sameMachine = this.loopback || socket.remoteAddress === socket.localAddress;
     this.isEncrypted = socket instanceof TLSSocket;
+    this.binding = socket instanceof TLSSocket && !isVerified ? bindingOf(socket) : undefined;
     this.localHost = socket.localAddress;
     socket.setNoDelay(true);
     socket.on('error', error => {
@@ -201,11 +221,13 @@ function connect(address: NetAddress, options: ConnectOptions): Promise<Connecti
   return new Promise((resolve, reject) => {
     const { tls } = options;
     const pins = tls?.pins?.map(currentPin);
+    const isVerified = pins !== undefined || tls?.acceptsAnyKey !== true;
     const socket: Socket =
       tls === undefined
         ? connectTcp({ host: address.host, port: address.port })
         : connectTls({
             ...tlsNames(address.host),
+            ...(!isVerified && { rejectUnauthorized: false }),
             ...(pins && pinnedOptions(pins)),
             port: address.port,
             secureContext: sharedContext({
@@ -231,7 +253,7 @@ function connect(address: NetAddress, options: ConnectOptions): Promise<Connecti
       if (pins !== undefined && !hasPin(socket as TLSSocket, pins)) return failed(new Error(wrongKeyText));
       clearTimeout(timer);
       if (options.isPooled === true) socket.unref();
-      const connection = new SocketConnection(socket);
+      const connection = new SocketConnection(socket, isVerified);
       socket.removeListener('error', failed);
       resolve(connection);
     });

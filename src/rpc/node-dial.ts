@@ -59,7 +59,7 @@ export async function dialNode<T>(
       reject(error);
       channel.close(error);
     };
-    const handshake = new DialerHandshake(ports, options);
+    const handshake = new DialerHandshake(ports, options, connection.isFallback === true);
     const channel = new NodeChannel(connection, {
       onMessage: (message, payload) => {
         if (message.kind === 'refusal') fail(handshake.refused(message));
@@ -98,7 +98,7 @@ class DialerHandshake {
   #challenge: NodeChallenge | null = null;
   #transcript: Uint8Array = new Uint8Array();
 
-  constructor(ports: NodePorts, options: DialOptions) {
+  constructor(ports: NodePorts, options: DialOptions, isFallback: boolean) {
     this.#ports = ports;
     this.#address = shownAddress(options.address);
     this.hello = {
@@ -108,6 +108,7 @@ class DialerHandshake {
       ...(ports.clusterName === null ? {} : { clusterName: ports.clusterName }),
       purpose: options.purpose,
       expects: options.expects,
+      ...(isFallback && { isFallback }),
       nonce: drawNonce(ports.random),
     };
   }

@@ -3,8 +3,7 @@
  * every byte of the hello and the challenge, so that neither can be altered or replayed. The dialer proves
  * first, so merely connecting reveals nothing derived from the secret. Pure.
  *
- * Afterwards both ends have one key per direction for the following frames. Confidentiality comes from TLS,
- * if configured.
+ * Afterwards both ends have one key per direction for the following frames. Confidentiality comes from TLS.
  */
 import { createHmac } from 'node:crypto';
 import { ObError } from '../base/errors.ts';

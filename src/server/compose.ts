@@ -75,7 +75,7 @@ import { serverWarnings } from './server-limits.ts';
 import { directoryOwner, SysPasswordWatch } from './security/sys-password.ts';
 import { peerDirectory, sqlDirectory } from './tenant-access.ts';
 import { sqlOperations } from './tenant-sql.ts';
-import { createConfigServer, withRegistration } from './wiring/config-server.ts';
+import { createConfigServer, isProxyTokenRequired, withRegistration } from './wiring/config-server.ts';
 import { startMonitoring } from './wiring/monitoring.ts';
 import { nodesOf, TenantComponents } from './wiring/tenants.ts';
 
@@ -351,7 +351,8 @@ async function join(
 
 function createTenants(context: Context, cluster: Cluster | null): Tenants {
   const { config, directory, version, logger, onFatal, instruments, listeners, addresses } = context;
-  const { peer } = context.certificates;
+  // Without a certificate or a pin, the login identifies the other site.
+  const peerTls = context.certificates.peer?.client ?? { acceptsAnyKey: true };
   const load = new LoadShedder(nodeClock, config.palf.leaseMs);
   const pool = new WorkerPool({
     budget: new ResourceBudget(nodeClock, logger),
@@ -379,7 +380,7 @@ function createTenants(context: Context, cluster: Cluster | null): Tenants {
       disk: instruments.disk(nodeDisk),
       observer: instruments,
       net: nodeNet,
-      peerTls: peer?.client ?? null,
+      peerTls,
       random: nodeRandom,
       logger,
       pool,
@@ -394,7 +395,7 @@ function createTenants(context: Context, cluster: Cluster | null): Tenants {
         net: nodeNet,
         clock: context.clock,
         random: nodeRandom,
-        tls: peer?.client,
+        tls: peerTls,
         onFatal,
       }),
       variables: storeVariables(process.env, config.defaults),
@@ -506,7 +507,7 @@ async function listenForSql(
     proxyKey: parts.proxyKey,
     proxyTokens: {
       hashes: () => parts.tokens.current.map(({ hash }) => hash),
-      isRequired: config.sql.proxyTokenRequired,
+      isRequired: () => isProxyTokenRequired(parts, config),
     },
     owner: await directoryOwner(directory.path, directory.httpToken),
     operations,

@@ -2,10 +2,13 @@
  * The network between the servers of a cluster: a relay before the cluster port of each, which knows by the
  * greeting of a connection whose it is, so that what one server says to another can be held back, one way or
  * both. Held back is what a network that lost its way does: nobody is told, and what was said comes late if
- * it comes at all.
+ * it comes at all. To read the greeting, a relay terminates TLS with the cluster's key.
  */
 import { once } from 'node:events';
-import { connect, createServer, type Server, type Socket } from 'node:net';
+import type { Socket } from 'node:net';
+import { connect, createServer, type Server } from 'node:tls';
+import { readClusterSecret } from '../../src/cluster/cluster-secret.ts';
+import { derivePinnedKey } from '../../src/platform/pinned-key.ts';
 
 /** A relayed connection. */
 interface Pair {
@@ -33,6 +36,12 @@ export class NodeRelays {
     const address = `127.0.0.1:${typeof bound === 'object' && bound !== null ? bound.port : 0}`;
     this.#servers.set(address, server);
     return address;
+  }
+
+  /** Must be called before the servers start. */
+  useSecret(secretFile: string): void {
+    const { certificate, key } = derivePinnedKey(readClusterSecret(secretFile), 'cluster');
+    for (const relay of this.#relays) relay.setSecureContext({ cert: certificate, key });
   }
 
   /** Nothing that `from` says reaches `to` any more. */
@@ -72,7 +81,7 @@ export class NodeRelays {
   }
 
   #relay(target: string, port: number, outgoing: Socket): void {
-    const incoming = connect(port, '127.0.0.1');
+    const incoming = connect({ host: '127.0.0.1', port, rejectUnauthorized: false });
     const pair: Pair = { dialer: undefined, target, outgoing, incoming };
     this.#pairs.add(pair);
     const forget = (): void => {

@@ -57,6 +57,7 @@ export async function withCluster(
   const arbitrated =
     shape === undefined ? null : await ArbitratedCluster.make('rome', directory, shape, made);
   const cluster = arbitrated?.cluster ?? (await LocalCluster.make('rome', directory, made));
+  if (cluster.secretFile !== null) relays.useSecret(cluster.secretFile);
   const ledger = new Ledger(cluster.servers, credentials, retryMs);
   const registers = new RegisterClients(cluster.servers, credentials);
   try {

@@ -4,7 +4,7 @@ import type { CatalogueRow } from '../error-kind.ts';
 export const proxyErrors = {
   OBS_PROXY_TOKEN: {
     message: 'Access denied: the proxy {why}',
-    hint: 'Run obstandby proxy init with this site, or add the proxy to its fleet again. With sql.proxyTokenRequired, it must run release 0.3.0 or later.',
+    hint: 'Invite the proxy again, run obstandby proxy init with this site, or add the proxy to its fleet again. A site requires a token once it has admitted an invited proxy, or with sql.proxyTokenRequired.',
     mysql: { number: 1045, sqlState: '28000' },
   },
   OBS_PROXY_KEY: {

@@ -21,7 +21,7 @@ export type ConfigServerOptions = Omit<
 > & {
   readonly random: Random;
   readonly fleets: FleetService;
-  readonly isProxyTokenRequired: boolean;
+  readonly isProxyTokenRequired: () => boolean;
   /** The cluster's servers, used until the root service has sent a topology. */
   readonly knownServers: readonly NodeId[];
 };
@@ -32,7 +32,7 @@ export class ConfigServer {
   readonly publisher: RoutePublisher;
   readonly proxies: ProxyList;
   readonly fleets: FleetService;
-  readonly isProxyTokenRequired: boolean;
+  readonly isProxyTokenRequired: () => boolean;
   readonly #relay: ClusterRelay;
   readonly #options: ConfigServerOptions;
   readonly #samplers: Periodic[] = [];

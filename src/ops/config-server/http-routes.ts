@@ -59,7 +59,7 @@ export function addConfigServerRoutes(
   });
   app.post(fleetSyncPath, largeOpenRoute, request => {
     const { fleets, isProxyTokenRequired } = configServer();
-    if (isProxyTokenRequired || request.headers.authorization !== undefined) access.check(request, 'token');
+    if (isProxyTokenRequired() || request.headers.authorization !== undefined) access.check(request, 'token');
     return fleets.sync(parse(syncRequestSchema, request.body));
   });
   app.post(fleetJoinPath, openRoute, request =>

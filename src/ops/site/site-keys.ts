@@ -28,12 +28,15 @@ export const keyStateSchema = z.object({
   rotations: z.int(),
   /** For each paired site that has rotated its key: the pins in its credential, and its current pin. */
   rotated: z.array(z.object({ pins: z.array(z.string()).readonly(), pin: z.string() })),
+  /** The site has admitted an invited proxy. Every server needs this to check a proxy's login. */
+  hasInvitedProxy: z.boolean().optional(),
 });
 export type KeyState = z.output<typeof keyStateSchema>;
 
-export const keyStateOf = ({ keySeeds, rotations, pairings }: SiteState): KeyState => ({
+export const keyStateOf = ({ keySeeds, rotations, pairings, proxies }: SiteState): KeyState => ({
   keySeeds: [...keySeeds],
   rotations,
+  hasInvitedProxy: proxies.length > 0,
   rotated: pairings.flatMap(({ secret, pin }) => {
     const pins = pinsOf(userOf(secret ?? ''));
     return pins === undefined || pin === undefined || pins.includes(pin) ? [] : { pins, pin };
@@ -86,6 +89,10 @@ export class SiteKeys {
 
   get pin(): string {
     return must(this.all[this.#state.rotations], 'the current TLS key').pin;
+  }
+
+  get hasInvitedProxy(): boolean {
+    return this.#state.hasInvitedProxy === true;
   }
 
   /** A damaged file is ignored, and replaced from the sys tenant. */

@@ -25,7 +25,7 @@ export function createConfigServer(
   parts: TenantComponents,
   directory: DataDirectory,
   links: NodeLinks | null,
-  { http, sql }: ServerConfig,
+  config: ServerConfig,
 ): ConfigServer {
   const { self, clusterName, clock, random, logger, onFatal } = parts.host;
   const server = new ConfigServer({
@@ -35,12 +35,12 @@ export function createConfigServer(
     random,
     logger,
     onFatal,
-    scheme: http.tlsCertFile === null ? 'http' : 'https',
+    scheme: config.http.tlsCertFile === null ? 'http' : 'https',
     pin: () => parts.site.proxyPin(),
     calls: links ?? new LoneCalls(self),
     key: directory.secretKey,
     fleets: parts.control.fleets,
-    isProxyTokenRequired: sql.proxyTokenRequired,
+    isProxyTokenRequired: () => isProxyTokenRequired(parts, config),
     proxyKeys: {
       issue: identity => tenantProxyKey(parts.proxyKey, identity),
       seal: (identity, key) => sealLinkKey(parts.proxyKey, identity, key),
@@ -62,6 +62,10 @@ export function createConfigServer(
   };
   return server;
 }
+
+/** All proxies share the site's key, so a revoked proxy stays out only if the key alone lets no proxy in. */
+export const isProxyTokenRequired = ({ site }: TenantComponents, { sql }: ServerConfig): boolean =>
+  sql.proxyTokenRequired || site.keys.hasInvitedProxy;
 
 /**
  * Adds the registration request to each tenant. Any user that may replicate is told the routes. Only one that

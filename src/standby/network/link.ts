@@ -5,7 +5,8 @@
  * A link has no login. Its frames are authenticated with keys from an ephemeral key exchange, and its id is
  * derived from the same secret. An authenticated session names that id when it moves here, which proves to
  * both ends that there is no man in the middle (channel binding). Each tenant's messages are thus as
- * authentic as on its own connection.
+ * authentic as on its own connection. The session also names the link's TLS binding, if the link has one,
+ * which proves that nobody reads them.
  */
 import { createECDH } from 'node:crypto';
 import { ObError } from '../../base/errors.ts';
@@ -98,6 +99,10 @@ export abstract class Link {
 
   get open(): boolean {
     return this.channel.open;
+  }
+
+  get binding(): string | undefined {
+    return this.channel.binding;
   }
 
   get heardAt(): number {

@@ -1,6 +1,7 @@
 /**
  * Connects to a remote site's log server and logs in. Nothing from the server is trusted until it proves that
- * it holds the user's verifier.
+ * it holds the user's verifier. If neither a pin nor a CA identifies the server, the login does: its proofs
+ * cover the TLS connection's binding, which the server compares with its own.
  */
 import type { NetAddress } from '../../base/address.ts';
 import { isObError, ObError } from '../../base/errors.ts';
@@ -107,7 +108,7 @@ export async function connectPeer(options: PeerConnectOptions): Promise<PeerConn
   const tunnel = options.tunnelTo?.(address) ?? null;
   if (tunnel !== null) {
     try {
-      return await logInOn(tunnel.connect(), options, deadline);
+      return await logInOn(tunnel.connect(), options);
     } catch (error) {
       // The loss of a shared connection says nothing about the site.
       leftMs = Math.floor(deadline - clock.now());
@@ -119,14 +120,10 @@ export async function connectPeer(options: PeerConnectOptions): Promise<PeerConn
     .catch((error: unknown) => {
       throw notConnected(address, error);
     });
-  return logInOn(connection, options, deadline);
+  return logInOn(connection, options);
 }
 
-async function logInOn(
-  connection: Connection,
-  options: PeerConnectOptions,
-  deadline: number,
-): Promise<PeerConnection> {
+async function logInOn(connection: Connection, options: PeerConnectOptions): Promise<PeerConnection> {
   const { clock, address, timeoutMs = peerHandshakeTimeoutMs } = options;
   const inbox = new LoginInbox();
   let peerConnection: PeerConnection | null = null;
@@ -161,8 +158,7 @@ async function logInOn(
         : new ObError('OBS_PEER_CLOSED', { address: shown(address), why: 'the login failed' }),
     );
     if (!isObError(error)) throw error;
-    const leftMs = deadline - clock.now();
-    throw await notLoggedIn(options, error, { hasSpoken: channel.receivedBytes > 0, leftMs });
+    throw notLoggedIn(options, error, channel.receivedBytes > 0);
   } finally {
     timer.cancel();
   }
@@ -186,6 +182,7 @@ async function login(
     incarnation: options.incarnation,
     knownEpoch: options.knownEpoch,
     nonce: drawNonce(options.random),
+    binding: channel.binding,
     hasGroups: true,
     ...(options.isRemote === true ? { isRemote: true } : {}),
     ...(options.mayWait?.() === true ? { mayWait: true } : {}),

@@ -296,6 +296,11 @@ export class LogServer {
         address: 'this site',
         why: 'a credential from an invitation needs TLS, which servers of release 0.2.0 do not use for it',
       });
+    if (hello.binding !== undefined && hello.binding !== channel.binding)
+      throw new ObError('OBS_PEER_TLS', {
+        address: 'this site',
+        why: 'something between the sites decrypts the connection',
+      });
     this.#options.directory.want?.(hello.tenant, hello);
     // A missing tenant is reported before login, so that a standby can tell that its source was dropped.
     if (this.#options.directory.find(hello.tenant) === undefined) {

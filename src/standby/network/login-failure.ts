@@ -9,7 +9,7 @@ import type { NetAddress } from '../../base/address.ts';
 import { ObError } from '../../base/errors.ts';
 import { isSilence } from '../../base/silence.ts';
 import type { Clock } from '../../platform/clock.ts';
-import { type ClientTls, type Net, TlsRefusal } from '../../platform/net.ts';
+import { type ClientTls, TlsRefusal } from '../../platform/net.ts';
 
 export const shown = (address: NetAddress): string => `${address.host}:${address.port}`;
 
@@ -19,27 +19,17 @@ export function notConnected(address: NetAddress, error: unknown): ObError {
 }
 
 interface Attempt {
-  readonly net: Net;
   readonly clock: Clock;
   readonly address: NetAddress;
   readonly tls?: ClientTls;
 }
 
 /** Classifies a failure after the connection was established. `hasSpoken`: at least one byte arrived. */
-export async function notLoggedIn(
-  { net, clock, address, tls }: Attempt,
-  error: ObError,
-  { hasSpoken, leftMs }: { readonly hasSpoken: boolean; readonly leftMs: number },
-): Promise<ObError> {
+export function notLoggedIn({ clock, address, tls }: Attempt, error: ObError, hasSpoken: boolean): ObError {
   if (!isSilence(error) || error.details['isOwnSite'] === true) return error;
-  if (tls !== undefined || hasSpoken) {
-    const own = error.code === 'OBS_PEER_CLOSED' ? ownCertificate(tls, clock) : '';
-    return new ObError('OBS_PEER_BROKE_OFF', { address: shown(address), why: error.message + own }, error);
-  }
-  if (error.code !== 'OBS_PEER_CLOSED' || leftMs <= 0 || !(await speaksTls(net, address, leftMs)))
-    return error;
-  const why = 'it requires TLS, and peer.tlsCertFile is not set on this server';
-  return new ObError('OBS_PEER_TLS', { address: shown(address), why }, error);
+  if (tls === undefined && !hasSpoken) return error;
+  const own = error.code === 'OBS_PEER_CLOSED' ? ownCertificate(tls, clock) : '';
+  return new ObError('OBS_PEER_BROKE_OFF', { address: shown(address), why: error.message + own }, error);
 }
 
 /** A server that rejects a client certificate closes the connection without an error message. */
@@ -48,17 +38,6 @@ function ownCertificate(tls: ClientTls | undefined, clock: Clock): string {
   const { validToDate } = new X509Certificate(tls.own.certificate);
   const verb = validToDate.getTime() <= clock.wall() / 1000 ? 'expired at' : 'is valid until';
   return `; the certificate of this server, which ${verb} ${validToDate.toISOString()}, may have been rejected`;
-}
-
-/** A server that requires TLS closes a plain connection without an error message. */
-async function speaksTls(net: Net, address: NetAddress, timeoutMs: number): Promise<boolean> {
-  try {
-    const connection = await net.connect(address, { timeoutMs, tls: {} });
-    connection.destroy();
-    return true;
-  } catch (error) {
-    return error instanceof TlsRefusal;
-  }
 }
 
 function reasonOf(error: unknown): string {

@@ -1,6 +1,6 @@
 /**
  * Message framing on one connection. Before login, frames are small and unauthenticated. After login, every
- * frame ends with a MAC, with one key per direction. Confidentiality comes from TLS, if configured.
+ * frame ends with a MAC, with one key per direction. Confidentiality comes from TLS.
  *
  * The first invalid byte closes the connection, and only verified messages reach the listener. Must never
  * throw because of what the remote side does.
@@ -79,6 +79,10 @@ export class PeerChannel {
 
   get isEncrypted(): boolean {
     return this.#connection.isEncrypted === true;
+  }
+
+  get binding(): string | undefined {
+    return this.#connection.binding;
   }
 
   get open(): boolean {

@@ -124,9 +124,10 @@ export class ServerSession implements FollowerSession {
   }
 
   /** Only a subscriber may use a link, so the limit on a tenant's followers bounds the sessions on links. */
-  #move({ link: id, stream }: PeerMessageOf<'move'>): void {
+  #move({ link: id, stream, binding }: PeerMessageOf<'move'>): void {
     const subscription = this.#subscription;
-    const link = subscription === null ? undefined : this.#options.findLink(id);
+    const named = subscription === null ? undefined : this.#options.findLink(id);
+    const link = binding === undefined || binding === named?.binding ? named : undefined;
     subscription?.wake();
     this.channel.acceptMove(link, stream);
     if (link === undefined || this.channel.link !== link) return;

@@ -92,7 +92,7 @@ export class SessionChannel implements StreamOwner {
       done(false);
       return;
     }
-    this.#way.send({ kind: 'move', link: link.id, stream: to.id });
+    this.#way.send({ kind: 'move', link: link.id, stream: to.id, binding: link.binding });
     this.#move = { to, unsent: [], early: [], earlyBytes: 0, closed: null, done };
   }
 

@@ -119,6 +119,7 @@ export class Tunnel {
       loopback: channel.loopback,
       sameMachine: channel.sameMachine,
       isEncrypted: channel.isEncrypted,
+      binding: channel.binding,
       get queuedBytes() {
         return channel.queuedBytes;
       },

@@ -67,12 +67,13 @@ test('silent connections keep out no client, and do not hold up the close', asyn
   for (const socket of silent.slice(0, -1)) socket.destroy();
 });
 
-test('a cluster secret decides whether its connections use TLS', async () => {
+test('every cluster secret turns TLS on, and only one without the prefix accepts plain text', async () => {
   const server = await listen({}, clusterNet(nodeNet, ['obtls_a']));
   expect(await echo(server, undefined, clusterNet(nodeNet, ['obtls_a']))).toBe('hello tls');
   expect(await echo(server)).toBe('closed');
   await expect(echo(server, undefined, clusterNet(nodeNet, ['obtls_b']))).rejects.toBeInstanceOf(TlsRefusal);
   const arbiter = await listen({}, clusterNet(nodeNet, ['obtls_a', 'obtls_b', 'c']));
   expect(await echo(arbiter, undefined, clusterNet(nodeNet, ['obtls_b']))).toBe('hello tls');
-  expect(await echo(arbiter, undefined, clusterNet(nodeNet, ['c']))).toBe('hello plain');
+  expect(await echo(arbiter, undefined, clusterNet(nodeNet, ['c']))).toBe('hello tls');
+  expect(await echo(arbiter)).toBe('hello plain');
 });

@@ -314,7 +314,7 @@ test("a wrong key, another tenant's key, no key and a server without proxy suppo
 });
 
 test('the key logs in with a valid token, and without one only while none is required', async () => {
-  const proxyTokens = { hashes: () => ['other', 'valid'], isRequired: false };
+  const proxyTokens = { hashes: () => ['other', 'valid'], isRequired: () => false };
   const site = await startWholeFrontEnd({ proxyKey, proxyTokens });
   closers.push(() => site.stop());
   const holding = (hash: string) => ({ tokenHashes: new Map([['a', hash]]) });
@@ -322,7 +322,7 @@ test('the key logs in with a valid token, and without one only while none is req
     rowOf(await (await start({}, options, site.port)).root(), 'SELECT 1');
   expect(await logIn({})).toEqual([1]);
   await expectRefusal(/token that was revoked/, holding('revoked'), site.port);
-  proxyTokens.isRequired = true;
+  proxyTokens.isRequired = () => true;
   expect(await logIn(holding('valid'))).toEqual([1]);
   await expectRefusal(/presents no token/, {}, site.port);
   const siteKeys = new Map([['a/acme', tenantProxyKey(proxyKey, 'acme')]]);

@@ -1,4 +1,4 @@
-/** TLS between nodes, with the certificates that a configuration names. */
+/** TLS between nodes, with the certificates that a configuration names or the key from their secret. */
 import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';
@@ -7,10 +7,12 @@ import { join } from 'node:path';
 import { afterEach, expect, test } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
 import { type Connection, nodeNet } from '../../../src/platform/net.ts';
+import { clusterNet } from '../../../src/rpc/cluster-tls.ts';
 import { readCertificates } from '../../../src/server/security/certificates.ts';
 import { parseConfig } from '../../../src/server/config/server-config.ts';
 import { makeCertificate } from '../../support/certificate.ts';
-import { afterwards, introduce, say, startNode, stopNodes } from '../../support/nodes.ts';
+import { afterwards, clusterSecret, introduce, say, startNode, stopNodes } from '../../support/nodes.ts';
+import { tap } from '../../support/tap.ts';
 import { until } from '../../support/wait.ts';
 
 afterEach(stopNodes);
@@ -122,4 +124,35 @@ test('connections that say nothing do not keep those out who speak TLS', async (
   await beSilent(connectionsMax);
   await until(() => closed() >= before + connectionsMax - connectionsMax / 2);
   expect(lost).toBe(0);
+});
+
+const serverWith = (id: string, secret = clusterSecret) =>
+  startNode(id, { secret, net: clusterNet(nodeNet, [secret]) });
+
+test.each([clusterSecret, `obtls_${clusterSecret}`])(
+  'a relay reads nothing between servers with "%s"',
+  async secret => {
+    const [a, b] = [await serverWith('a', secret), await serverWith('b', secret)];
+    const [toA, toB] = [await tap(a.address), await tap(b.address)];
+    await introduce({ ...a, address: toA.address }, { ...b, address: toB.address });
+    say(a, b, 'a private row');
+    await until(() => b.received.length === 1);
+    expect(toA.seen() + toB.seen()).not.toBe('');
+    expect(toA.seen() + toB.seen()).not.toMatch(/a private row|rome/);
+  },
+);
+
+test('servers do not fall back to plain text when a relay drops TLS', async () => {
+  const [a, b] = [await serverWith('a'), await serverWith('b')];
+  const relay = await tap(b.address, { dropsTls: true });
+  await expect(a.links.requestAt(relay.address, 'who', 'a private row')).rejects.toMatchObject({
+    code: 'OBS_NODE_UNREACHABLE',
+    message: expect.stringContaining('plain text is refused'),
+  });
+  expect(relay.seen()).not.toContain('a private row');
+});
+
+test('a server with another secret is refused for that reason', async () => {
+  const [a, b] = [await serverWith('a'), await serverWith('b', `not ${clusterSecret}`)];
+  await expect(a.links.requestAt(b.address, 'who', null)).rejects.toMatchObject({ code: 'OBS_NODE_SECRET' });
 });

@@ -34,7 +34,7 @@ async function queued(place: 'server' | 'proxy', dialect: 'mysql' | 'sqlite' = '
       return server.tenant;
     },
   };
-  const proxyTokens = { hashes: () => ['valid'], isRequired: false };
+  const proxyTokens = { hashes: () => ['valid'], isRequired: () => false };
   const server = await startWholeFrontEnd({ proxyKey: 'the key', proxyTokens, directory, clock });
   onTestFinished(() => server.stop());
   const { engine } = server.site;

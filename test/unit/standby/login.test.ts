@@ -436,7 +436,7 @@ test('over TLS the same login works, and a certificate of somebody else is refus
     await refusal(connectPeer(connectOptions(address, { tls: { authorities: other.certificate } }))),
   ).toBe('OBS_PEER_TLS');
   // A peer without TLS speaks to a TLS port: it is cut, and the server goes on.
-  expect(await refusal(connectPeer(connectOptions(address)))).toBe('OBS_PEER_TLS');
+  expect(await refusal(connectPeer(connectOptions(address)))).toBe('OBS_PEER_CLOSED');
   expect((await connect(address, { tls: { authorities: mine.certificate } })).peer.tenant).toBe('shop');
 });
 
