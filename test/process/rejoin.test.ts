@@ -89,8 +89,7 @@ test('a standby is drilled; after its failover, the old primary and a third stan
       const file = new Database(saved.database, { readonly: true });
       expect(file.prepare('SELECT id FROM item ORDER BY id').pluck().all()).toEqual([2, 3, 4]);
       file.close();
-      for (const line of readFileSync(saved.report, 'utf8').split('\n'))
-        if (/^\w/.test(line)) await query(b, line);
+      await b.api.call('tenant-sql', { name, sql: readFileSync(saved.report, 'utf8'), migration: null });
       expect(await untilItems(a, 4)).toEqual([
         { id: 2, v: String.raw`it's \ lost` },
         { id: 3, v: null },

@@ -1,19 +1,19 @@
 /**
- * Lists the row changes between two SQLite files as MySQL statements. Each UPDATE and DELETE also names the
- * old values, so it does nothing to a row that the new primary has changed since. Schema changes are listed
- * as comments.
+ * Writes the changes between two SQLite files as a script of one transaction. The script chooses the SQLite
+ * dialect, in which a literal is stored as it is, so it serves the tenants of both dialects.
  */
-import { backquoted } from '../../base/sqlite-script.ts';
 import Database from 'better-sqlite3';
-
-type Value = string | number | bigint | Buffer | null;
-type Row = readonly Value[];
+import { backquoted } from '../../base/sqlite-script.ts';
+import { storesRows, virtualTableOf } from '../../base/virtual-table.ts';
+import { comment, failIf, textLiteral } from './report-text.ts';
+import { SchemaChanges, type SchemaObject } from './schema-changes.ts';
+import { type ComparedTable, TableChanges } from './table-changes.ts';
 
 export interface ReportOrder {
   readonly before: string;
   readonly after: string;
   /**
-   * False if `before` is not an ancestor of `after`: the statements could undo newer work, and are commented
+   * False if `before` is not an ancestor of `after`: the row changes could undo newer work, and are commented
    * out.
    */
   readonly isExact: boolean;
@@ -22,108 +22,117 @@ export interface ReportOrder {
 const repeatedWrites = `Some of these changes came through a proxy. If the failover was certified to lose no acknowledged
 commit, the proxy may have run them again at the new primary, possibly with other ids. Do not apply them twice.`;
 
-const comment = (text: string): string => text.replace(/^/gm, '-- ');
-const escapes: Readonly<Record<string, string>> = {
-  "'": "''",
-  '\\': '\\\\',
-  '\0': '\\0',
-  '\n': '\\n',
-  '\r': '\\r',
-};
-
-function literal(value: Value = null): string {
-  if (value === null) return 'NULL';
-  if (typeof value === 'string') return `'${value.replace(/['\\\0\n\r]/g, each => escapes[each] ?? each)}'`;
-  return Buffer.isBuffer(value) ? `X'${value.toString('hex')}'` : String(value);
-}
+/** The script has the rows that a cascade changed, and is not ordered by foreign keys. */
+const opening = [
+  "SET ob_sql_dialect = 'sqlite';",
+  'SET NAMES utf8mb4;',
+  'SET foreign_key_checks = 0;',
+  'BEGIN;',
+];
 
 /** Calls `write` with each line of the report, and returns the number of changed rows. */
 export function reportRows({ before, after, isExact }: ReportOrder, write: (line: string) => void): number {
   const db = new Database(after, { readonly: true });
   try {
     db.prepare('ATTACH ? AS base').run(before);
-    const schemaOnlyIn = (one: string, other: string): string[] =>
-      db
-        .prepare<[], string>(
-          `SELECT sql FROM ${one}.sqlite_schema WHERE sql NOT NULL EXCEPT SELECT sql FROM ${other}.sqlite_schema`,
-        )
-        .pluck()
-        .all();
-    for (const sql of schemaOnlyIn('base', 'main')) write(comment(`Schema, removed or replaced: ${sql}`));
-    for (const sql of schemaOnlyIn('main', 'base')) write(comment(`Schema, added: ${sql}`));
-    const tablesOf = (type: 'table' | 'virtual'): string[] =>
-      db
-        .prepare<[string], string>(
-          "SELECT name FROM pragma_table_list WHERE schema = 'main' AND type = ? AND name NOT GLOB 'sqlite_*' ORDER BY name",
-        )
-        .pluck()
-        .all(type);
-    for (const table of tablesOf('virtual')) write(comment(`Not compared: the virtual table ${table}`));
-    if (tablesOf('table').includes('__obs_outcome') && [...tableChanges(db, '__obs_outcome')].length > 0)
-      write(comment(repeatedWrites));
+    const schema = new SchemaChanges(schemaOf(db, 'base'), schemaOf(db, 'main'), isExact);
+    const { changed, internal, indexes } = changedTables(db, schema);
+    if (internal.some(({ name }) => name === '__obs_outcome')) write(comment(repeatedWrites));
+    for (const table of internal)
+      write(comment(`${writeChanges(db, table, () => {})} rows differ in the internal table ${table.name}`));
+    const around = schema.around(changed.map(({ name }) => name));
+    for (const line of [...schema.notes, ...opening, ...around.before]) write(line);
     let changedRows = 0;
-    for (const table of tablesOf('table')) {
-      const isInternal = table.startsWith('__obs_');
-      let count = 0;
-      for (const statement of tableChanges(db, table)) {
-        count += 1;
-        if (!isInternal) write(isExact ? statement : comment(statement));
-      }
-      if (!isInternal) changedRows += count;
-      else if (count > 0) write(comment(`${count} rows differ in the internal table ${table}`));
-    }
+    for (const table of changed)
+      changedRows += writeChanges(db, table, statement => write(isExact ? statement : comment(statement)));
+    const checks = changed.length === 0 ? [] : keyChecks(db, changed);
+    for (const line of [...indexes.map(rebuild), ...around.after, ...checks, 'COMMIT;']) write(line);
     return changedRows;
   } finally {
     db.close();
   }
 }
 
-function* tableChanges(db: Database.Database, table: string): Generator<string> {
-  const columnsIn = (schema: string) =>
-    db
-      .prepare<[string, string], { name: string; pk: number }>('SELECT name, pk FROM pragma_table_info(?, ?)')
-      .all(table, schema);
-  const rows = (sql: string) => db.prepare<[], Row>(sql).raw().safeIntegers().iterate();
-  const columns = columnsIn('main');
-  const oldNames = new Set(columnsIn('base').map(({ name }) => backquoted(name)));
-  const names = columns.map(({ name }) => backquoted(name));
-  const primaryKey = columns.filter(({ pk }) => pk > 0).map(({ name }) => backquoted(name));
-  const shared = names.filter(name => oldNames.has(name));
-  const target = backquoted(table);
-  const [oldTable, newTable] = [`base.${target} o`, `main.${target} n`];
-  const list = (alias: string, of: readonly string[]): string =>
-    of.map(name => `${alias}.${name}`).join(', ');
-  const insert = (row: Row): string =>
-    `INSERT INTO ${target} (${names.join(', ')}) VALUES (${row.map(value => literal(value)).join(', ')});`;
-  if (shared.length === 0 || !primaryKey.every(name => oldNames.has(name))) {
-    for (const row of rows(`SELECT ${list('n', names)} FROM ${newTable}`)) yield insert(row);
-    return;
-  }
+const schemaOf = (db: Database.Database, schema: string): SchemaObject[] =>
+  db
+    .prepare<[], SchemaObject>(
+      `SELECT type, name, tbl_name AS "table", sql FROM ${schema}.sqlite_schema
+       WHERE sql NOT NULL AND tbl_name NOT GLOB 'sqlite_*' AND tbl_name NOT GLOB '__obs_*'
+       AND tbl_name NOT IN (SELECT name FROM pragma_table_list WHERE schema = '${schema}' AND type = 'shadow')
+       ORDER BY rowid`,
+    )
+    .all();
 
-  const hasKey = primaryKey.length > 0;
-  const sameKey = (hasKey ? primaryKey : ['_rowid_']).map(name => `o.${name} IS n.${name}`).join(' AND ');
-  const where = (old: Row, isNamed: (name: string) => boolean): string => {
-    const terms = shared.flatMap((name, index) => {
-      if (hasKey && !primaryKey.includes(name) && !isNamed(name)) return [];
-      return old[index] === null ? `${name} IS NULL` : `${name} = ${literal(old[index])}`;
-    });
-    return `WHERE ${terms.join(' AND ')}${hasKey ? '' : ' LIMIT 1'};`;
+/** `indexes` are the full-text tables without rows of their own that have changed, and that no trigger fills. */
+function changedTables(
+  db: Database.Database,
+  schema: SchemaChanges,
+): Record<'changed' | 'internal' | 'indexes', ComparedTable[]> {
+  const tables = db
+    .prepare<[], { name: string; type: string; wr: number; sql: string }>(
+      `SELECT name, l.type, wr, sql FROM pragma_table_list AS l JOIN main.sqlite_schema AS s USING (name)
+       WHERE schema = 'main' AND s.type = 'table' AND name NOT GLOB 'sqlite_*' ORDER BY name`,
+    )
+    .all()
+    .map(({ wr, ...table }) => ({ ...table, isVirtual: table.type === 'virtual', hasRowid: wr === 0 }));
+  const differs = (table: ComparedTable): boolean => !new TableChanges(db, table).isEmpty;
+  const ordinary = tables.filter(({ type }) => type === 'table').filter(differs);
+  const virtual = tables.filter(
+    ({ name, isVirtual }) =>
+      isVirtual &&
+      !schema.filledByTriggers.has(name.toLowerCase()) &&
+      tables.some(each => each.type === 'shadow' && each.name.startsWith(`${name}_`) && differs(each)),
+  );
+  const isInternal = ({ name }: ComparedTable): boolean => name.startsWith('__obs_');
+  const isIndex = ({ sql }: ComparedTable): boolean => virtualTableOf(sql)?.options.has('content') === true;
+  return {
+    changed: [...ordinary.filter(each => !isInternal(each)), ...virtual.filter(each => !isIndex(each))],
+    internal: ordinary.filter(isInternal),
+    indexes: virtual.filter(isIndex),
   };
-  const onlyIn = (one: string, other: string): string =>
-    `FROM ${one} WHERE NOT EXISTS (SELECT 1 FROM ${other} WHERE ${sameKey})`;
+}
 
-  for (const old of rows(`SELECT ${list('o', shared)} ${onlyIn(oldTable, newTable)}`))
-    yield `DELETE FROM ${target} ${where(old, () => true)}`;
-  const differs = names
-    .map(name => `n.${name} IS NOT ${oldNames.has(name) ? `o.${name}` : 'NULL'} COLLATE BINARY`)
-    .join(' OR ');
-  const pairs = `SELECT ${list('o', shared)}, ${list('n', names)} FROM ${newTable} JOIN ${oldTable} ON ${sameKey}`;
-  for (const pair of rows(`${pairs} WHERE ${differs}`)) {
-    const newValue = (name: string): string => literal(pair[shared.length + names.indexOf(name)]);
-    const changed = names.filter(name => newValue(name) !== literal(pair[shared.indexOf(name)]));
-    const assignments = changed.map(name => `${name} = ${newValue(name)}`).join(', ');
-    if (changed.length > 0)
-      yield `UPDATE ${target} SET ${assignments} ${where(pair, name => changed.includes(name))}`;
+function writeChanges(db: Database.Database, table: ComparedTable, write: (line: string) => void): number {
+  const statements = new TableChanges(db, table).statements();
+  for (let next = statements.next(); ; next = statements.next()) {
+    if (next.done === true) return next.value;
+    write(next.value);
   }
-  for (const row of rows(`SELECT ${list('n', names)} ${onlyIn(newTable, oldTable)}`)) yield insert(row);
+}
+
+function rebuild({ name, sql }: ComparedTable): string {
+  const table = virtualTableOf(sql);
+  return table !== null && storesRows(table)
+    ? `INSERT INTO ${backquoted(name)} (${backquoted(name)}) VALUES ('rebuild');`
+    : comment(`The full-text table ${name} has changed too. It stores no text, so its changes are not here.`);
+}
+
+/**
+ * The new primary may have deleted the parent of a lost row, or added a child to a parent that the script
+ * deletes. A table that had rows without a parent anyway is not checked.
+ */
+function keyChecks(db: Database.Database, changed: readonly ComparedTable[]): string[] {
+  const children = db
+    .prepare<[string], string>(
+      `SELECT DISTINCT t.name FROM main.sqlite_schema AS t JOIN pragma_foreign_key_list(t.name, 'main') AS k
+       JOIN json_each(?) AS c ON c.value COLLATE NOCASE IN (t.name, k."table") WHERE t.type = 'table'
+       AND NOT EXISTS (SELECT 1 FROM main.sqlite_schema WHERE name = '__obs_foreign_keys_off')`,
+    )
+    .pluck()
+    .all(JSON.stringify(changed.map(({ name }) => name)));
+  return children.flatMap(name => {
+    const orphans = `SELECT 1 FROM pragma_foreign_key_check(${textLiteral(name)})`;
+    const message = `rows of ${name} would have no parent; correct them in this script`;
+    return findsNothing(db, orphans) ? failIf(`EXISTS (${orphans})`, message) : [];
+  });
+}
+
+/** False also if SQLite cannot check a key, because its parent has no unique index. */
+function findsNothing(db: Database.Database, query: string): boolean {
+  try {
+    return db.prepare(query).get() === undefined;
+  } catch (error) {
+    if (error instanceof Database.SqliteError && error.code.startsWith('SQLITE_ERROR')) return false;
+    throw error;
+  }
 }

@@ -14,7 +14,7 @@ function report(setUp: string, change: string, isExact = true): string[] {
   new Database(after).exec(change).close();
   const lines: string[] = [];
   reportRows({ before, after, isExact }, line => lines.push(line));
-  return lines;
+  return lines.filter(line => !/^(SET |BEGIN;|COMMIT;)/.test(line));
 }
 
 test('values keep their type, their case and their precision', () => {
@@ -24,8 +24,8 @@ test('values keep their type, their case and their precision', () => {
       "UPDATE t SET v = 'X'; INSERT INTO t VALUES (9007199254740993, x'00ff', 'a' || char(10) || '''')",
     ),
   ).toEqual([
-    "UPDATE `t` SET `v` = 'X' WHERE `a` = 1 AND `b` = 1 AND `v` = 'x';",
-    "INSERT INTO `t` (`a`, `b`, `v`) VALUES (9007199254740993, X'00ff', 'a\\n''');",
+    "UPDATE `t` SET `v` = 'X' WHERE `a` = 1 AND `b` = 1 AND `v` = 'x' COLLATE BINARY;",
+    "INSERT INTO `t` (`a`, `b`, `v`) VALUES (9007199254740993, X'00ff', unistr('a\\u000a'''));",
   ]);
 });
 
@@ -35,7 +35,19 @@ test('a table without a key loses one of two equal rows', () => {
   ).toEqual(['DELETE FROM `t` WHERE `v` IS NULL LIMIT 1;']);
 });
 
-test('schema changes are comments, followed by the values of new columns and tables', () => {
+test('a text of a database in UTF-16 is readable too', () => {
+  expect(
+    report("PRAGMA encoding = 'UTF-16be'; CREATE TABLE t (v)", "INSERT INTO t VALUES ('größe')"),
+  ).toEqual(["INSERT INTO `t` (`v`) VALUES ('größe');"]);
+});
+
+test('a table that was dropped is only named, because the new primary may have newer rows in it', () => {
+  expect(report('CREATE TABLE gone (\r\nv\r); CREATE INDEX i ON gone (v)', 'DROP TABLE gone')).toEqual([
+    '-- Schema, dropped, which this script does not repeat: CREATE TABLE gone (\n-- v\\u000d)',
+  ]);
+});
+
+test('if a table may have been renamed, schema changes are comments, followed by the values of new columns and tables', () => {
   const lines = report(
     'CREATE TABLE t (id INTEGER PRIMARY KEY); INSERT INTO t VALUES (1); CREATE TABLE gone (\nv)',
     'ALTER TABLE t ADD v; UPDATE t SET v = 2; DROP TABLE gone; CREATE TABLE u (v); INSERT INTO u VALUES (3)',
@@ -47,7 +59,7 @@ test('schema changes are comments, followed by the values of new columns and tab
   ]);
 });
 
-test('an inexact report runs nothing, and no report shows internal rows', () => {
+test('an inexact report changes nothing, and no report shows internal rows', () => {
   expect(
     report(
       'CREATE TABLE t (v); CREATE TABLE __obs_user (v)',
@@ -57,10 +69,10 @@ test('an inexact report runs nothing, and no report shows internal rows', () => 
   ).toEqual(['-- 1 rows differ in the internal table __obs_user', '-- INSERT INTO `t` (`v`) VALUES (1);']);
 });
 
-test('a virtual table is named, not silently left out', () => {
-  expect(report('CREATE VIRTUAL TABLE f USING fts5 (v)', "INSERT INTO f VALUES ('a')")).toEqual([
-    '-- Not compared: the virtual table f',
-  ]);
+test('a full-text table without text is named, not silently left out', () => {
+  expect(
+    report("CREATE VIRTUAL TABLE f USING fts5 (v, content = '')", "INSERT INTO f (rowid, v) VALUES (1, 'a')"),
+  ).toEqual([expect.stringMatching(/^-- The full-text table f has changed/)]);
 });
 
 test('it warns first of writes that a proxy may have run again', () => {
