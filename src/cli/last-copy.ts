@@ -2,10 +2,10 @@
  * Asks for confirmation before dropping a tenant that may be the only copy of its data. Only a standby that
  * is following its source is known to be a copy.
  */
-import { createInterface } from 'node:readline/promises';
 import type { TenantInfo } from '../api/tenant-types.ts';
 import { ObError } from '../base/errors.ts';
 import { countText } from '../base/quantities.ts';
+import { ask } from './question.ts';
 
 export function lastCopy({ role, standby, name }: TenantInfo): string | null {
   if (role === 'PRIMARY') return `tenant '${name}' is primary here`;
@@ -39,13 +39,5 @@ export const confirmErase = (tenant: string): Promise<void> =>
   );
 
 async function confirm(expected: string, question: string, refusal: ObError): Promise<void> {
-  if (!process.stdin.isTTY || !process.stderr.isTTY) throw refusal;
-  const terminal = createInterface({ input: process.stdin, output: process.stderr });
-  // End of input or an interrupt counts as a refusal.
-  const ended = new Promise<string>(resolve => {
-    terminal.once('close', () => resolve(''));
-  });
-  const answer = await Promise.race([terminal.question(question), ended]);
-  terminal.close();
-  if (answer.trim() !== expected) throw refusal;
+  if ((await ask(question)) !== expected) throw refusal;
 }

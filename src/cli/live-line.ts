@@ -8,10 +8,11 @@ const redrawMs = 1_000;
 const erase = '\r\u001b[K';
 
 let shown: { activity: string; text: string; since: number; timer: NodeJS.Timeout } | undefined;
+let isHidden = false;
 
 /** The time on the line starts again when `activity` changes. */
 export function showLiveLine(activity: string, text = activity): void {
-  if (!process.stderr.isTTY) return;
+  if (!process.stderr.isTTY || isHidden) return;
   const since = shown?.activity === activity ? shown.since : performance.now();
   shown = { activity, text, since, timer: shown?.timer ?? setInterval(draw, redrawMs).unref() };
   draw();
@@ -22,6 +23,17 @@ export function clearLiveLine(): void {
   clearInterval(shown.timer);
   shown = undefined;
   process.stderr.write(erase);
+}
+
+/** Work that goes on meanwhile must not draw over a question. */
+export async function withoutLiveLine<Result>(use: () => Promise<Result>): Promise<Result> {
+  clearLiveLine();
+  isHidden = true;
+  try {
+    return await use();
+  } finally {
+    isHidden = false;
+  }
 }
 
 /** Prints to standard error, and draws the line again below. */

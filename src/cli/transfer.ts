@@ -20,13 +20,15 @@ import { uploadChunkBytesMax } from '../base/limits.ts';
 import { bytesText } from '../base/quantities.ts';
 import type { ApiClient } from '../client/api-client.ts';
 import { ArchiveLocation } from '../server/archive-location.ts';
-import { copyForAdoption, finishExport, prepareCopy } from '../server/sqlite/sqlite-files.ts';
+import { copyForAdoption, finishExport, needsKeyChoice, prepareCopy } from '../server/sqlite/sqlite-files.ts';
 import { plainSource } from './adoption-source.ts';
 import { printAboveLiveLine } from './live-line.ts';
+import type { ForeignKeyChoice } from './options/foreign-keys.ts';
 import { printable } from './text/printable.ts';
 
 type Adoption = Omit<OperationInput<'tenant-adopt'>, 'upload' | 'origin'> & {
   readonly dialect?: 'mysql' | 'sqlite' | undefined;
+  readonly foreignKeys?: ForeignKeyChoice;
 };
 
 const printWarning = (text: string): void => printAboveLiveLine(`warning: ${printable(text)}`);
@@ -105,7 +107,7 @@ export async function adopt(
   progress: Progress,
   relative = basename(source),
 ): Promise<string[]> {
-  const { dialect, ...tenant } = adoption;
+  const { dialect, foreignKeys, ...tenant } = adoption;
   const report = (step: string, isDone: boolean, detail: string): void =>
     progress({ step, site: '', state: isDone ? 'done' : 'running', detail, ms: 0 });
   return inTemporaryDirectory(adoptionDirectory(), async path => {
@@ -113,7 +115,8 @@ export async function adopt(
     const origin = originFrom(await copyFrom(source, path), relative, adoption);
     report('check', false, bytesText(statSync(path).size));
     refuseEmptyDump(source);
-    const warnings = prepareCopy(source, path, dialect);
+    const choice = await foreignKeys?.forFile(source, needsKeyChoice(source, path));
+    const warnings = prepareCopy(source, path, dialect, choice);
     report('copy and check', true, source);
     for (const warning of warnings) printWarning(`${source}: ${warning}`);
     await using file = await open(path);

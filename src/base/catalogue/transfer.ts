@@ -19,6 +19,11 @@ export const transferErrors = {
     message: 'cannot adopt {path}: a tenant could not use {objects}',
     hint: 'No tenant was created. Tenants load no extensions, functions or collations. Drop or change these objects in a copy of the file, with a program that has them.',
   },
+  OBS_ADOPT_FOREIGN_KEYS: {
+    message:
+      'cannot adopt {path}: its foreign keys would delete or change rows of {tables} if they were enforced',
+    hint: 'No tenant was created. Add --foreign-keys on if the application or its driver turns foreign keys on, and --foreign-keys off if it does not. To see which, run PRAGMA foreign_keys in the application.',
+  },
   OBS_ADOPT_NAME: {
     message: "its tenant name '{tenant}' {why}",
     hint: 'A name has at most 63 letters, digits, "_" and "-", and is not sys. Rename the file; or leave it out with --exclude, and adopt it with obstandby tenant create NAME --from-sqlite FILE.',

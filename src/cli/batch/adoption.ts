@@ -9,6 +9,7 @@ import type { FolderFile } from '../../server/sqlite/sqlite-folder.ts';
 import { showProgress } from './batch.ts';
 import { type CommandContext, nullOnObError, passwordFrom } from '../command.ts';
 import { exitCodes } from '../exit-codes.ts';
+import { ForeignKeyChoice, type ForeignKeys } from '../options/foreign-keys.ts';
 import { placementOf } from '../options/placement.ts';
 import { stepText } from '../output.ts';
 import { printable } from '../text/printable.ts';
@@ -16,6 +17,7 @@ import { adopt, originOf } from '../transfer.ts';
 
 export interface AdoptOptions extends TenantPlacement {
   readonly dialect?: 'mysql' | 'sqlite';
+  readonly foreignKeys?: ForeignKeys;
   readonly passwordFile?: string;
 }
 
@@ -36,7 +38,8 @@ export function tenantSettings(
     output.note(
       "root gets no password, so anyone on the server's machine can log in, and nobody elsewhere. To give it one, set OBSTANDBY_PASSWORD.",
     );
-  return { rootPassword, dialect: options.dialect, ...placementOf(options) };
+  const foreignKeys = new ForeignKeyChoice(options.foreignKeys);
+  return { rootPassword, dialect: options.dialect, foreignKeys, ...placementOf(options) };
 }
 
 /** Returns the incarnation of each tenant, by name. */

@@ -8,6 +8,7 @@ import { parallelOf, type SelectionOptions } from '../batch/batch.ts';
 import type { CliCommand } from '../cli-command.ts';
 import { withTarget } from '../command.ts';
 import { usageError } from '../exit-codes.ts';
+import { foreignKeysOption } from '../options/foreign-keys.ts';
 import { withPlacement } from '../options/placement.ts';
 
 interface FolderOptions extends AdoptOptions, SelectionOptions {
@@ -37,6 +38,7 @@ export function addAdopt(program: CliCommand): void {
         "SQL dialect of the tenants (default: an exported tenant's own, or sqlite)",
       ).choices(['sqlite', 'mysql']),
     )
+    .addOption(foreignKeysOption())
     .option(
       '--password-file <file>',
       "file containing the password of each tenant's root user (default: $OBSTANDBY_PASSWORD)",
@@ -44,7 +46,7 @@ export function addAdopt(program: CliCommand): void {
     .option('--parallel <count>', `files to work on at a time (default: ${batchParallelDefault})`)
     .option('--wait <duration>', 'first wait this long for a server that is starting')
     .description('Create a tenant from every SQLite database in a folder; run it again to continue')
-    .examples('adopt /srv/customers --plan', "adopt /srv/customers --exclude '*.bak'")
+    .examples('adopt /srv/customers --plan', "adopt /srv/customers --foreign-keys on --exclude '*.bak'")
     .runOnServer(async (context, folder: string, options: FolderOptions) => {
       const parallel = parallelOf(options);
       if (statSync(folder, { throwIfNoEntry: false })?.isDirectory() !== true)

@@ -19,6 +19,7 @@ import {
 import { onEachTenant } from '../batch/each-tenant.ts';
 import { exitCodes, usageError } from '../exit-codes.ts';
 import { table } from '../output.ts';
+import { type ForeignKeys, foreignKeysOption } from '../options/foreign-keys.ts';
 import { placementOf, withPlacement } from '../options/placement.ts';
 import { readSecretFile } from '../options/target.ts';
 import { makeOutputPrivate } from '../private-output.ts';
@@ -35,6 +36,7 @@ interface CreateOptions extends CommonOptions, TenantPlacement {
   readonly secretFile?: string;
   readonly fromSqlite?: string;
   readonly dialect?: 'mysql' | 'sqlite';
+  readonly foreignKeys?: ForeignKeys;
   readonly autoVacuum?: boolean;
   readonly collation?: string;
   readonly passwordFile?: string;
@@ -89,6 +91,7 @@ export function addTenant(program: CliCommand): void {
         "SQL dialect of an adopted tenant (default: an exported tenant's own, or sqlite)",
       ).choices(['sqlite', 'mysql']),
     )
+    .addOption(foreignKeysOption())
     .addOption(
       new Option(
         '--template <tenant>',
@@ -128,11 +131,15 @@ export function addTenant(program: CliCommand): void {
       "\nExamples:\n  OBSTANDBY_PASSWORD=s3cret obstandby tenant create orders --config site-a.yaml\n  obstandby tenant create acme --template starter > acme.token\n  obstandby tenant create orders --locality 'F@zone1,F@zone2,F@zone3' --primary-zone zone1 --config server-1.yaml",
     )
     .hook('preAction', command => {
-      const { fromSqlite, dialect, template, secretFile } = command.opts<CreateOptions>();
+      const { fromSqlite, dialect, foreignKeys, template, secretFile } = command.opts<CreateOptions>();
       if (secretFile !== undefined && template === undefined)
         command.error('error: --secret-file requires --template');
       if (fromSqlite !== undefined) return;
       if (command.args.length === 0) command.error("error: missing required argument 'name'");
+      if (foreignKeys !== undefined)
+        command.error(
+          'error: --foreign-keys requires --from-sqlite; for another tenant, use SET GLOBAL foreign_key_checks',
+        );
       if (dialect !== undefined)
         command.error(
           'error: --dialect requires --from-sqlite; for another tenant, use SET GLOBAL ob_sql_dialect',

@@ -19,6 +19,7 @@ import { LocalProxy } from '../../lab/local-proxy.ts';
 import { type ClientView, PlainClient, plainWriter } from '../../lab/plain-client.ts';
 import { holdsWithin } from '../../lab/wait.ts';
 import type { Output } from '../output.ts';
+import { ForeignKeyChoice } from '../options/foreign-keys.ts';
 import { adopt } from '../transfer.ts';
 import { enableAutoFailover } from './auto-failover.ts';
 import { loadChinook } from './chinook.ts';
@@ -125,11 +126,11 @@ async function play(
   const load = async (): Promise<string> => {
     const created = { name: tenant, rootPassword: password };
     if (options.database !== undefined) {
-      // The demo's clients write MySQL's dialect.
+      // The demo's clients write MySQL's dialect, and change none of the file's tables.
       await adopt(
         must(a.servers[0], 'a server').api,
         options.database,
-        { ...created, dialect: 'mysql' },
+        { ...created, dialect: 'mysql', foreignKeys: new ForeignKeyChoice('off') },
         progress,
       );
       return options.database;

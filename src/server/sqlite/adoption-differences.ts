@@ -2,27 +2,24 @@
  * Finds what will behave differently once a database is a tenant, as far as the file shows it. The manual
  * lists these differences in `docs/applications/differences.md`.
  */
-import Database from 'better-sqlite3';
-import { doubleQuoted, type SqliteToken, sqliteTokens, tokenName } from '../../base/sqlite-script.ts';
+import type Database from 'better-sqlite3';
+import { type SqliteToken, sqliteTokens, tokenName } from '../../base/sqlite-script.ts';
 import { schemaOf } from './closed-database.ts';
 
 /** A warning names this many objects, and counts the others. */
 const namedMax = 5;
 
-function listed(names: readonly string[]): string {
+export function listed(names: readonly string[]): string {
   const more = names.length - namedMax;
   return names.slice(0, namedMax).join(', ') + (more > 0 ? ` and ${more} more` : '');
 }
 
-/**
- * Returns a warning for each kind of difference, with its remedy. A file that `wasTenant` brings its setting
- * for foreign keys with it.
- */
-export function findDifferences(copy: Database.Database, wasTenant: boolean): string[] {
+/** Returns a warning for each kind of difference, with its remedy. */
+export function findDifferences(copy: Database.Database): string[] {
   const objects = schemaOf(copy);
   const having = (test: (sql: string) => boolean): string[] =>
     objects.filter(({ sql }) => test(sql)).map(({ type, name }) => `${type} ${name}`);
-  const warnings = wasTenant ? [] : foreignKeyWarnings(copy);
+  const warnings: string[] = [];
   const [nesting, local] = [having(nestsJsonSubquery), having(usesLocalTime)];
   if (nesting.length > 0)
     warnings.push(
@@ -33,34 +30,6 @@ export function findDifferences(copy: Database.Database, wasTenant: boolean): st
       `the modifier 'localtime' or 'utc' is used in ${listed(local)}. It takes the time zone of the server that leads the tenant; start the servers of all sites with the application's TZ, or store UTC`,
     );
   return warnings;
-}
-
-const keysSql = `SELECT t.name, max(f.on_delete NOT IN ('NO ACTION', 'RESTRICT') OR f.on_update NOT IN ('NO ACTION', 'RESTRICT')) AS acts
-  FROM sqlite_schema AS t JOIN pragma_foreign_key_list(t.name) AS f WHERE t.type = 'table' GROUP BY t.name`;
-
-/** Other keys can only make a statement fail, which the application sees. */
-function foreignKeyWarnings(copy: Database.Database): string[] {
-  const children = copy.prepare<[], { name: string; acts: number }>(keysSql).all();
-  const acting = children.filter(({ acts }) => acts === 1).map(({ name }) => name);
-  const orphaned = children.map(({ name }) => name).filter(name => hasOrphans(copy, name));
-  const found: string[] = [];
-  if (acting.length > 0)
-    found.push(`a DELETE, UPDATE or REPLACE of a parent row will delete or change rows of ${listed(acting)}`);
-  if (orphaned.length > 0) found.push(`there are rows without a parent in ${listed(orphaned)}`);
-  if (found.length === 0) return [];
-  return [
-    `a tenant enforces foreign keys: ${found.join(', and ')}. If the application runs with them off, as SQLite does by default, run obstandby sql TENANT -e 'SET GLOBAL foreign_key_checks = OFF' before it connects`,
-  ];
-}
-
-function hasOrphans(copy: Database.Database, table: string): boolean {
-  try {
-    return copy.prepare(`PRAGMA foreign_key_check(${doubleQuoted(table)})`).get() !== undefined;
-  } catch (error) {
-    // The schema check warns of a key that SQLite cannot check, since the table's writes fail too.
-    if (error instanceof Database.SqliteError && error.code.startsWith('SQLITE_ERROR')) return false;
-    throw error;
-  }
 }
 
 /** An open parenthesis. */

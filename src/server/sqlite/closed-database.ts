@@ -20,6 +20,12 @@ export function withDatabase<Result>(path: string, use: (database: Database.Data
 export const schemaOf = (database: Database.Database): SchemaObject[] =>
   database.prepare<[], SchemaObject>('SELECT type, name, sql FROM sqlite_schema WHERE sql NOT NULL').all();
 
+export const serverTablesOf = (database: Database.Database): string[] =>
+  database
+    .prepare<[], string>("SELECT name FROM sqlite_schema WHERE type = 'table' AND name GLOB '__obs_*'")
+    .pluck()
+    .all();
+
 /** Gives objects these texts in place, which keeps the order in which triggers fire. Returns the changed. */
 export function editSchema(database: Database.Database, objects: readonly SchemaObject[]): SchemaObject[] {
   const stored = new Map(schemaOf(database).map(({ type, name, sql }) => [`${type} ${name}`, sql]));

@@ -15,9 +15,10 @@ import { registerFunctions } from '../../builtins/functions/registry.ts';
 import type { DialectName } from '../../sql/native/tenant-dialect.ts';
 import { createUserTable, upsertUser } from '../../sql/users.ts';
 import { hiddenTables } from '../../tenant/hidden-tables.ts';
+import { mustNeedNoChoice, orphanWarnings, storeForeignKeys, tablesNeedingChoice } from './adopted-keys.ts';
 import { findDifferences } from './adoption-differences.ts';
 import { settleForAdoption, settleForExport } from './carried-settings.ts';
-import { editSchema, schemaOf, withDatabase } from './closed-database.ts';
+import { editSchema, schemaOf, serverTablesOf, withDatabase } from './closed-database.ts';
 import { dropUnusedSpace, forgetDeletedRows } from './living-rows.ts';
 import { loadDump, requoteStrings } from './sqlite-dump.ts';
 import { checkSchema } from './sqlite-schema-check.ts';
@@ -82,25 +83,40 @@ async function digestOf(path: string, start: number, prefix: string): Promise<st
   }
 }
 
+/** Whether `prepareCopy` needs `foreignKeys` for the copy at `path`. Throws OBS_ADOPT_SOURCE. */
+export function needsKeyChoice(source: string, path: string): boolean {
+  try {
+    return withDatabase(path, tablesNeedingChoice).length > 0;
+  } catch (error) {
+    throw refusalOf(source, error);
+  }
+}
+
 /**
- * Checks the copy of `source` at `path` and prepares it for upload. Without `dialect`, an exported tenant
- * keeps its own. Returns warnings. Throws OBS_ADOPT_*.
+ * Checks the copy of `source` at `path` and prepares it for upload. Without `dialect` or `foreignKeys`, an
+ * exported tenant keeps its own. Returns warnings. Throws OBS_ADOPT_*.
  */
-export function prepareCopy(source: string, path: string, dialect?: DialectName): string[] {
+export function prepareCopy(
+  source: string,
+  path: string,
+  dialect?: DialectName,
+  foreignKeys?: 'on' | 'off',
+): string[] {
   try {
     requoteStrings(path);
     const warnings = withDatabase(path, database => {
       // SQLite takes an empty file for a database, but an empty dump is the output of a command that failed.
       const isEmpty = source.endsWith('.sql') && schemaOf(database).length === 0;
-      const wasTenant = serverTablesOf(database).length > 0;
+      if (foreignKeys === undefined) mustNeedNoChoice(database, source);
       const ofSettings = settleForAdoption(database, dialect);
+      if (foreignKeys !== undefined) storeForeignKeys(database, foreignKeys);
       // A tenant's own file brings its users with it; the new tenant gets its own.
       dropServerTables(database, 'export');
       rewriteSchema(database, withCollated);
       const found = checkSchema(database, source);
       mustBeIntact(database);
       if (isEmpty) found.push('it has no tables, so the tenant is empty');
-      return [...ofSettings, ...found, ...findDifferences(database, wasTenant)];
+      return [...ofSettings, ...found, ...orphanWarnings(database), ...findDifferences(database)];
     });
     // The file may be the template of many customers.
     dropUnusedSpace(path);
@@ -172,12 +188,6 @@ function mustBeIntact(database: Database.Database): void {
   const verdict = String(database.pragma('integrity_check(1)', { simple: true }));
   if (verdict !== 'ok') throw new Error(`integrity_check: ${verdict.replaceAll('\n', ' ')}`);
 }
-
-const serverTablesOf = (database: Database.Database): string[] =>
-  database
-    .prepare<[], string>("SELECT name FROM sqlite_schema WHERE type = 'table' AND name GLOB '__obs_*'")
-    .pluck()
-    .all();
 
 /** Their pages are overwritten, because they hold password verifiers. */
 function dropServerTables(database: Database.Database, use: 'export' | 'template'): void {

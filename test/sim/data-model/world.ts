@@ -151,6 +151,7 @@ export class DataWorld extends Judge {
       ['adopt', folder],
       ['tenant', 'create', target, '--from-sqlite', source],
     ]);
+    words.push('--foreign-keys', 'on');
     await this.#run({ words, target, effect: model.adopt(content), hasSteps: true });
   }
 

@@ -218,11 +218,7 @@ test.each<[RegExp, string, [string, string]?]>([
   [/^mysqldump cannot carry/, "CREATE VIRTUAL TABLE v USING fts5(a, content = '')"],
   [/^$/, 'CREATE TABLE p (id INTEGER PRIMARY KEY); CREATE TABLE c (p REFERENCES p)'],
   [
-    /^a tenant enforces foreign keys: .* rows of c\. .*foreign_key_checks = OFF/,
-    'CREATE TABLE p (id INTEGER PRIMARY KEY); CREATE TABLE c (p REFERENCES p ON DELETE SET NULL)',
-  ],
-  [
-    /^a tenant enforces foreign keys: there are rows without a parent in c\./,
+    /^the tenant enforces foreign keys, but there are rows without a parent in c\./,
     'PRAGMA foreign_keys = OFF; CREATE TABLE p (id INTEGER PRIMARY KEY); CREATE TABLE c (p REFERENCES p); INSERT INTO c VALUES (7)',
   ],
   [/foreign key mismatch/, 'CREATE TABLE p (id); CREATE TABLE c (p REFERENCES p (id))'],
@@ -254,6 +250,36 @@ test.each([
   );
   const warnings = await prepareAdoption(source, newPath(), 'sqlite');
   expect(warnings).toEqual(differs ? [expect.stringMatching(/ in view v\. .*json\(\(SELECT/)] : []);
+});
+
+const keyed = (action: string): string =>
+  `CREATE TABLE p (id INTEGER PRIMARY KEY); CREATE TABLE c (p REFERENCES p ${action})`;
+
+async function enforcesKeys(schema: string, choice?: 'on' | 'off'): Promise<boolean> {
+  const [source, path] = [applicationFile(schema), newPath()];
+  await copyForAdoption(source, path);
+  expect(prepareCopy(source, path, undefined, choice)).toEqual([]);
+  return !contentOf(path).objects.some(({ name }) => name === '__obs_foreign_keys_off');
+}
+
+test.each(['ON DELETE CASCADE', 'ON DELETE SET NULL', 'ON UPDATE CASCADE', 'ON UPDATE SET DEFAULT'])(
+  'a key with %s needs the choice of the operator',
+  async action => {
+    await expect(enforcesKeys(keyed(action))).rejects.toMatchObject({
+      code: 'OBS_ADOPT_FOREIGN_KEYS',
+      message: expect.stringContaining('rows of c '),
+    });
+    expect([await enforcesKeys(keyed(action), 'on'), await enforcesKeys(keyed(action), 'off')]).toEqual([
+      true,
+      false,
+    ]);
+  },
+);
+
+test('a key that only refuses needs no choice, and an export keeps its setting unless one is given', async () => {
+  expect(await enforcesKeys(keyed('ON DELETE RESTRICT'))).toBe(true);
+  const exported = `${keyed('ON DELETE CASCADE')}; CREATE TABLE __obs_foreign_keys_off (unused)`;
+  expect([await enforcesKeys(exported), await enforcesKeys(exported, 'on')]).toEqual([false, true]);
 });
 
 test("a dump may name SQLite's own tables where the new database has none", async () => {
