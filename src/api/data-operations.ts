@@ -12,7 +12,7 @@ export interface RewindRequest {
 }
 
 export interface RewindOutcome {
-  /** True if `once` found the rewind done. A leader before 0.5.0 ignores `once`, and leaves this out. */
+  /** True if `once` found the rewind done. */
   readonly wasRewound?: boolean;
   /** A rewind to this SCN undoes the rewind. */
   readonly undoScn: Scn;
@@ -42,7 +42,7 @@ export interface ScriptOutcome {
 
 interface AppliedMigrations {
   readonly migrations: readonly string[];
-  /** Of each text, or null for a mark that stands for any. Leaders before 0.6.0 leave this out. */
+  /** Of each text, or null for a mark that stands for any. */
   readonly digests?: readonly (string | null)[];
   readonly dialect: 'mysql' | 'sqlite';
 }
@@ -56,7 +56,6 @@ export interface RecordChange {
 
 export interface SqlOperations {
   runScript(name: string, request: Pick<ScriptRequest, 'sql' | 'migration'>): Promise<ScriptOutcome>;
-  /** A method of its own, because a leader of release 0.4.0 would ignore the options and commit a trial. */
   runScriptWithOptions(name: string, request: ScriptRequest): Promise<ScriptOutcome>;
   migrations(name: string): Promise<AppliedMigrations>;
   amendMigration(name: string, change: RecordChange): Promise<{ readonly wasRecorded: boolean }>;

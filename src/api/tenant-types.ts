@@ -102,7 +102,7 @@ export interface TenantInfo {
   /** Present while the tenant's SCNs are ahead of the clock of the server that reports it. */
   readonly aheadSeconds?: number;
   readonly nextStep: string | null;
-  /** Present with a next step, whose wording may change. Absent before release 0.6.0. */
+  /** Present with a next step, whose wording may change. */
   readonly nextStepCode?: AdviceCode;
   /** Present until the archive that a forced failover could not use has been fenced. */
   readonly unfencedArchive?: UnfencedArchiveInfo;
@@ -136,7 +136,7 @@ export interface TenantInfo {
     readonly checksum: number;
     readonly proposalHistory: readonly ProposalEra[];
   };
-  /** Present at a primary whose epoch began with a failover. Absent before release 0.7.0. */
+  /** Present at a primary whose epoch began with a failover. */
   readonly failover?: FailoverInfo;
   readonly applied: { readonly lsn: Lsn; readonly checkpointLsn: Lsn };
   readonly standby: {
@@ -144,21 +144,19 @@ export interface TenantInfo {
     readonly source: string | null;
     /** The id of the source's site, once the source has been reached. */
     readonly sourceSite?: string | undefined;
-    /** The configured apply delay. Absent if the leader runs a release before 0.3.0. */
+    /** The configured apply delay. */
     readonly applyDelayMs?: number;
     readonly transport: 'network' | 'archive' | null;
     readonly syncStatus: SyncStatus;
     readonly comment: string;
     readonly lag: StandbyLag;
-    /**
-     * The archive that a paired primary has reported, if `source` names none. Absent before release 0.7.0.
-     */
+    /** The archive that a paired primary has reported, if `source` names none. */
     readonly pairedArchive?: string;
-    /** Present while it reads the archive. Absent before release 0.7.0. */
+    /** Present while it reads the archive. */
     readonly primaryLife?: ArchivedLife;
     /**
      * Its only source is an archive, which says that the tenant was dropped. It then has no primary to lag
-     * behind. Absent before release 0.7.0.
+     * behind.
      */
     readonly closed?: true;
     /** Present while it could not take over by a plain failover, even if the primary were lost. */
@@ -175,23 +173,23 @@ export interface TenantInfo {
     readonly comment: string;
     /** Present while the archive requires operator action. */
     readonly fault?: ArchiveFault;
-    /** The code of the error in `comment`. Only a cold tenant reports it, from release 0.6.0 on. */
+    /** The code of the error in `comment`. Only a cold tenant reports it. */
     readonly errorCode?: string;
     /** When the newest usable base backup completed. Null if there is none, absent if unknown here. */
     readonly lastBackupTime?: WallMicros | null;
     /**
      * Every later SCN up to `checkpointScn` can be restored, unless there is a fault. 0 if the archive has
-     * the whole log; null if unknown. Absent if the leader runs a release before 0.3.0.
+     * the whole log; null if unknown.
      */
     readonly restorableFromScn?: Scn | null;
     /**
      * Retention has something to delete once its window starts at this SCN or later. Null if it has nothing
-     * before the next base backup. Absent if unknown, or if the leader runs a release before 0.5.0.
+     * before the next base backup. Absent if unknown.
      */
     readonly purgeableFromScn?: Scn | null | undefined;
     /** When the tenant was first archived here. That precedes `createTime` after an undrop or a restore. */
     readonly beginTime?: WallMicros;
-    /** The effective lag target. Absent while no archiver runs, or if the leader predates release 0.4.0. */
+    /** The effective lag target. Absent while no archiver runs. */
     readonly lagTargetMs?: number;
     /** Present while that is the longer target, because standbys have the log. A restore ends it. */
     readonly holdsLogBack?: true;
@@ -214,7 +212,7 @@ export interface TenantInfo {
     readonly site: string;
     readonly connected: boolean;
     readonly ackedLsn: Lsn;
-    /** These three are absent if the leader runs an older release. */
+    /** A stored status may lack these three. */
     readonly ackedScn?: Scn;
     readonly appliedLsn?: Lsn;
     readonly appliedScn?: Scn;

@@ -55,7 +55,7 @@ export class ClockSpans {
     const spans = [
       ...(await this.#list()),
       ...(this.#clock.steady?.time().doubtfulSpans ?? []),
-      // The writer may have run an earlier release, or never have learned that its clock was wrong.
+      // The writer may have recorded no span, or never have learned that its clock was wrong.
       ...spanAhead(archived, archived.end?.scn ?? 0, Math.min(archived.wall, this.#clock.wall())),
     ];
     const span = spans.find(({ from, to }) => from < until && until <= to);

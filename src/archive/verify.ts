@@ -37,7 +37,7 @@ export interface ArchiveAudit {
   readonly segments: number;
   readonly logBytes: number;
   readonly holes: readonly ArchiveHole[];
-  /** The number of intact base backups. Absent in audits by earlier releases, which did not read them. */
+  /** The number of intact base backups. Absent in a stored audit that did not read them. */
   readonly backups?: number;
   /** How many manifests, segments and backups are in cold storage, if any are. */
   readonly unread?: number;

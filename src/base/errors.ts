@@ -93,7 +93,7 @@ export function reviveError(json: { code: string; message: string; details?: Err
   return new ObError('OBS_PEER_ERROR', { code: json.code, message: json.message });
 }
 
-/** `{name?}` is a detail that a server of an earlier release does not send. It is then left out. */
+/** `{name?}` is a detail that may be missing. It is then left out. */
 const fill = (template: string, details: ErrorDetails): string =>
   template.replaceAll(/\{([A-Za-z]\w*)(\?)?\}/g, (_, name: string, optional: string | undefined) =>
     String(details[name] ?? (optional === undefined ? '?' : '')),

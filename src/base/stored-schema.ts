@@ -13,7 +13,7 @@ export interface Declaration {
   /** MySQL's column type in lower case, such as `enum('a','b')`. */
   readonly type?: string | undefined;
   readonly collation?: string | undefined;
-  /** Absent from the `_ci` columns of releases up to 0.2.0, which ignore the case of ASCII letters only. */
+  /** Absent from the stored `_ci` columns that ignore the case of ASCII letters only. */
   readonly weights?: Weights | undefined;
   readonly comment?: string | undefined;
   /** MySQL's text of a computed default, such as `CURRENT_TIMESTAMP(6)` or `(uuid())`. */

@@ -7,7 +7,7 @@
  *
  * An undrop records the same again, and begins another period in which the tenant has the name. The id
  * `INCARNATION@N` stands for the Nth period, and a plain incarnation for the first. A tenant lists its own
- * period, and a claim on an earlier one no longer holds. Releases before 0.7.0 ignore these ids.
+ * period, and a claim on an earlier one no longer holds.
  */
 
 /** The tenant parameter that holds the ids. Every release stores unknown parameters and passes them on. */

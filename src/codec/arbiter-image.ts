@@ -72,10 +72,10 @@ export function decodeArbiterImage(bytes: Uint8Array): ArbiterImage | Problem {
     return {
       self: reviveNode(raw['self']),
       promised: proposalId(reviveWhole(raw['promised'])),
-      // Journals of earlier versions lack this field.
+      // A stored journal may lack this field.
       leaseMs: raw['leaseMs'] === undefined ? leaseMsMax : reviveWhole(raw['leaseMs']),
       config,
-      // Journals of earlier versions lack this field.
+      // A stored journal may lack this field.
       basis: config === null || (raw['basis'] ?? null) === null ? null : reviveBasis(raw['basis'], config),
     };
   } catch (error) {
@@ -90,7 +90,7 @@ function reviveBasis(value: unknown, { version }: ConfigRecord): RecordBasis {
   return {
     start: revivePosition(raw['start']),
     barrier: lsn(reviveWhole(raw['barrier'])),
-    // Journals of earlier versions lack this field, so the preceding records are unknown.
+    // A stored journal may lack this field, so the preceding records are unknown.
     since: raw['since'] === undefined ? version : reviveVersion(raw['since']),
   };
 }

@@ -16,7 +16,7 @@ import { manifestBytesMax } from './limits.ts';
 
 /** Only manifests that depend on inline log have this version. Others keep 1, which every release reads. */
 const inlineVersion = 2;
-/** Every manifest of a prunable chain has this version, because releases before 0.5.0 must not extend it. */
+/** Every manifest of a prunable chain has this version. */
 const prunableVersion = 3;
 const namesInlineLog = /"inManifest":|"copiesIn":|\/manifest\/\d{20}"/;
 const magic = 0x464d424f; // "OBMF"

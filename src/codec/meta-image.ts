@@ -79,12 +79,12 @@ export interface MetaImage {
   readonly impaired: Impairment | null;
   /**
    * During a rebuild, the end of the log that is being replaced. Absent if that log was already damaged, or
-   * if the image was written by a release that does not know this field and therefore drops it.
+   * if the image was stored without it.
    */
   readonly replacedEnd?: Lsn | undefined;
   /** Counts this replica's losses of durable log. An acknowledgement from before a loss is void. */
   readonly mendings: number;
-  /** Tells this log's stamps from those of an earlier log in its directory. Releases before 0.5.0 drop it. */
+  /** Tells this log's stamps from those of an earlier log in its directory. A stored image may lack it. */
   readonly createdAt?: number;
 }
 

@@ -1,7 +1,6 @@
 /**
  * Heartbeats of the lease between two servers (`palf/server-lease-holder.ts`), as JSON: there are a few a
- * second. They travel as messages of a log stream that does not exist, so a server of an earlier release
- * drops them.
+ * second. They travel as messages of a log stream that does not exist.
  *
  * Decoding takes untrusted bytes: it returns a problem and never throws.
  */
@@ -46,7 +45,7 @@ const session = {
   boot: name,
   session: whole,
   sentAt: time,
-  /** What is asked for, or granted, beyond `leaseMs`. Releases up to 0.3.0 neither send nor read it. */
+  /** What is asked for, or granted, beyond `leaseMs`. */
   stretchMs: whole.max(leaseMsMax).default(0),
 };
 

@@ -14,8 +14,7 @@
  * their results with an empty line between them, or is empty if nothing has run. An empty `whole` only asks
  * for the size limit of a command.
  *
- * With `savesState`, the response starts with a line of `stateMark` and the session's state. Release 0.3.0
- * does not send it.
+ * With `savesState`, the response starts with a line of `stateMark` and the session's state.
  */
 import { z } from 'zod';
 import { catalogue } from '../base/catalogue.ts';

@@ -29,9 +29,8 @@ import { nodeTenantsBytes, nodeTenantsMax } from './limits.ts';
 const pageRequest = z.object({
   after: z.int(),
   max: z.int().min(1).max(nodeTenantsMax).optional(),
-  /** Release 0.1.0 ignores this. */
   withFollowers: z.boolean().default(true),
-  /** In ascending order. No other tenants are wanted. Releases up to 0.2.0 ignore this. */
+  /** In ascending order. No other tenants are wanted. */
   only: z.array(tenantShape).optional(),
 });
 
@@ -46,7 +45,7 @@ interface Report<Info> {
 interface Page<Info> {
   readonly infos: readonly Info[];
   readonly isLast: boolean;
-  /** Comes with the first page of a server's replicas, from release 0.5.0 on. */
+  /** Comes with the first page of a server's replicas. */
   readonly limits?: readonly LimitWarning[];
 }
 
@@ -150,7 +149,7 @@ export class ClusterStatus {
     return best;
   }
 
-  /** Each tenant's lag, unknown with no leader or one on release 0.1.0. Throws OBS_CLUSTER_NO_LEADER. */
+  /** Each tenant's lag, unknown with no leader. Throws OBS_CLUSTER_NO_LEADER. */
   async lags(): Promise<readonly TenantLags[]> {
     const { topology, problem } = this.#options.node;
     if (topology === null)

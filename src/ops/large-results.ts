@@ -27,7 +27,7 @@ export class LargeResults {
     calls.onRequest('node.result', async body => this.#part(parseBody(partRequest, body)));
   }
 
-  /** The caller names the result with `id`. A caller of release 0.1.0 gives none, and cannot fetch parts. */
+  /** The caller names the result with `id`. Without one, it gets the result whole. */
   respond(value: unknown, id: string | undefined): z.output<typeof responseSchema> {
     const text = JSON.stringify(value);
     if (id === undefined || text.length <= resultPartLength) return { value };

@@ -7,9 +7,9 @@
  * must be predictable, because the routes name its winner beforehand. So until a replica has known a leader,
  * its tie-break is the best one or, with `spreadsFirstLeaders`, one that depends on no term (N14).
  *
- * The tie-break travels in the low digits of the pre-vote's priority. Every voter compares the same numbers,
- * also one of a release up to 0.6.0, which sends its plain priority. Such a voter may win although its zone
- * ranks later. It then transfers the leadership, because renewals carry the plain priority.
+ * The tie-break travels in the low digits of the pre-vote's priority. Every voter compares the same numbers.
+ * One without a tie-break sends its plain priority, and may win although its zone ranks later. It then
+ * transfers the leadership, because renewals carry the plain priority.
  */
 import type { NodeId } from '../base/scalars.ts';
 import { compareVersions } from '../codec/config-record.ts';

@@ -45,7 +45,7 @@ export interface AnnouncedTarget {
   readonly site: string;
   readonly address: string;
   readonly sealEpoch: RoleEpoch;
-  /** The switchover, if its notice may be withdrawn. Releases before 0.4.0 refuse this field in a request. */
+  /** The switchover, if its notice may be withdrawn. */
   readonly operationId?: string;
 }
 

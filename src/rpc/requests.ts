@@ -37,9 +37,9 @@ export type RequestHandler = (
 const progressBacklogBytes = 1_048_576;
 
 /**
- * Maps request names to handlers. Callers take OBS_NODE_BAD_REQUEST for an earlier release and do not retry,
- * so a handler that is missing only because this server is starting or stopping gives OBS_NODE_CLOSED, which
- * every release retries elsewhere.
+ * Maps request names to handlers. Callers do not retry after OBS_NODE_BAD_REQUEST, so a handler that is
+ * missing only because this server is starting or stopping gives OBS_NODE_CLOSED, which every release retries
+ * elsewhere.
  */
 export class HandlerTable<Handler> {
   /** A removed handler leaves null. */

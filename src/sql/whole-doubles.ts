@@ -1,8 +1,8 @@
 /**
  * How a tenant binds a DOUBLE parameter without a fraction, which is how JavaScript drivers send an integer.
- * Releases up to 0.2.0 bound an INTEGER, and 0.3.0 a REAL. A TEXT column stores '5' for the one and '5.0' for
- * the other, so the rule must stay with the data. It is in the hidden table `__obs_whole_doubles`; a tenant
- * of those releases lacks it, and inherits the rule of its site.
+ * Some stored tenants bind an INTEGER, and the others a REAL. A TEXT column stores '5' for the one and '5.0'
+ * for the other, so the rule must stay with the data. It is in the hidden table `__obs_whole_doubles`; a
+ * tenant that lacks it inherits the rule of its site.
  */
 import type { Cell } from '../base/cell.ts';
 import { ObError } from '../base/errors.ts';

@@ -88,8 +88,8 @@ export class ArchiveIdTable {
   }
 
   /**
-   * It matters only for destinations that an earlier release has set, because later ones have a row. So the
-   * result may be old, and one scan serves a site whose thousands of tenants each have a location.
+   * It matters only for stored destinations without a row, and each new one gets a row. So the result may be
+   * old, and one scan serves a site whose thousands of tenants each have a location.
    */
   async users(place: string): Promise<ArchiveUsers> {
     const at = this.#clock.now();

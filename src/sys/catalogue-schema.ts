@@ -1,4 +1,4 @@
-/** The tables of the site's catalogue. As with `sysAdditions`, earlier releases can ignore them. */
+/** The tables of the site's catalogue. Like `sysAdditions`, they do not raise the version. */
 
 /** Notes that the record of a tenant, or with id 0 that of the site, may have to change. */
 const watch = (name: string, event: string, id: string, condition = 'true'): string =>
@@ -7,7 +7,7 @@ const watch = (name: string, event: string, id: string, condition = 'true'): str
 
 /** An archiver adds this event when it finds an older copy of its archive. */
 export const putBackEvent = 'ARCHIVE_PUT_BACK';
-/** Stands for that event among the changed tenants. No tenant has this id, so earlier releases ignore it. */
+/** Stands for that event among the changed tenants. No tenant has this id. */
 export const putBackId = -1;
 
 const jobSetting = (row: string): string => `json_extract(${row}, '$.schedule', '$.paused')`;

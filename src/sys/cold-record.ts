@@ -78,7 +78,10 @@ interface ColdRole {
   readonly takenFrom?: string | undefined;
   /** The uptime period in which this site took it over. Until that ends, it opens without its archive. */
   readonly takenIn?: number | undefined;
-  /** The times of the decided order, and of the last contact with the old primary. Absent before 0.7.0. */
+  /**
+   * The times of the decided order, and of the last contact with the old primary. A stored record may lack
+   * this.
+   */
   readonly failedOver?: { readonly time: WallMicros; readonly heardAt: WallMicros | undefined };
 }
 
@@ -129,7 +132,7 @@ export interface ColdArchive {
   readonly scn: Scn;
   readonly upTo: number;
   readonly problem: string | null;
-  /** The code of the error behind `problem`. Absent if the store is silent, and before release 0.6.0. */
+  /** The code of the error behind `problem`. Absent if the store is silent. */
   readonly errorCode?: string;
 }
 

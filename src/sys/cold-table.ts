@@ -343,8 +343,8 @@ export class ColdTable {
   }
 
   /**
-   * A standby keeps the last site poll that covered it as its last contact. Earlier releases may lead once no
-   * record remains.
+   * A standby keeps the last site poll that covered it as its last contact. The marker in `__obs_version`
+   * goes with the last record.
    */
   #remove(draft: Draft, removed: readonly Removed[]): void {
     if (removed.length === 0) return;

@@ -1,7 +1,6 @@
 /**
  * The site's decisions to open its primaries without the witnesses that are away (`tenant open --all`). Only
- * the sys tenant's leader changes them, so it answers from memory. Earlier releases ignore the table, which
- * only keeps their tenants closed.
+ * the sys tenant's leader changes them, so it answers from memory.
  */
 import type { TenantId, WallMicros } from '../base/scalars.ts';
 import { SerialQueue } from '../base/serial-queue.ts';

@@ -118,7 +118,7 @@ export function markGroups({ write }: Draft): void {
   write('INSERT INTO __obs_version SELECT ? EXCEPT SELECT version FROM __obs_version', groupsVersion);
 }
 
-/** Lets earlier releases in again, once the last member has gone. */
+/** Removes the marker of groups, once the last member has gone. */
 export function unmarkGroups({ write }: Draft): void {
   // CASE avoids the scan of all roles at a site without groups.
   write(

@@ -66,7 +66,7 @@ export interface StoredEvent {
 
 /** What a source last reported: its end, its nodes and the primary's archive. */
 export interface StoredSourceEnd extends SourceEnd {
-  /** Null if it reported none. Rows of older releases lack this field. */
+  /** Null if it reported none. A stored row may lack this field. */
   readonly site?: SourceSite | null;
   readonly archive?: string | null;
 }
@@ -75,7 +75,7 @@ export interface StoredSourceEnd extends SourceEnd {
 export interface SourceSite {
   readonly source: string;
   readonly nodes: string;
-  /** The site's id. Rows of releases before 0.4.0 lack it. */
+  /** The site's id. A stored row may lack it. */
   readonly id?: string;
 }
 
@@ -104,7 +104,7 @@ export interface RoleSummary extends Pick<RoleRow, 'role' | 'switchoverStatus'> 
 }
 
 export interface SysStore {
-  /** Ordered by id. With `ids`, at least those of them that exist: a leader of release 0.1.0 returns all. */
+  /** Ordered by id. With `ids`, those of them that exist. */
   tenants(ids?: readonly TenantId[]): Promise<readonly StoredTenant[]>;
   /**
    * Reserves a name and an id; a repeat for the same incarnation gets the same row. Throws
@@ -119,7 +119,7 @@ export interface SysStore {
 
   insertRole(id: TenantId, row: RoleRow): Promise<void>;
   role(id: TenantId): Promise<RoleRow>;
-  /** Returns one page of the tenants after that id, in order. A 0.2.0 leader throws OBS_NODE_BAD_REQUEST. */
+  /** Returns one page of the tenants after that id, in order. */
   roleSummaries(after: TenantId): Promise<readonly RoleSummary[]>;
   /** `onStep` is called when the beginning of a step is durable. */
   roleStore(id: TenantId, onStep: (step: StepId) => void): RoleStore;
@@ -131,14 +131,13 @@ export interface SysStore {
   setRestoreSource(id: TenantId, source: StoredRestoreSource | null): Promise<void>;
   setSourceEnd(id: TenantId, end: StoredSourceEnd): Promise<void>;
   setArchiveDest(id: TenantId, dest: StoredArchiveDest | null): Promise<void>;
-  /** `place` is the `placeOf` a location. Before 0.6.0, these four throw OBS_NODE_BAD_REQUEST. */
+  /** `place` is the `placeOf` a location. */
   archiveId(place: string): Promise<StoredArchiveId | null>;
   /** A bounded number of rows for a paired site: those of these places, and then the oldest. */
   archiveIds(first: readonly string[]): Promise<readonly StoredArchiveId[]>;
   /** Stores the row unless one of more authority exists, and returns the one in force. */
   offerArchiveId(offered: StoredArchiveId): Promise<StoredArchiveId>;
   archiveUsers(place: string): Promise<ArchiveUsers>;
-  /** Before 0.7.0, these three throw OBS_NODE_BAD_REQUEST. */
   storeFailure(place: string): Promise<StoreFailure | null>;
   addStoreFailure(failure: StoreFailure): Promise<void>;
   /** Returns whether there was one. */
@@ -148,7 +147,6 @@ export interface SysStore {
   rememberFollower(id: TenantId, follower: StoredFollower): Promise<void>;
   /** True if the site was known. */
   forgetFollower(id: TenantId, site: string): Promise<boolean>;
-  /** A leader of a release before 0.6.0 throws OBS_NODE_BAD_REQUEST. */
   archivePromises(): Promise<readonly ArchivePromises[]>;
 
   /** Keeps the newest of all tenants' events, a bounded number. */

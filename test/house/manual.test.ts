@@ -67,14 +67,10 @@ test('each alert links to a runbook', () => {
   expect(rules.filter(rule => !rule.annotations.runbook?.includes('runbooks.md#'))).toEqual([]);
 });
 
-/** Messages and configuration files of releases name these pages. */
-const releasedPages = ['client', 'cluster-operations', 'deployment', 'metrics', 'proxy', 'sql-compatibility'];
-
-test('the pages that code and configuration name exist, and so do those that a release named', () => {
+test('the pages that code and configuration name exist', () => {
   const files = [...filesBelow('src'), ...filesBelow('config', '.yml'), ...filesBelow('config', '.service')];
   const named = files.flatMap(path => captures(readSource(path), /\b(docs\/[\w/-]+\.md(?:#[\w-]+)?)/g));
-  const links = [...named, ...releasedPages.map(name => `docs/${name}.md`)];
-  expect(links.filter(link => !resolves('README.md', link))).toEqual([]);
+  expect(named.filter(link => !resolves('README.md', link))).toEqual([]);
 });
 
 test('the source and test paths that pages name exist', () => {

@@ -1,7 +1,6 @@
 /** Looks up servers and replica failures in a cluster status. */
 import type { ClusterInfo, ReplicaInfo, ServerInfo } from './cluster-types.ts';
 
-/** A server of an older version does not report this field. */
 export const failureOf = ({ failure }: ReplicaInfo): ReplicaInfo['failure'] => failure ?? null;
 
 export const serverOf = ({ servers }: ClusterInfo, nodeId: string): ServerInfo | undefined =>

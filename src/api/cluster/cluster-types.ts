@@ -104,7 +104,7 @@ export interface ClusterInfo {
   readonly tenants: readonly PlacedTenant[];
   /** The arbitration service, as known to this server. */
   readonly arbiter: { readonly nodeId: NodeId; readonly address: string } | null;
-  /** Whether this server can reach the arbiter. Absent before release 0.3.0. */
+  /** Whether this server can reach the arbiter. */
   readonly isArbiterActive?: boolean;
   /** The replicas of all reachable servers. */
   readonly replicas: readonly ReplicaInfo[];

@@ -85,9 +85,9 @@ export interface JobList {
   /** The schedules of a tenant that has none of its own. */
   readonly defaults: readonly Pick<JobInfo, 'kind' | 'schedule' | 'scheduleSource' | 'paused'>[];
   readonly jobs: readonly JobInfo[];
-  /** With `problemsOnly`: when a restore test last succeeded, by tenant id. Absent before release 0.3.0. */
+  /** With `problemsOnly`: when a restore test last succeeded, by tenant id. */
   readonly restoreTestTimes?: Readonly<Record<number, WallMicros>>;
-  /** With `problemsOnly`. Absent before release 0.5.0. */
+  /** With `problemsOnly`. */
   readonly checks?: CheckAges;
 }
 

@@ -21,7 +21,7 @@ export interface TokenInfo {
 export interface TokenChange extends TokenInfo {
   /** Addresses of servers that did not confirm the change. They apply it on reaching the root service. */
   readonly unconfirmed: readonly string[];
-  /** The paired sites and archives that did not confirm a revocation. Absent before release 0.5.0. */
+  /** The paired sites and archives that did not confirm a revocation. */
   readonly unconfirmedCopies?: readonly string[];
 }
 

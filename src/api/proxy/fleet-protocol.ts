@@ -7,7 +7,7 @@
  */
 import { z } from 'zod';
 
-/** POST. `proof` shows the proxy key; release 0.2.0 sends no token with it. */
+/** POST. `proof` shows the proxy key. */
 export const fleetSyncPath = '/api/v1/routes/fleet';
 /** POST with a join token in the body. */
 export const fleetJoinPath = '/api/v1/routes/fleet-join';

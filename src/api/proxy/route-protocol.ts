@@ -94,7 +94,7 @@ const catalogDeltaSchema = z.object({
 export type CatalogDelta = Readonly<z.output<typeof catalogDeltaSchema>>;
 
 export const watchRequestSchema = z.object({
-  /** Allows `catalogDelta` instead of `catalog` in the response. Release 0.2.0 ignores this. */
+  /** Allows `catalogDelta` instead of `catalog` in the response. */
   deltas: z.boolean().optional(),
   /** The cursor of this server's last response. If null, or after a server restart, all data is returned. */
   cursor: text.nullable().default(null),

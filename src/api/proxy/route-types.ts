@@ -6,7 +6,6 @@ interface RouteServer {
   readonly id: string;
   /** The host:port for MySQL clients. Null until the server has reported it. */
   readonly sqlAddress: string | null;
-  /** Absent before release 0.4.0. */
   readonly peerAddress?: string | null | undefined;
   readonly zone: string;
   readonly region: string;
@@ -22,7 +21,7 @@ export interface SiteRecord {
   readonly revision: readonly [number, number];
   /** The base URLs of the config servers. */
   readonly configServers: readonly string[];
-  /** The same URLs with the site's signature and public key. Absent before release 0.4.0. */
+  /** The same URLs with the site's signature and public key. */
   readonly signed?:
     | { readonly urls: readonly string[]; readonly key: string; readonly signature: string }
     | undefined;

@@ -45,7 +45,7 @@ export interface ProtectionInfo extends Pick<ProtectionSetting, 'pending' | 'ori
   readonly problem: string | null;
 }
 
-/** A mode or level as OceanBase's views spell it. A leader of an earlier release reports none. */
+/** A mode or level as OceanBase's views spell it. */
 export const protectionName = (level: ProtectionLevel = 'maximum-performance'): string =>
   level.replaceAll('-', ' ').toUpperCase();
 

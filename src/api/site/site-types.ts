@@ -100,7 +100,7 @@ export interface RoleChangeOutcome extends TenantOutcome {
 export interface BatchReport extends StepReport {
   readonly ended: number;
   readonly total: number;
-  /** The step's `state` is `done`, but `detail` says what remains. Absent before release 0.6.0. */
+  /** The step's `state` is `done`, but `detail` says what remains. */
   readonly isIncomplete?: true;
 }
 
@@ -119,7 +119,7 @@ export const reportingTo =
       ...(state === 'incomplete' && { isIncomplete: true }),
     });
 
-/** Where two of three decide. The fields are absent before release 0.6.0. */
+/** Where two of three decide. */
 export interface ArchivePromiseInfo {
   /** A primary here restarts with an answer from either the paired site or this archive. */
   readonly restartArchive?: string;
@@ -127,7 +127,7 @@ export interface ArchivePromiseInfo {
   readonly failoverArchive?: string;
   /**
    * The paired site's archive has the id of this one, but may be a mirror or a copy. So a restart needs both
-   * that site and the archive. Absent before release 0.7.0.
+   * that site and the archive.
    */
   readonly unsharedArchive?: string;
 }
@@ -135,7 +135,7 @@ export interface ArchivePromiseInfo {
 interface PairingInfo extends ArchivePromiseInfo {
   /** The other site's name, or the archive. */
   readonly site: string;
-  /** The other site's id, once it has been reached. Absent before release 0.6.0. */
+  /** The other site's id, once it has been reached. */
   readonly id?: string | undefined;
   /** The other site's peer addresses. Null for an archive-only pairing, and until a credential is used. */
   readonly from: string | null;
@@ -153,7 +153,7 @@ export interface SiteFinding {
   readonly subject: string;
   readonly problem: string;
   readonly nextStep: string;
-  /** Present if it is known what broke. Absent before release 0.6.0. */
+  /** Present if it is known what broke. */
   readonly cause?: CauseCode;
   /** The code of the error with which background work fails. */
   readonly errorCode?: string;
@@ -178,7 +178,7 @@ export interface ArchiveStandbyInfo {
 }
 
 export interface SiteInfo {
-  /** The pin of this site's TLS key. Absent before release 0.4.0. */
+  /** The pin of this site's TLS key. */
   readonly pin?: string;
   readonly pairings: readonly PairingInfo[];
   readonly defaultArchive: string | null;
@@ -187,9 +187,9 @@ export interface SiteInfo {
   /** The last report of each copy to this site that is in progress. Absent if there is none. */
   readonly copies?: readonly (StepReport & { readonly tenant: string })[];
   readonly findings: readonly SiteFinding[];
-  /** Differences in settings, which may be intended. Absent before release 0.5.0. */
+  /** Differences in settings, which may be intended. */
   readonly advice?: readonly SiteFinding[];
-  /** As of the last comparison with the paired sites. Absent before release 0.4.0. */
+  /** As of the last comparison with the paired sites. */
   readonly unready?: readonly UnreadyTenant[];
   /** Absent if no site reports standbys in this site's archive. */
   readonly archiveStandbys?: readonly ArchiveStandbyInfo[];

@@ -10,7 +10,7 @@ export const atRiskWarningSeconds = 30;
 export function lagsOf(info: TenantInfo): Lags {
   const { log, syncScn, standby, archive, followers, role } = info;
   const behind = (lsn: number | undefined, scn: number | undefined): Lag | null => {
-    // A server of an older release does not report every position.
+    // The status that a cold replica has stored may lack a position.
     if (lsn === undefined || scn === undefined || scn === 0) return null;
     const bytes = Math.max(0, log.endLsn - lsn);
     return { bytes, seconds: bytes === 0 ? 0 : Math.max(0, log.endScn - scn, syncScn - scn) / 1e6 };

@@ -44,7 +44,7 @@ export function tokenWarnings(
   tenant?: string,
 ): LimitWarning[] {
   const [kind, option] = tenant === undefined ? ['API token', ''] : ['token', ` --tenant ${tenant}`];
-  // A server before 0.7.0 also reports users whose names merely begin like a token's.
+  // A stored status may also count users whose names merely begin like a token's.
   return tokens
     .filter(({ name }) => tenant === undefined || tenantTokenName.test(name))
     .filter(({ expireTime }) => expireTime - now < expiryWarningMs * 1_000)

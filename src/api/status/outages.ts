@@ -141,7 +141,8 @@ function servers({ tenants, cluster, findings }: OutageFacts): Outage[] {
 
 /**
  * A standby that has fallen back on the archive stays NORMAL while its source is away, and also reads log
- * there that its source has recycled. Before release 0.7.0, only its next step tells the two apart.
+ * there that its source has recycled. In a stored status without `transport`, only its next step tells the
+ * two apart.
  */
 const isCutOff = ({ standby, nextStep }: TenantInfo): boolean =>
   standby?.syncStatus === 'CHECK NETWORK' ||

@@ -125,15 +125,14 @@ export interface Overview {
   readonly survival: SiteSurvival | null;
   /** Absent unless automatic failover is enabled and the root service has responded. */
   readonly autoFailover?: AutoFailoverSummary;
-  /** What broke, the most harmful first. Absent before release 0.6.0. */
+  /** What broke, the most harmful first. */
   readonly causes?: readonly Cause[];
-  /** The most urgent ones. Absent before release 0.4.0. */
+  /** The most urgent ones. */
   readonly findings?: readonly Finding[];
   /** The required actions, most urgent first. */
   readonly nextSteps: readonly string[];
   readonly servers: readonly ServerSummary[];
   readonly remoteSites: readonly RemoteSite[];
-  /** Absent before release 0.7.0. */
   readonly logPaths?: readonly LogPath[];
   /** Absent unless a tenant became primary here by a failover in the last week. */
   readonly failover?: FailoverSummary;

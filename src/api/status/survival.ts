@@ -342,7 +342,7 @@ function mistakeAnswer(info: TenantInfo, jobs: readonly JobInfo[] | null, site: 
     return no('Archiving is interrupted.', see);
   const lag = lagsOf(info).archive;
   if (!isArchiving(archive) || lag === null) return unknown('Archiving has not started yet.', see);
-  // A leader of release 0.2.0 reports only its newest backup.
+  // A stored status may have only the newest backup.
   const from = archive.restorableFromScn ?? archive.lastBackupTime ?? null;
   if (from === null) return unknown('No restorable time is known yet.', backup);
   const beginTime = Math.min(createTime, archive.beginTime ?? createTime);

@@ -51,8 +51,7 @@ export const unsharedArchives = (site: SiteInfo | null): Problem[] =>
       ? []
       : {
           problem: `After a restart, tenants need both ${name} and the archive: the sites have not found each other's latest stamps in ${unsharedArchive}, so one of them may have a mirror or a copy`,
-          nextStep:
-            'Give both sites one strongly consistent store, and upgrade a site that runs release 0.6.0. The sites look again every minute.',
+          nextStep: 'Give both sites one strongly consistent store. The sites look again every minute.',
         },
   );
 

@@ -204,7 +204,7 @@ export class ArchiveCore {
 
   #onCommitted(end: LogPosition, now: ArchiverTime): void {
     this.#committed = end;
-    // A claim of an earlier release leaves no notice. After a short pause, the next manifest runs into it.
+    // A stored claim may have no notice. After a short pause, the next manifest runs into it.
     this.#headIsStale ||= this.#quiet.isLong(now.mono);
     this.#quiet.moved(now.mono);
     const archived = this.#archivedEnd();

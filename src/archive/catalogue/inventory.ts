@@ -1,7 +1,7 @@
 /**
  * The tenants of an archive location, for the commands that work on all of it. The catalogue decides. Where
- * it is silent, as in an archive of a release before 0.4.0, the name pointers are used, and marked uncertain.
- * Needs only read access.
+ * it is silent, as in an archive that has none, the name pointers are used, and marked uncertain. Needs only
+ * read access.
  */
 import { isObError, ObError } from '../../base/errors.ts';
 import { momentText } from '../../base/moment.ts';

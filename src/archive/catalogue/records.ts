@@ -62,13 +62,13 @@ export const tenantRecord = z.object({
       withStandbys: z.boolean(),
       /** `kept`: retention does not apply. `expired`: retention has removed the data. */
       data: z.enum(['retained', 'kept', 'expired']),
-      /** The names of the tenant tokens that were revoked since. Release 0.4.0 ignores them. */
+      /** The names of the tenant tokens that were revoked since. */
       revokedTokens: z.array(id).optional(),
     })
     .nullable(),
   /** The locations that it has archived to, without credentials. The last is the latest. */
   archives: z.array(text),
-  /** Release 0.4.0 ignores this field and the next, and leaves them out of the records that it rewrites. */
+  /** A stored record may lack this field and the next. */
   window: retentionWindow.optional(),
   /** The options of its archive destination that are not the defaults, as in LOG_ARCHIVE_DEST. */
   archiveOptions: text.optional(),
@@ -94,7 +94,7 @@ const siteRecord = z.object({
   site: text,
   name: text,
   version: count,
-  /** Absent before release 0.5.0. */
+  /** A stored record may lack this. */
   config: sharedSettingsSchema.optional(),
   ...settings,
 });
@@ -150,8 +150,8 @@ const claimantOf = ({ incarnation, site, parameters }: TenantRecord): Claimant =
 });
 
 /**
- * Whether `one` has taken the name of `other`. A forced failover, or an undrop before release 0.7.0, brings a
- * tenant back without recording its new period. Such a tenant is left alone, unless `one` knew of that.
+ * Whether `one` has taken the name of `other`. A tenant may be back without a record of its new period, as
+ * after a forced failover. Such a tenant is left alone, unless `one` knew of that.
  */
 export function isSuccessor(one: TenantRecord, other: TenantRecord): boolean {
   const [successor, earlier] = [claimantOf(one), claimantOf(other)];

@@ -26,7 +26,7 @@ const nextStep =
   'Check that the right file system is mounted, or the right store is reached; archiving then resumes. If the ' +
   'archive is lost for good, use the location as it is now: obstandby archive accept URI';
 
-/** The location lacks the archive. Earlier releases return this code for a missing mount. */
+/** The location lacks the archive. */
 export const absentArchive = (dest: string): ObError =>
   new ObError('OBS_ARCHIVE_NO_DESTINATION', { dest, isWrongArchive: true, nextStep });
 

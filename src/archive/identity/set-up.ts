@@ -67,8 +67,8 @@ export const holdsTenants = async (store: ObjectStore): Promise<boolean> =>
   (await store.list(tenantsPrefix, { max: 1 })).length > 0;
 
 /**
- * Recognizes the archive of an earlier release, which stored no id, by the tenants that archive there. Throws
- * unless the location has one of them.
+ * Recognizes an archive without a stored id by the tenants that archive there. Throws unless the location has
+ * one of them.
  */
 export async function mustHoldOneOf(store: ObjectStore, incarnations: readonly string[]): Promise<void> {
   for (const incarnation of incarnations)

@@ -33,7 +33,7 @@ export type StoreLocation =
   | {
       readonly kind: 'file';
       readonly directory: string;
-      /** The path with its percent escapes undecoded, if it has any. Version 0.1.0 stored archives there. */
+      /** The path with its percent escapes undecoded, if it has any. An existing archive may be there. */
       readonly undecodedDirectory?: string;
       /** The permissions of new directories. Files get the same without the execute bits. */
       readonly mode?: number;

@@ -164,7 +164,7 @@ export async function checkLocation(
   }
 }
 
-/** Prefers a directory named with literal percent escapes, as an earlier version may have archived there. */
+/** Prefers a directory named with literal percent escapes, as an existing archive may be there. */
 async function existingFileStore(
   location: Extract<StoreLocation, { kind: 'file' }>,
   environment: StoreEnvironment,

@@ -45,6 +45,10 @@ export const clusterErrors = {
     message: 'the server at {address} supports protocol versions {theirs}, but this server supports {ours}',
     hint: 'Upgrade the older server.',
   },
+  OBS_RELEASE_TOO_OLD: {
+    message: '{peer} runs {runs}, and this release works only beside {oldest} or later',
+    hint: 'Upgrade every server of the site and of its paired sites to {oldest} first. Or stop them all, and start them with this release.',
+  },
   OBS_NODE_SECRET: {
     retry: ['unsettled', 'resume'],
     message: 'the server at {address} has a different cluster secret',

@@ -88,7 +88,7 @@ export async function forEachTenant(
   const late = await inRounds(matching.filter(isSelected), list, async tenants => {
     outcomes.push(...(await runWithProgress(output, tenants, parallel, whenAwake)));
   });
-  // A server of an earlier release has no catalogue.
+  // The outcomes are reported even if the catalogue cannot be read.
   const missing = names === undefined ? await api.call('tenant-list-missing', {}).catch(nullOnObError) : null;
   const leftOut = (missing ?? []).filter(({ name }) => matchesGlob(pattern, name)).map(missingOutcome);
   const notes = nextStep !== undefined && outcomes.some(({ state }) => state === 'done') ? [nextStep] : [];

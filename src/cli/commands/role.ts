@@ -143,7 +143,6 @@ export const withFailoverOptions = (command: ServerCommand): ServerCommand =>
 export const guardsOf = (flags: FailoverFlags) => ({
   maxLagMs: flags.maxLag === undefined ? null : durationMs(flags.maxLag),
   force: flags.force === true,
-  // Left out when empty, because a server of an earlier release refuses the field.
   ...overridesOf(flags),
 });
 

@@ -118,7 +118,6 @@ function addPairing(standby: CliCommand): void {
     });
 
   withTarget(standby.command('unfollow'))
-    .alias('revoke')
     .argument('<site>', 'the paired site, as obstandby status names it')
     .description('End a pairing and revoke its credential at this site; no tenant is dropped')
     .examples('standby unfollow site-b --config site-a.yaml')

@@ -205,14 +205,11 @@ const siteSteps = (findings: readonly Finding[]): string[] =>
 const byTenant = (findings: readonly Finding[]): ReadonlyMap<string | null, Finding> =>
   new Map(findings.filter(({ area }) => area === 'tenant').map(each => [each.tenant, each]));
 
-/**
- * The rest of the status matters more, so it is shown even if the scheduler is unreachable or its release has
- * no jobs.
- */
+/** The rest of the status matters more, so it is shown even if the scheduler is unreachable. */
 const jobReport = (api: ApiClient, tenant: string | null): Promise<JobReport> =>
   api.call('jobs', { tenant, problemsOnly: true }).catch(nullOnObError);
 
-/** Null if the root service is unreachable, or is of a release without pairings. */
+/** Null if the root service is unreachable. */
 const siteInfo = (api: ApiClient): Promise<SiteInfo | null> =>
   api.call('site-status', {}).catch(nullOnObError);
 

@@ -26,7 +26,7 @@ export interface TargetOptions {
   readonly caFile?: string | undefined;
 }
 
-/** A server of release 0.1.0 announces only its address. */
+/** A file that a stopped server has left may have only the address. */
 const runningServer = z.object({
   httpAddress: z.string(),
   httpUrl: z.string().optional(),

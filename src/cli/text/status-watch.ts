@@ -57,7 +57,6 @@ function overviewText(
     ...(causes.length > 0
       ? causes.map(cause => causeText(cause, time * 1_000))
       : [headline, ...nextSteps.slice(0, 1)]),
-    // A server of release 0.2.0 sends no answers.
     ...survivalLines(survival ?? null),
     ...autoFailoverLines(autoFailover),
     '',

@@ -105,7 +105,7 @@ export const familyQuery = (table: string): Statement => ({
 
 /**
  * SQL names ignore case, so a name that differs only in case would redefine an existing table or family.
- * `existing` is the result of `familyQuery`, which lacks the table's name up to release 0.3.0.
+ * `existing` is the result of `familyQuery`, in which a stored family may lack the table's name.
  */
 export function checkSpelling(table: string, families: readonly string[], existing: readonly Row[]): void {
   const check = (what: string, name: string, known: readonly unknown[]): void => {

@@ -61,7 +61,7 @@ function formerDefaults(facts: SettingsFacts): SiteFinding[] {
   const others = archived.filter(
     ({ dest }) => !(defaultArchive === null ? isSameArchive : isSameAccess)(dest.location, wanted),
   );
-  // A default that changed before release 0.5.0 has left no trace, except that no tenant uses the new one.
+  // A change of the default may have left no trace, except that no tenant uses the new one.
   const isUnused = defaultArchive !== null && others.length === archived.length;
   const left = others.filter(({ incarnation, dest }) => {
     const former = store.entry(incarnation)?.defaultLocation;

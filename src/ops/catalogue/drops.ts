@@ -102,7 +102,7 @@ export async function undrop(
   if (record === undefined)
     throw refused(
       'no such dropped tenant is retained',
-      'See obstandby tenant list --dropped. For a tenant that an earlier release dropped, use obstandby restore',
+      'See obstandby tenant list --dropped. For a dropped tenant that it does not list, use obstandby restore',
     );
   const { incarnation, epoch } = record;
   const { dest, locations = [], placement = {} } = store.entry(incarnation) ?? {};

@@ -311,7 +311,7 @@ export function primaryEntry(
   };
 }
 
-/** A drop whose terms were not stored: an earlier release made it, or the disk was full. */
+/** A drop whose terms were not stored, for example because the disk was full. */
 export const unseenDrop: Drop = { isArchived: false, withStandbys: false, data: 'kept' };
 
 export const droppedRecord = (record: TenantRecord, drop: Drop, now: number): TenantRecord => ({

@@ -307,7 +307,7 @@ export class SiteCatalogue {
     if (silent.length > 0 && this.#sysEnd < 0) await this.#tryUpdate();
     this.#silent.observe(silent);
     this.#remote = observation.remote;
-    // A drop by an earlier release has no record, and shows only in the list of its site's tenants.
+    // A drop without a record shows only in the list of its site's tenants.
     for (const [incarnation, isThere] of listedSources(observation)) {
       const known = tenantOf(store.entry(incarnation));
       for (const copy of store.copiesOf(incarnation)) {

@@ -203,8 +203,8 @@ export class SiteExchange {
     for (const { record, number, readFor } of changed.sort((one, other) => one.number - other.number)) {
       if (bytes > pageBytesMax) break;
       bytes += JSON.stringify(record).length;
-      // Release 0.4.0 stored an erasure that it had only read in an archive as this site's own. Such a record
-      // is not sent, because the receiver would take it as confirmed and delete the tenant's data.
+      // An erasure that was only read in an archive may be stored as this site's own. Such a record is not
+      // sent, because the receiver would take it as confirmed and delete the tenant's data.
       if (record.kind !== 'erased' || readFor === undefined) records.push(record);
       upTo = number;
     }

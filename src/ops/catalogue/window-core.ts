@@ -39,7 +39,7 @@ export function scheduledKeep(jobs: Jobs = []): Keep | 'unscheduled' {
 
 export const hasSchedule = (jobs: Jobs | undefined): boolean => scheduledKeep(jobs) !== 'unscheduled';
 
-/** A site before release 0.5.0 does not record its configuration. */
+/** A site's stored record may lack its configuration. */
 export function configuredKeep(site: SiteRecord | undefined): Keep | 'unknown' {
   const ms = site?.config?.['jobs.retentionMs'];
   if (typeof ms !== 'number') return 'unknown';
@@ -103,8 +103,8 @@ function carriedWindow(primary: Primary, ownMs: number | null, sites: SiteLookup
     return { ...(isBackUnannounced && { awaits: unknownSite }), ...windowOf(known, sites) };
   }
   if (known.window !== undefined) return known.window;
-  // Release 0.4.0 recorded no windows, so the tenant may have come from the paired site with a longer one.
-  // Unless a schedule sets the window here, it is unknown until that site's settings have been read.
+  // Without a recorded window, the tenant may have come from the paired site with a longer one. Unless a
+  // schedule sets the window here, it is unknown until that site's settings have been read.
   const isScheduled = [jobs, sites(site)?.jobs].some(hasSchedule);
   return epoch > 1 && !isScheduled && partner !== undefined ? unknownWindow(partner) : { keepMs: ownMs };
 }

@@ -1,7 +1,6 @@
 /**
  * Requests between the config servers of one cluster. Each watches all the others, so any of them serves the
- * whole table, with or without a root service. A server of an older version rejects the requests and is asked
- * again.
+ * whole table, with or without a root service.
  */
 import { z } from 'zod';
 import { watchRequestSchema, watchResponseSchema } from '../../api/proxy/route-protocol.ts';
@@ -18,7 +17,7 @@ import type { RouteFeed } from './route-feed.ts';
 const progressSchema = z.array(z.tuple([z.int(), z.int()]));
 export type ReadProgress = z.output<typeof progressSchema>;
 
-/** A server of release 0.1.0 sends no `tenants`, and ignores the field: it responds with all its tenants. */
+/** Without `tenants`, the response has all. */
 const progressRequest = z.object({ tenants: z.array(z.int()).optional() });
 
 export interface ClusterRelayOptions {

@@ -219,7 +219,7 @@ export class SiteLinks {
     } catch (error) {
       if (!isSurvivable(error)) throw error;
       logger.debug({ tenant, code: error.code }, 'failed to register routes with the source');
-      // Any other error is a refusal, for example by an older version, which logs each one.
+      // Any other error is a refusal, and the other site logs each one.
       if (['unavailable', 'not-leader', 'unknown'].includes(error.kind))
         delayMs = backoffMs(registration.failures++, registerRetryMsMin, registerRetryMsMax);
     }

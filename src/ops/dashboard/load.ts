@@ -58,7 +58,7 @@ export class LoadMeter {
     });
   }
 
-  /** Leaves out the servers that do not respond, and those of a release before 0.3.0. */
+  /** Leaves out the servers that do not respond. */
   async site(): Promise<SiteLoad> {
     const { calls, servers } = this.#options;
     const loads: Record<string, ServerLoad> = {};

@@ -14,7 +14,7 @@ export interface Assignment {
   readonly scheduled?: JobRecord;
 }
 
-/** What the scheduler knows of a job. Releases before 0.5.0 send only the first two fields. */
+/** What the scheduler knows of a job. A stored assignment may have only the first two fields. */
 export interface JobRecord {
   readonly isBuiltIn: boolean;
   /** Null if the job has never succeeded, or its last run failed. */

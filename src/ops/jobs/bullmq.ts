@@ -33,7 +33,7 @@ interface RunJob {
   readonly runId: number;
 }
 
-/** No run has this id, so a worker of an earlier release finds nothing to do for it. */
+/** No run has this id. */
 const probeRunId = 0;
 
 const causes: Readonly<Record<string, string>> = {

@@ -86,7 +86,7 @@ function whyNeedless(tenant: TenantInfo, { kind, keepMs, reuse }: Assignment, jo
     return isBackedUp(tenant) ? 'the tenant has not changed since its last backup' : null;
   if (kind !== 'retention' || role !== 'PRIMARY' || keepMs === null) return null;
   const { purgeableFromScn } = archive;
-  // A leader before release 0.5.0 reports only its newest backup.
+  // A stored status may have only the newest backup.
   const isPurged =
     purgeableFromScn === undefined
       ? isBackedUp(tenant) && (job.lastSuccessTime ?? 0) - keepMs * 1_000 > (archive.lastBackupTime ?? 0)

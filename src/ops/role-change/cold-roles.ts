@@ -67,7 +67,7 @@ export const handoverRequest = z.object({
     .max(2048)
     .refine(text => text.split(/[;,]/).every(part => parseAddress(part) !== undefined)),
   tenants: z.array(wanted).max(coldRolesPageMax),
-  /** The response waits for the giver's next site poll. A wire name, which releases before 0.5.0 ignore. */
+  /** The response waits for the giver's next site poll. The name is fixed by the wire. */
   awaitsBeat: z.boolean().optional(),
 });
 export type HandoverRequest = z.output<typeof handoverRequest>;
@@ -157,7 +157,7 @@ export class ColdRoles {
 
   /**
    * Has the primary of an idle standby cool, because that and a handover cost less than a warm switchover.
-   * Returns whether it has cooled. Throws if its site does not respond, or runs a release before 0.6.0.
+   * Returns whether it has cooled. Throws if its site does not respond.
    */
   async cool(peer: string, { name, log }: TenantInfo): Promise<boolean> {
     const { askSite, idleAfterMs, clock } = this.#options;

@@ -77,7 +77,7 @@ export class PromotionQueue {
     const ended = (last ?? []).filter(name => this.#failoverOf(name) === undefined);
     const batch = this.#failovers.size === 0 ? null : this.#batch;
     const polled = this.#options.poll(server, { batch, ended });
-    // If the server is down, or runs an earlier release, its tenants are promoted in their turn.
+    // If the server is down, its tenants are promoted in their turn.
     const asked = (await this.#failures.attempt('ask a server which tenants are in demand', polled)) ?? [];
     this.#responses.set(server, asked);
     for (const name of asked.filter(each => this.#failoverOf(each) !== undefined)) {

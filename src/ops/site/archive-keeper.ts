@@ -20,7 +20,7 @@ import type { Pairing, SiteStore } from './site-store.ts';
 /**
  * The archive ids that a site reports to a paired site. `isFirm` is false while no tenant archives at that
  * location: the sender may have looked at a mount point whose file system was not mounted. `isAccepted`
- * follows `archive accept`, and is absent before release 0.7.0.
+ * follows `archive accept`.
  */
 export const sharedArchiveIds = z
   .array(

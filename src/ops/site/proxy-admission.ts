@@ -34,7 +34,7 @@ interface ProxyAdmissionOptions {
 }
 
 const tokenName = z.string().regex(/^proxy-[0-9a-f]{8}$/);
-/** A joining proxy gets a new token. A running proxy sends its token's hash, which release 0.3.0 refuses. */
+/** A joining proxy gets a new token. A running proxy sends its token's hash. */
 const proxyRequest = z.union([
   z.object({ token: tokenName }),
   z.object({ name: tokenName, hash: hexDigits(64) }),

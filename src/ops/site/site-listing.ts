@@ -21,25 +21,20 @@ export const listingRequest = z.object({
   from: addresses.nullable(),
   pattern: z.string().max(128),
   after: z.string(),
-  /** A release before 0.5.0 ignores this. */
   omitsTenants: z.boolean().optional(),
-  /** The response may be `isPutOff`. A release before 0.7.0 neither sends nor heeds this. */
+  /** The response may be `isPutOff`. */
   mayPutOff: z.boolean().optional(),
   protection: sharedPolicy.optional(),
 });
 export const listing = z.object({
-  /** Absent before release 0.4.0. */
   id: z.string().max(128).optional(),
   site: z.string().max(128),
   archive: word.nullable(),
-  /** Absent before release 0.6.0. */
   archiveIds: sharedArchiveIds.optional(),
-  /** Absent before release 0.4.0. */
   pin: pinSchema.optional(),
-  /** Absent before release 0.5.0. */
   revision: z.string().max(128).optional(),
   protection: sharedPolicy.optional(),
-  /** Absent before release 0.6.0, and until that site knows the id of this one. */
+  /** Absent until that site knows the id of this one. */
   promise: promiseMessage.optional(),
   /** The site is recovering, and has left out its tenants. */
   isPutOff: z.boolean().optional(),

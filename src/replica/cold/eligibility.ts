@@ -55,7 +55,7 @@ const isAtRest = (row: RoleRow): boolean =>
 function isProtectionSettled(row: RoleRow, { protection }: LeaderReport, peer: string | null): boolean {
   const record = protectionOf(row);
   if (row.role !== 'PRIMARY') return true;
-  // The site poll reports the stored mode, which a failover by release 0.1.0 has ended without changing it.
+  // The site poll reports the stored mode, which a failover may have ended without changing it.
   const { mode } = row.protection ?? record;
   return protection?.level === mode && protection.problem === null && isSettledWith(record, peer);
 }

@@ -74,8 +74,8 @@ function inRole(last: LeaderReport, { role, asks, archived, end }: ColdEntry): L
 }
 
 /**
- * The form in which a leader's last state is stored. It has no code of advice, because a replica on an
- * earlier release would go on reporting that code beside a next step of its own.
+ * The form in which a leader's last state is stored. It has no code of advice, because the replica derives
+ * its next step again.
  */
 export function storedInfo(state: LedState): ColdSnapshot['info'] {
   const { nextStepCode: _code, ...info } = tenantJson(state);

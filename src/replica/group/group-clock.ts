@@ -42,7 +42,7 @@ interface LedMember {
 export class GroupClock {
   readonly #options: GroupClockOptions;
   readonly #floors = new Map<string, GroupFloor>();
-  /** Servers of release 0.3.0 raise one floor for all groups. */
+  /** A request without a group raises the floor of every group. */
   #sharedFloor = scn(0);
 
   constructor(options: GroupClockOptions) {

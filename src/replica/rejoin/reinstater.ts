@@ -44,7 +44,7 @@ export interface ReinstateResponse {
 
 export interface RewindResponse {
   readonly outcome: ReinstateOutcome;
-  /** The old role row that the rewind is based on. Release 0.2.0 sends and reads only its revision. */
+  /** The old role row that the rewind is based on. */
   readonly row?: RoleRow;
   readonly revision: number;
 }

@@ -149,7 +149,6 @@ async function writeKeptState(
     connection = await link.connect(primary, roleEpoch(0));
     return await abortable(fetchForkState(connection, fork, file), signal);
   } catch (error) {
-    // An earlier release does not know the request.
     if (!isObError(error) || signal.aborted) throw error;
     return false;
   } finally {

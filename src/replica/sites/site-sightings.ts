@@ -125,7 +125,7 @@ export class SiteSightings {
       const reply = await this.#askRoot?.(sightingsOp, { site }, siteLeaseCallMs);
       if (reply !== undefined) signs.push(...parseBody(reportSchema, reply).signs);
     } catch (error) {
-      // The root service is electing, or runs an earlier release. In both cases it has no signs to report.
+      // The root service is electing, and has no signs to report.
       if (!isSurvivable(error)) throw error;
     }
     return signs.map(({ witness: channel, ageMs }) => {

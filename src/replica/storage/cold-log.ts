@@ -1,7 +1,7 @@
 /**
  * Wakes the cold replicas that have whole log blocks below their checkpoint, so that their leaders recycle
- * them. Releases before 0.5.0 left such blocks. A server looks at each replica once after its start, and
- * wakes one at a time.
+ * them. An existing data directory may have such blocks. A server looks at each replica once after its start,
+ * and wakes one at a time.
  */
 import type { LogState } from '../../base/log-access.ts';
 import { blockIdOf } from '../../codec/block-header.ts';

@@ -15,8 +15,8 @@ interface Registry {
 }
 
 /**
- * Reads the replica files. Those of an older release are completed from this server's own tables. A replica
- * that a crash left partly created or partly removed is erased.
+ * Reads the replica files. Incomplete ones are completed from this server's own tables. A replica that a
+ * crash left partly created or partly removed is erased.
  */
 export async function findReplicas(host: TenantHost, registry: Registry): Promise<ReplicaFile[]> {
   const { cluster, disk, dataDirectory, logger, store } = host;

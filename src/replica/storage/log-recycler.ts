@@ -17,7 +17,7 @@ import type { ReplicaHost } from '../host.ts';
 import { memberRequestMs } from '../limits.ts';
 import type { TenantReplica } from '../tenant-replica.ts';
 
-/** Name of the request between nodes. Releases before 0.5.0 refuse it, and keep their log. */
+/** Name of the request between nodes. */
 export const recycleOp = 'replica.recycle';
 
 const request = z.object({

@@ -16,14 +16,14 @@ const formatVersion = 1;
 
 /**
  * `number` identifies the cold record and `proposalId` the last leader. `snapshot` is a `ColdSnapshot` as
- * JSON, which takes less memory. `fingerprint` is that of the closed files, and absent before release 0.5.0.
+ * JSON, which takes less memory. `fingerprint` is that of the closed files, and a stored file may lack it.
  */
 const coldMark = z.object({
   number: z.int(),
   proposalId: z.int(),
   snapshot: z.string(),
   fingerprint: z.int().optional(),
-  /** Password hashes for `sql/early-login.ts`. Releases before 0.5.0 neither write nor read them. */
+  /** Password hashes for `sql/early-login.ts`. A stored file may lack them. */
   logins: z.string().optional(),
 });
 export type ColdMark = Readonly<z.output<typeof coldMark>>;

@@ -97,7 +97,7 @@ export function refuseAlone(row: RoleRow, ordered: string | undefined, command: 
   });
 }
 
-/** Marks a request to another site as part of the group's role change. Earlier releases refuse the field. */
+/** Marks a request to another site as part of the group's role change. */
 export const onBehalfOf = ({ group }: RoleRow): { readonly group?: string } =>
   group === undefined ? {} : { group: group.name };
 

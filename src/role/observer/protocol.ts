@@ -55,7 +55,7 @@ export const renewalSchema = z.object({
   waivers: z.array(waiverSchema).max(waiversPerRenewalMax).readonly(),
   /** The observer relays this, as the other site may have to take over before the sender responds to it. */
   failedOverAt: whole.nullable().optional(),
-  /** Absent from a site of an earlier release, whose manual failovers ignore the lease. */
+  /** Absent until the site has given or withdrawn its word. */
   assurance: assuranceSchema.optional(),
 });
 export type Renewal = z.output<typeof renewalSchema>;

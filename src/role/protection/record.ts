@@ -40,7 +40,7 @@ export interface ProtectionSetting extends ProtectionGoal {
   readonly standby: StandbyId | null;
   /** A stronger mode, which the primary's leader raises by itself once the standby has caught up. */
   readonly pending?: ProtectionGoal | undefined;
-  /** `tenant` makes the setting an exception to the pairing's policy. Absent before release 0.4.0. */
+  /** `tenant` makes the setting an exception to the pairing's policy. A stored record may lack this. */
   readonly origin?: 'tenant' | 'policy' | undefined;
   /** Reads of a transaction that holds the writer do not wait for the standby. */
   readonly provisionalReads?: boolean | undefined;
@@ -71,7 +71,7 @@ export interface FailoverPromise {
 /** `floorLsn`: the commits acknowledged before the promise end there. Null if the leader cannot tell. */
 export interface OfferedPromise extends FailoverPromise {
   readonly floorLsn: number | null;
-  /** What this standby has confirmed to the leader. Absent before release 0.6.0. */
+  /** What this standby has confirmed to the leader. A stored record may lack this. */
   readonly confirmedLsn?: number | undefined;
 }
 
@@ -100,7 +100,7 @@ export const initialProtection: ProtectionRecord = {
   degraded: [],
 };
 
-/** A failover ends the mode, even one led by a server of release 0.1.0, which leaves the record as it is. */
+/** A failover ends the mode, even one that has left the stored record as it was. */
 export function protectionOf({ protection = initialProtection, opening }: RoleRow): ProtectionRecord {
   const { mode, epoch = Number.POSITIVE_INFINITY } = protection;
   if (mode === 'maximum-performance' || opening?.kind !== 'activate' || opening.epoch <= epoch)
@@ -112,7 +112,7 @@ export function protectionOf({ protection = initialProtection, opening }: RoleRo
 export const strengthOf = ({ mode }: Pick<ProtectionGoal, 'mode'>): number =>
   ['maximum-performance', 'bounded-rpo', 'maximum-availability', 'maximum-protection'].indexOf(mode);
 
-/** An earlier release may have raised the mode without clearing `pending`. */
+/** A stored record may have the raised mode and still `pending`. */
 export const pendingOf = (setting: ProtectionSetting): ProtectionGoal | undefined =>
   setting.pending && strengthOf(setting.pending) > strengthOf(setting) ? setting.pending : undefined;
 
@@ -123,7 +123,7 @@ export const wantedOf = (setting: ProtectionSetting): ProtectionGoal =>
 export const wantsStandby = (setting: ProtectionSetting): boolean =>
   setting.mode !== 'maximum-performance' || setting.pending !== undefined;
 
-/** Earlier releases had no policy, so an operator has set any mode that they stored. */
+/** A mode that is stored without an origin was set by an operator. */
 export const originOf = (setting: ProtectionSetting): 'tenant' | 'policy' =>
   setting.origin ?? (wantsStandby(setting) ? 'tenant' : 'policy');
 

@@ -34,7 +34,7 @@ export type ControlRequest =
       /** The id of a switchover that ended before its seal. The request then withdraws its notice. */
       readonly withdraws?: string;
     }
-  /** Names the other standbys of the recipient's primary. Releases before 0.4.0 refuse it. */
+  /** Names the other standbys of the recipient's primary. */
   | { readonly op: 'sibling-notice'; readonly siblings: readonly Pick<SilentSite, 'site' | 'address'>[] }
   /** Runs the first half of a switchover at the primary, with the caller as its target. */
   | {

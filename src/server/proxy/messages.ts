@@ -15,7 +15,7 @@ export interface TableDelta {
 export interface SiteKey {
   readonly id: string;
   readonly key: string;
-  /** Absent from a supervisor of release 0.2.0. */
+  /** A fleet upgrade keeps the supervisor, which may not send this. */
   readonly tokenHash?: string | undefined;
 }
 

@@ -58,7 +58,7 @@ export function settleForAdoption(database: Database.Database, wanted: DialectNa
   const own = dialectOf(database);
   if (wanted !== undefined && own !== undefined && wanted !== own)
     warnings.push(`it comes from a tenant with the dialect ${own}, and gets the dialect ${wanted}`);
-  // Releases up to 0.5.0 exported no settings.
+  // An export may carry no settings.
   if ((wanted ?? own) === undefined && schemaOf(database).some(({ sql }) => sql.includes('/*mysql {')))
     warnings.push(
       "its tables were defined in the MySQL dialect, but it gets the SQLite dialect; for a MySQL application, run SET GLOBAL ob_sql_dialect = 'mysql'",

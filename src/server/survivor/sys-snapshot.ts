@@ -39,7 +39,7 @@ const tenantsQuery = `
 export function readSysSnapshot(path: string, box: SecretBox): SysSnapshot {
   const database = new Database(path);
   try {
-    // An earlier release may not have created the table.
+    // The stored database may lack the table.
     const rowsOf = <Row>(table: string): Row[] =>
       database.prepare('SELECT 1 FROM sqlite_schema WHERE name = ?').get(table) === undefined
         ? []

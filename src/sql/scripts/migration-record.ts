@@ -7,7 +7,7 @@ import type { TenantAccess } from '../directory.ts';
 import { firstRow, withInternalSession, writeInternally } from '../internal-session.ts';
 
 const digestOf = (sql: string): string => hash('sha256', sql.replaceAll('\r\n', '\n').trim());
-/** An editor or a checkout may change the line ends. Release 0.4.0 applied this only to standard input. */
+/** An editor or a checkout may change the line ends. A stored record may be of the text as it was. */
 const withLineFeeds = (sql: string): string => (sql.includes('\n') ? sql : sql.replaceAll('\r', '\n'));
 
 const recordOf = (sql: string | null): string | null => (sql === null ? null : digestOf(withLineFeeds(sql)));

@@ -67,7 +67,7 @@ export class PullStream {
   readonly #events: SubscriptionEvents;
   readonly #channel: SessionChannel;
   readonly #clock: Clock;
-  /** Null while the session cannot move: the source runs an earlier release, or has not accepted yet. */
+  /** Null while the session cannot move: the source has not accepted yet. */
   #links: ServerLinks | null = null;
   #shared: SourceLink | null = null;
   #received: LogPosition;

@@ -24,7 +24,7 @@ export const pageHashes = (bytes: Uint8Array, pageBytes: number): Buffer[] =>
     hashOf(bytes.subarray(index * pageBytes, (index + 1) * pageBytes)),
   );
 
-/** Sends the hashes of `file` and returns their wire size. Older releases refuse them and send every page. */
+/** Sends the hashes of `file` and returns their wire size. A source that refuses them sends every page. */
 export async function offerPages(connection: PeerConnection, file: DiskFile): Promise<number> {
   const { pageBytes } = connection.peer;
   const end = Math.min(await file.size(), deltaPagesMax * pageBytes);

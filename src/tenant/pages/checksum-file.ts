@@ -7,8 +7,8 @@
  * the copy had come.
  *
  * Must never supply a checksum that an intact page could fail. A checksum that may be outdated is dropped
- * instead, and is computed again from the page. That covers a missing or damaged file, a file left behind by
- * a release that does not maintain it, and a record that did not fit on a full disk.
+ * instead, and is computed again from the page. That covers a missing or damaged file, a file that was not
+ * kept up to date, and a record that did not fit on a full disk.
  */
 import fs from 'node:fs';
 import { dirname } from 'node:path';

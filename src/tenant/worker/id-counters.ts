@@ -50,7 +50,7 @@ export const lastNoteOf = (database: Connection): number =>
 /**
  * Raises each counter of `past` to the highest id that its table has issued since, under any name. `past`
  * already has today's notes, of which those after `lastNote` are newer than its rows. Returns the tables
- * whose counter was lost without a note, as it is under a release before 0.5.0.
+ * whose counter was lost without a note.
  */
 export function raiseCounters(past: Connection, present: Counters, lastNote: number): string[] {
   const counters = readCounters(past);

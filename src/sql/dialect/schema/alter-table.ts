@@ -301,14 +301,17 @@ class Alteration {
     this.#dropped.add(name.toLowerCase());
   }
 
-  /** Up to 0.3.0 a rename kept generated names, so a migration may use the name from before it. */
+  /**
+   * A stored table may have kept its generated names through a rename, so a migration may use the name from
+   * before it.
+   */
   #currentName(name: string): string {
     if ([...this.#draft.constraints, ...this.#draft.keys].some(other => sameName(other.name, name)))
       return name;
     return constraintNames(this.#shape.name, partsOf(this.#shape.sql).parts).get(name) ?? name;
   }
 
-  /** Up to 0.3.0 no key replaced that of a foreign key, so a migration may drop one that is gone by now. */
+  /** A key may have replaced that of a foreign key, so a migration may drop one that is gone by now. */
   #mayBeReplaced(key: string): boolean {
     const { name, sql, foreignKeys } = this.#original;
     return (

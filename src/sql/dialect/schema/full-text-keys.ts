@@ -1,7 +1,7 @@
 /**
  * FULLTEXT keys and MATCH … AGAINST. A key is an empty index, which records its columns and keeps VACUUM from
  * changing row ids, and a hidden FTS5 table that triggers fill. All of it is plain SQLite, so other programs
- * and older servers keep the search index current.
+ * keep the search index current.
  */
 import { ObError } from '../../../base/errors.ts';
 import { declarationComment } from '../../../base/stored-schema.ts';

@@ -19,8 +19,8 @@ export function isNativeTable({ sql }: TableShape): boolean {
 }
 
 /**
- * The MySQL dialect declares each column in a comment. Before 0.2.0 it wrote one line, with quoted names and
- * upper-case types.
+ * The MySQL dialect declares each column in a comment. A stored table of that dialect may instead be one
+ * line, with quoted names and upper-case types.
  */
 const isFromMysql = (sql: string): boolean =>
   sql.includes('/*mysql ') ||
