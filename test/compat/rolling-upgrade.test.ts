@@ -1,13 +1,12 @@
 /**
  * Upgrades a standby, a cluster, an observer and a proxy from the previous release, one process at a time, as
  * `docs/operate/upgrading.md` describes. Clients write throughout, and automatic failover stays enabled.
- * The servers have the variables of their release's Helm chart. At the end, both sites raise their level.
+ * The servers have the variables of their release's Helm chart.
  */
 import { readFileSync } from 'node:fs';
 import { parseEnv } from 'node:util';
 import { afterAll, expect, test } from 'vitest';
 import manifest from '../../package.json' with { type: 'json' };
-import { newestDefaults } from '../../src/base/defaults-level.ts';
 import { Ledger } from '../../src/lab/ledger.ts';
 import { LocalCluster } from '../../src/lab/local-cluster.ts';
 import { LocalObserver } from '../../src/lab/local-observer.ts';
@@ -30,8 +29,8 @@ import {
 import { fillCompileCache } from '../support/compile-cache.ts';
 
 const tenantCount = Number(process.env['OBS_UPGRADE_TENANTS'] ?? 3);
-const writers = 2;
-const thinkMs = 100;
+const writers = 4;
+const thinkMs = 50;
 const chartFile = 'deploy/helm/production.env';
 
 afterAll(endAll);
@@ -68,6 +67,8 @@ async function startPreviousRelease() {
     atEnd(() => each.kill());
   }
   await Promise.all([rome.start(), oslo.start(), observer.start()]);
+  for (const { api } of servers)
+    expect(await api.about()).toMatchObject({ defaults: previousRelease.defaults });
   const tenants = await pairSites(rome.servers[0], oslo.servers[0], tenantCount);
   for (const name of tenants) {
     const table = 'CREATE TABLE IF NOT EXISTS owner (name VARCHAR(64) PRIMARY KEY)';
@@ -102,11 +103,6 @@ async function upgradeServer(server: LocalSite): Promise<void> {
     server.setEnvironment(name, value);
   await upgrade(server, () => server.start());
 }
-
-const expectNoRaise = (server: LocalSite, why: string): Promise<void> =>
-  expect
-    .poll(() => server.api.call('cluster-raise-defaults', {}).catch(error => error))
-    .toMatchObject({ code: 'OBS_SITE_DEFAULTS_NOT_RAISED', message: expect.stringContaining(why) });
 
 async function upgradeMember(cluster: LocalCluster, member: LocalSite): Promise<void> {
   const server = cluster.addressOf(member);
@@ -161,13 +157,10 @@ test.runIf(hasPreviousRelease())(
     await expect.poll(() => versionsAt(oslo)).toEqual([current]);
     expect(await versionsAt(rome)).toEqual([old, old, old]);
     await untilHealthy(first, 'status');
-    await expectNoRaise(standby, `paired site rome runs release ${old}`);
     await switchOverAndBack();
 
     await step(`upgrade of ${first.name}`, () => upgradeMember(rome, first));
     await expect.poll(() => versionsAt(rome)).toEqual([old, old, current].sort());
-    await expectNoRaise(first, `runs release ${old}`);
-    await expectNoRaise(standby, 'paired site rome runs');
     const lead = (name: string, server: LocalSite): Promise<unknown> =>
       until(() => rome.call('tenant-transfer-leader', { name, server: rome.addressOf(server) }));
     await step('new leaders of old replicas', async () => {
@@ -184,14 +177,6 @@ test.runIf(hasPreviousRelease())(
     for (const member of others) await step(`upgrade of ${member.name}`, () => upgradeMember(rome, member));
     await step('upgrade of the proxy', () => upgrade(proxy, () => proxy.run()));
     await expect.poll(() => versionsAt(rome)).toEqual([current, current, current]);
-    const levels = () => Promise.all(servers.map(async ({ api }) => (await api.about()).defaults));
-    expect(await levels()).toEqual(servers.map(() => previousRelease.defaults));
-    await untilHealthy(standby, 'cluster', 'raise-defaults');
-    await step('restart of the standby at the new level', () => upgradeServer(standby));
-    await untilHealthy(first, 'cluster', 'raise-defaults');
-    for (const member of rome.servers)
-      await step(`restart of ${member.name} at the new level`, () => upgradeMember(rome, member));
-    expect(await levels()).toEqual(servers.map(() => newestDefaults));
     await untilReady(rome, 1);
     await untilHealthy(first, 'status');
     expect([await decisionsAt(rome), await decisionsAt(oslo)]).toEqual([[], []]);

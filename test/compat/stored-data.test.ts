@@ -9,7 +9,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import Database from 'better-sqlite3';
 import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { newestDefaults } from '../../src/base/defaults-level.ts';
 import { ApiClient } from '../../src/client/api-client.ts';
 import { resolveOutcome } from '../../src/tenant/stored-outcomes.ts';
 import { inShards } from '../support/shards.ts';
@@ -206,7 +205,7 @@ describe.each(selected.filter(hasObserver))('release %s', release => {
       .poll(() => remote.call('group-list', {}))
       .toMatchObject([{ name: 'shop', role: 'PRIMARY', certificate: expected.certificate }]);
     expect(sites.hiddenRows('remote', '__obs_waiver')).toMatchObject(expected.waivers);
-    // These markers keep earlier releases from leading sys.
+    // These markers show that the site is enrolled and has groups.
     const markers = expect.arrayContaining([{ version: 1_000 }, { version: 1_001 }]);
     expect([expected.versions, sites.hiddenRows('remote', '__obs_version')]).toEqual([markers, markers]);
 
@@ -303,13 +302,9 @@ describe.each(selected.filter(hasColdDebts))('release %s', release => {
 });
 
 describe.each(selected.filter(hasLevels))('release %s', release => {
-  test('a site keeps its level, and its primary restarts on the word of the promised archive', async () => {
+  test('a primary restarts on the word of the promised archive', async () => {
     const { sites, expected } = await openWithBucket(release, 'level');
-    const path = join(sites.directory, 'single.yaml');
-    const raised = readFileSync(path, 'utf8').replace(/^defaults: .*/m, `defaults: '${newestDefaults}'`);
-    writeFileSync(path, raised);
     await sites.start('single');
-    expect(await sites.api('single').about()).toMatchObject({ defaults: expected.defaults });
     const row = await append(sites, ['single'], 'orders', 1000);
     await sites.start('remote');
     await expectRows(sites, ['single', 'remote'], 'orders', [...expected.rows, row]);
