@@ -3,8 +3,10 @@
  * lists these differences in `docs/applications/differences.md`.
  */
 import type Database from 'better-sqlite3';
+import { isObError, ObError } from '../../base/errors.ts';
 import { type SqliteToken, sqliteTokens, tokenName } from '../../base/sqlite-script.ts';
-import { schemaOf } from './closed-database.ts';
+import { withNestedJson } from '../../sql/native/json-subqueries.ts';
+import { editSchema, schemaOf } from './closed-database.ts';
 
 /** A warning names this many objects, and counts the others. */
 const namedMax = 5;
@@ -14,17 +16,31 @@ export function listed(names: readonly string[]): string {
   return names.slice(0, namedMax).join(', ') + (more > 0 ? ` and ${more} more` : '');
 }
 
+/**
+ * Treats each definition as the SQLite dialect would if a client sent it. Those of the MySQL dialect, which an
+ * export may have, are already the server's own. Throws OBS_ADOPT_UNSUPPORTED.
+ */
+export function adaptDefinitions(copy: Database.Database, source: string): void {
+  const native = schemaOf(copy).filter(({ sql }) => !sql.includes('/*mysql {'));
+  const adapted = native.map(object => {
+    try {
+      return { ...object, sql: withNestedJson(object.sql) };
+    } catch (error) {
+      if (!isObError(error)) throw error;
+      const objects = `${object.type} ${object.name} (${error.message})`;
+      throw new ObError('OBS_ADOPT_UNSUPPORTED', { path: source, objects }, error);
+    }
+  });
+  editSchema(copy, adapted);
+}
+
 /** Returns a warning for each kind of difference, with its remedy. */
 export function findDifferences(copy: Database.Database): string[] {
   const objects = schemaOf(copy);
   const having = (test: (sql: string) => boolean): string[] =>
     objects.filter(({ sql }) => test(sql)).map(({ type, name }) => `${type} ${name}`);
   const warnings: string[] = [];
-  const [nesting, local] = [having(nestsJsonSubquery), having(usesLocalTime)];
-  if (nesting.length > 0)
-    warnings.push(
-      `a subquery gives its JSON to another JSON function in ${listed(nesting)}. A tenant inserts that as a string, whereas SQLite up to 3.53 nests it; write json((SELECT ...)) there, and in the application's queries`,
-    );
+  const local = having(usesLocalTime);
   if (local.length > 0)
     warnings.push(
       `the modifier 'localtime' or 'utc' is used in ${listed(local)}. It takes the time zone of the server that leads the tenant; start the servers of all sites with the application's TZ, or store UTC`,
@@ -67,26 +83,3 @@ const usesLocalTime = (sql: string): boolean =>
       /^(localtime|utc)$/.test(tokenName(sql, token)) &&
       around.some(({ name }) => timeFunctions.test(name)),
   );
-
-/** The text of these functions carries the mark that makes it JSON. JSONB needs none. */
-const givesJson =
-  /^json(_(array|object|group_array|group_object|extract|insert|replace|set|patch|remove|quote))?$/;
-/** A parenthesis after one of these gives the value of an expression inside it unchanged. */
-const passesOn = /^([(,]|coalesce|ifnull|nullif|iif|if|then|else|select|distinct)$/;
-
-const embedsValue = ({ name, argument }: Bracket): boolean =>
-  /^jsonb?_(array|object|group_array|group_object|quote)$/.test(name) ||
-  (argument > 0 && /^jsonb?_(insert|replace|set|array_insert)$/.test(name));
-
-/** SQLite 3.54 removes that mark from the result of a scalar subquery. */
-const nestsJsonSubquery = (sql: string): boolean =>
-  /json/i.test(sql) &&
-  someToken(sql, ({ text, start }, around) => {
-    const isArrow = sql.startsWith('->', start) && sql[start + 2] !== '>';
-    if (!isArrow && !givesJson.test(text)) return false;
-    const taker = around.findLastIndex(({ name }) => !passesOn.test(name));
-    const bracket = around[taker];
-    return (
-      bracket !== undefined && embedsValue(bracket) && around.slice(taker + 1).some(each => each.isQuery)
-    );
-  });

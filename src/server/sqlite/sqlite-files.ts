@@ -16,7 +16,7 @@ import type { DialectName } from '../../sql/native/tenant-dialect.ts';
 import { createUserTable, upsertUser } from '../../sql/users.ts';
 import { hiddenTables } from '../../tenant/hidden-tables.ts';
 import { mustNeedNoChoice, orphanWarnings, storeForeignKeys, tablesNeedingChoice } from './adopted-keys.ts';
-import { findDifferences } from './adoption-differences.ts';
+import { adaptDefinitions, findDifferences } from './adoption-differences.ts';
 import { settleForAdoption, settleForExport } from './carried-settings.ts';
 import { editSchema, schemaOf, serverTablesOf, withDatabase } from './closed-database.ts';
 import { dropUnusedSpace, forgetDeletedRows } from './living-rows.ts';
@@ -113,6 +113,7 @@ export function prepareCopy(
       // A tenant's own file brings its users with it; the new tenant gets its own.
       dropServerTables(database, 'export');
       rewriteSchema(database, withCollated);
+      adaptDefinitions(database, source);
       const found = checkSchema(database, source);
       mustBeIntact(database);
       if (isEmpty) found.push('it has no tables, so the tenant is empty');

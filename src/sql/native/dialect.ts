@@ -5,13 +5,14 @@
  *
  * When in doubt it requires a privilege, as the MySQL dialect does.
  */
-import { ObError } from '../../base/errors.ts';
+import { isObError, ObError } from '../../base/errors.ts';
 import { lastUseMark } from '../../base/last-use.ts';
 import { splitScript, sqliteTokens, tokenName } from '../../base/sqlite-script.ts';
 import { dialectStatementsMax } from '../limits.ts';
 import type { Dialect, DialectContext, LexicalMode, Plan, Privilege } from '../plan.ts';
 import { misreadValue } from './client-escapes.ts';
 import { followsTable, tableListSql, withoutHiddenObjects } from './hidden-objects.ts';
+import { withNestedJson } from './json-subqueries.ts';
 import { planSessionPragma, readPragma } from './pragmas.ts';
 import { dialectVariable } from './tenant-dialect.ts';
 
@@ -84,8 +85,13 @@ export class NativeDialect implements Dialect {
     if (what !== undefined) return [{ kind: 'error', error: new ObError('OBS_SQL_NOT_SUPPORTED', { what }) }];
     const words = wordsOf(text);
     if (words[0] === 'pragma') return pragmaPlans(text, words, context);
-    const plan = planOf(text, words, context);
-    if (plan !== null) return [plan];
+    try {
+      const plan = planOf(text, words, context);
+      if (plan !== null) return [plan];
+    } catch (error) {
+      if (!isObError(error)) throw error;
+      return [{ kind: 'error', error }];
+    }
     const plans = this.#mysql.translate(withoutLeadingComments(text), context);
     return dumpOpening.test(text) ? plans.map(withMysqlDialect) : plans;
   }
@@ -108,12 +114,13 @@ function planOf(sql: string, words: readonly string[], context: DialectContext):
     case 'replace':
     case 'update':
     case 'delete': {
-      const ofSession = withSessionPragmas(withSessionCounters(sql, words, context), context);
+      const ofSession = withSessionPragmas(withSessionCounters(withNestedJson(sql), words, context), context);
       return dataPlan(withoutHiddenObjects(ofSession), words);
     }
     case 'explain':
       return { kind: 'engine', class: 'select', sql };
     case 'create':
+      return schemaPlan(withNestedJson(sql), words);
     case 'drop':
     case 'alter':
     case 'reindex':

@@ -234,22 +234,16 @@ test.each<[RegExp, string, [string, string]?]>([
   );
 });
 
-test.each([
-  ["json_object('a', (SELECT json_group_array(n) FROM t))", true],
-  ["json_array(coalesce((SELECT j -> '$' FROM t), json_array()))", true],
-  ['json_array(CASE WHEN 1 THEN (SELECT json(j) FROM t) END)', true],
-  ["json_set('{}', '$.a', (SELECT json_object('n', n) FROM t))", true],
-  ["json_object('a', json((SELECT json_group_array(n) FROM t)))", false],
-  ["json_set((SELECT json_object('n', n) FROM t), '$.a', 1)", false],
-  ["json_array((SELECT j ->> '$[0]' FROM t), (SELECT count(*) FROM t), json_array(1))", false],
-  ['json_array((SELECT jsonb_array(n) FROM t))', false],
-  ['(SELECT json_array(json_array(n)) FROM t)', false],
-])('%s in a view is warned of: %s', async (expression, differs) => {
-  const source = applicationFile(
-    `CREATE TABLE t AS SELECT 1 AS n, '[1]' AS j; CREATE VIEW v AS SELECT ${expression} AS x`,
-  );
-  const warnings = await prepareAdoption(source, newPath(), 'sqlite');
-  expect(warnings).toEqual(differs ? [expect.stringMatching(/ in view v\. .*json\(\(SELECT/)] : []);
+test('the views and triggers of an adopted file nest the JSON of a subquery', async () => {
+  const document = "json_object('a', (SELECT json_group_array(n) FROM t))";
+  const source =
+    applicationFile(`CREATE TABLE t (n); CREATE TABLE log (x); CREATE VIEW v AS SELECT ${document} AS x;
+    CREATE TRIGGER g AFTER INSERT ON t BEGIN INSERT INTO log VALUES (${document}); END`);
+  const path = newPath();
+  expect(await prepareAdoption(source, path, 'sqlite')).toEqual([]);
+  const copy = new Database(path).exec('INSERT INTO t VALUES (1)');
+  expect(copy.prepare('SELECT v.x, log.x FROM v, log').raw().get()).toEqual(['{"a":[1]}', '{"a":[1]}']);
+  copy.close();
 });
 
 const keyed = (action: string): string =>
