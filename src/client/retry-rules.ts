@@ -35,6 +35,10 @@ export interface Classification {
   readonly isPlainSelect: boolean;
   readonly hasWeakHint: boolean;
   readonly kill?: Kill;
+  /** It may be a locking read. */
+  readonly mayLock?: boolean;
+  /** It is known not to be a ROLLBACK, and to change no setting or lock of the session. */
+  readonly keepsSettings?: boolean;
 }
 
 export interface Kill {
@@ -80,20 +84,41 @@ const needsLeader = /@@|\b(?:update|share|into|strong)\b/i;
 /** Only before the first quote: further on, it may be part of a value. */
 const weakHint = /^[^'"`]*?\bread_consistency\s*\(\s*weak\s*\)/i;
 
+/** A comment may stand between the words of `FOR UPDATE`, `FOR SHARE` and `LOCK IN SHARE MODE`. */
+const mayBeLockingRead = (text: string): boolean =>
+  /\b(?:for|lock)\b/i.test(text) && /\b(?:update|share)\b/i.test(text);
+
+/** It also matches a line of an UPDATE that begins with SET, which only closes a connection needlessly. */
+const settingStatement = /(?:^|[;\n\r]|\*\/|\/\*M?!\d*)[ \t]*(?:set|use|rollback|lock|unlock|pragma)\b/i;
+
+const plainWord =
+  /^(?:with|show|explain|desc(?:ribe)?|insert|update|delete|replace|call|begin|start|commit|savepoint|release|create|alter|drop|truncate|rename|grant|revoke|analyze|optimize|vacuum)$/;
+
 /** `mayBeSeveral`: the server would run a second statement. Otherwise it rejects the whole text. */
 export function classify(text: string, mayBeSeveral = true): Classification {
-  if (text.length > classifiedBytesMax || (mayBeSeveral && mayHaveSecondStatement(text)))
-    return ofKind('other');
   const at = statementStart(text);
   const word = /^[a-z]+\b/i.exec(text.slice(at, at + 16))?.[0].toLowerCase() ?? '';
+  if (text.length > classifiedBytesMax)
+    return { ...ofKind('other'), keepsSettings: !mayBeSeveral && plainWord.test(word) };
+  if (mayBeSeveral && mayHaveSecondStatement(text))
+    return { ...ofKind('other'), keepsSettings: !settingStatement.test(text) };
   const kill = word === 'kill' ? killStatement.exec(text.slice(at)) : null;
   if (kill !== null)
-    return { ...ofKind('other'), kill: { connectionId: Number(kill[2]), isQuery: kill[1] !== undefined } };
+    return {
+      ...ofKind('other'),
+      keepsSettings: true,
+      kill: { connectionId: Number(kill[2]), isQuery: kill[1] !== undefined },
+    };
+  const mayLock = (word === 'select' || word === 'with' || word === 'set') && mayBeLockingRead(text);
   if (word !== 'select' && (word !== 'with' || changes.test(text)))
-    return ofKind(kindOf(word, text), effectOf(word, text));
+    return {
+      ...ofKind(kindOf(word, text), effectOf(word, text)),
+      mayLock,
+      keepsSettings: plainWord.test(word),
+    };
   const isPlainSelect = /\bfrom\b/i.test(text) && !needsLeader.test(text);
   const hasWeakHint = text.includes('/*+') && weakHint.test(text);
-  return { kind: 'read', effect: 'none', isPlainSelect, hasWeakHint };
+  return { kind: 'read', effect: 'none', isPlainSelect, hasWeakHint, mayLock, keepsSettings: true };
 }
 
 function kindOf(word: string, text: string): CommandKind {
@@ -174,6 +199,27 @@ export type Recovery = 'resend' | 'transaction-lost' | 'outcome-unknown';
 export function recoveryOf({ kind, progress, wasBound, commitsAlone }: Interruption): Recovery {
   const mayCommit = kind === 'other' || (wasBound ? kind === 'session' : kind === 'change' && commitsAlone);
   if (progress === 'sent' && mayCommit) return 'outcome-unknown';
-  // After a `protocol` command, the next statement still reports the loss.
-  return wasBound && kind !== 'rollback' && kind !== 'protocol' ? 'transaction-lost' : 'resend';
+  return wasBound && kind !== 'rollback' ? 'transaction-lost' : 'resend';
+}
+
+interface Failure {
+  /** Whether a transaction was open as far as the client knew, and whether one is open now. */
+  readonly wasOpen: boolean;
+  readonly isOpen: boolean;
+  /** The error is 1213, after which every client takes its transaction for ended. */
+  readonly reportsRollback: boolean;
+}
+
+/**
+ * Whether client and server still agree on the session after the proxy itself has failed a command. If not,
+ * the connection must close. Frameworks assume that ROLLBACK, SET and USE succeed or that the connection is
+ * dead, that BEGIN and COMMIT end the transaction, and that no other error but 1213 does.
+ */
+export function keepsConnection(
+  { kind, effect, keepsSettings = false }: Classification,
+  { wasOpen, isOpen, reportsRollback }: Failure,
+): boolean {
+  if (!keepsSettings) return reportsRollback && kind === 'change';
+  if (kind === 'session') return !isOpen && (effect !== undefined || !wasOpen);
+  return reportsRollback || (isOpen === wasOpen && (kind !== 'other' || !isOpen));
 }

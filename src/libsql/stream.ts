@@ -352,9 +352,8 @@ export class Stream {
       return text;
     } catch (error) {
       const failure = failureOf(error);
-      // SQLite ends a transaction on the client's own order: ON CONFLICT ROLLBACK or RAISE(ROLLBACK).
-      const isLost =
-        this.#inTransaction && !failure.inTransaction && !failure.code.startsWith('SQLITE_CONSTRAINT');
+      // The server keeps a failed transaction open, except after a conflict or a failed COMMIT.
+      const isLost = this.#inTransaction && !failure.inTransaction;
       if (isLost || failure.inTransaction === undefined || failure.code === unauthorized)
         this.#break(failure);
       else this.#inTransaction = failure.inTransaction;

@@ -77,3 +77,9 @@ export function encodeEarlyError(writer: PacketWriter, error: unknown): void {
   const { number, message } = errorFields(error);
   writer.begin().u8(0xff).u16(number).text(message.slice(0, 8_192)).end();
 }
+
+/** ER_UNKNOWN_ERROR: the error packet follows rows or other results, where the proxy does not look. */
+export const unknownErrorNumber = 1105;
+
+export const errorNumberOf = (packet: Buffer): number =>
+  packet.length >= 7 && packet[4] === 0xff ? packet.readUInt16LE(5) : unknownErrorNumber;

@@ -6,7 +6,7 @@ import type { Socket } from 'node:net';
 import { isObError, ObError } from '../base/errors.ts';
 import { classifiedBytesMax, classify, ofKind } from '../client/retry-rules.ts';
 import type { Target } from '../client/routing.ts';
-import { encodeError } from '../mysql/answers.ts';
+import { encodeError, errorNumberOf } from '../mysql/answers.ts';
 import { ByteReader } from '../mysql/byte-reader.ts';
 import { decodeChangeUser, parseLoginName } from '../mysql/handshake.ts';
 import { killQueryOf } from '../mysql/kill-command.ts';
@@ -22,7 +22,7 @@ import {
   ServerHandshake,
 } from '../mysql/server-handshake.ts';
 import { capability, command, packetPartBytes } from '../mysql/wire-constants.ts';
-import { droppedReason, errorNumberOf, RoutedSession } from './routed-session.ts';
+import { droppedReason, RoutedSession } from './routed-session.ts';
 import type { SessionOptions, SessionSnapshot } from './session-types.ts';
 import { earlyLogin, haveSameStatus } from './early-login.ts';
 import { type Shown, type ShownRows, shownBy } from './show-proxy.ts';
@@ -51,7 +51,8 @@ export interface ConnectionHost {
   show(what: Shown, session: RoutedSession): Promise<ShownRows>;
 }
 
-const protocolCommand = ofKind('protocol', 'none');
+const settingCommand = ofKind('protocol', 'none');
+const protocolCommand = { ...settingCommand, keepsSettings: true };
 
 export class ClientConnection {
   readonly id: number;
@@ -268,10 +269,7 @@ export class ClientConnection {
         const response = this.#encodeError(error, session.sequence);
         session.error = errorNumberOf(response);
         await this.#channel.send(response);
-        if (isObError(error, 'OBS_PROXY_TENANT_DROPPED')) {
-          this.#endReason ??= droppedReason;
-          return;
-        }
+        if (isObError(error, 'OBS_PROXY_TENANT_DROPPED')) session.endReason = droppedReason;
       }
       const isFailedPrepare = kind === command.statementPrepare && session.error !== null;
       if (
@@ -281,6 +279,7 @@ export class ClientConnection {
         isFailedPrepare
       )
         recorder.statement(session, packet.payload, clock.now() - began, session.error);
+      if (session.endReason !== undefined) return;
     }
   }
 
@@ -328,9 +327,10 @@ export class ClientConnection {
         return this.#changeUser(session, packet);
       case command.setOption:
         this.#hasSetOption = true;
-        return session.run({ bytes: this.#framed(payload), classification: protocolCommand });
-      case command.ping:
+        return session.run({ bytes: this.#framed(payload), classification: settingCommand });
       case command.initDb:
+        return session.run({ bytes: this.#framed(payload), classification: settingCommand });
+      case command.ping:
       case command.fieldList:
       case command.statistics:
       case command.statementFetch:

@@ -15,7 +15,7 @@ import {
 } from '../mysql/limits.ts';
 import type { PacketWriter } from '../mysql/packet-writer.ts';
 import { noBytes, proxyCommand } from '../mysql/proxy-frames.ts';
-import { lastPreparedId } from '../mysql/wire-constants.ts';
+import { command, lastPreparedId } from '../mysql/wire-constants.ts';
 import type { ServerLink } from './server-link.ts';
 
 export interface ProxiedStatement {
@@ -92,10 +92,6 @@ export class ProxiedStatements {
     link.statements.set(id, noBytes);
   }
 
-  has(id: number): boolean {
-    return this.#statements.has(id);
-  }
-
   /** The statement that a command names, if there is one. */
   find(payload: Buffer): ProxiedStatement | undefined {
     const id = payload.length < 5 ? 0 : payload.readUInt32LE(1);
@@ -130,6 +126,11 @@ export class ProxiedStatements {
     for (const payload of longData ?? []) link.send(writer.start(0).begin().bytes(payload).end().take());
   }
 
+  /** Closes those of the link's statements that the client has closed. */
+  closeRemoved(link: ServerLink, writer: PacketWriter): void {
+    for (const id of link.statements.keys()) if (!this.#statements.has(id)) closeAt(link, id, writer);
+  }
+
   /** This command has no response: an excess is reported by the execution. */
   addLongData(payload: Buffer): void {
     const statement = this.#statements.get(payload.length < 7 ? 0 : payload.readUInt32LE(1));
@@ -158,4 +159,9 @@ export class ProxiedStatements {
   clear(): void {
     for (const statement of this.#statements.values()) this.remove(statement);
   }
+}
+
+export function closeAt(link: ServerLink | undefined, id: number, writer: PacketWriter): void {
+  if (link?.statements.delete(id) === true)
+    link.send(writer.start(0).begin().u8(command.statementClose).u32(id).end().take());
 }

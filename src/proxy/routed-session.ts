@@ -6,10 +6,16 @@
  * Servers report the session's state with their responses, so a move does not need the old server.
  */
 import { catalogue } from '../base/catalogue.ts';
-import { ObError } from '../base/errors.ts';
-import { type Classification, type Interruption, type Kill, recoveryOf } from '../client/retry-rules.ts';
+import { isObError, ObError } from '../base/errors.ts';
+import {
+  type Classification,
+  type Interruption,
+  type Kill,
+  keepsConnection,
+  recoveryOf,
+} from '../client/retry-rules.ts';
 import { chooseReader, leaderFor, type Member, type Routing } from '../client/routing.ts';
-import { encodeError, encodeOk } from '../mysql/answers.ts';
+import { encodeError, errorNumberOf, unknownErrorNumber } from '../mysql/answers.ts';
 import { libsqlCommand, libsqlTextOf } from '../mysql/libsql-command.ts';
 import { loginTimeoutMs } from '../mysql/limits.ts';
 import type { PacketChannel } from '../mysql/packet-channel.ts';
@@ -17,9 +23,9 @@ import { type Frame, frameFlag, noBytes } from '../mysql/proxy-frames.ts';
 import type { ClientClaim } from '../mysql/proxy-login.ts';
 import { command, status } from '../mysql/wire-constants.ts';
 import { commitsAlone } from './continuity-core.ts';
-import { killAt, mayBeElsewhere } from './kill.ts';
+import { killAt, killedResponse, mayBeElsewhere } from './kill.ts';
 import { attachRetryMs, connectionIdMin, recordBytesMax, replicaRetryMs } from './limits.ts';
-import { type ProxiedStatement, ProxiedStatements } from './prepared-statements.ts';
+import { closeAt, type ProxiedStatement, ProxiedStatements } from './prepared-statements.ts';
 import { ReportedState } from './reported-state.ts';
 import { bytesOf, ResponseCopy } from './response-copy.ts';
 import { isSuccess, type LinkOwner, type Outcome, ServerLink } from './server-link.ts';
@@ -28,11 +34,7 @@ import type { SessionLogin, SessionOptions, SessionSnapshot } from './session-ty
 import type { Hold, TenantWatch, WatchingSession } from './tenant-watch.ts';
 import type { RecordedSession } from './traffic-recorder.ts';
 
-/** ER_UNKNOWN_ERROR: the error packet follows rows or other results, where the proxy does not look. */
-const unknownErrorNumber = 1105;
 const idleTimeoutNumber = catalogue.OBS_SQL_IDLE_TIMEOUT.mysql.number;
-export const errorNumberOf = (packet: Buffer): number =>
-  packet.length >= 7 && packet[4] === 0xff ? packet.readUInt16LE(5) : unknownErrorNumber;
 
 /** No replica reaches this SCN. It marks a write of unknown outcome until the leader has answered a read. */
 const unknownScn = Number.POSITIVE_INFINITY;
@@ -50,7 +52,7 @@ export class RoutedSession implements LinkOwner, WatchingSession, RecordedSessio
   sequence = 0;
   /** The error number of the last command. */
   error: number | null = null;
-  /** Why the session has closed its client's connection. */
+  /** Why the session has closed its client's connection, or why it must close after its error. */
   endReason: string | undefined;
   readonly #options: SessionOptions;
   readonly #client: PacketChannel;
@@ -105,7 +107,11 @@ export class RoutedSession implements LinkOwner, WatchingSession, RecordedSessio
   /** The status flags for a response that the proxy writes itself. */
   get statusFlags(): number {
     const autocommit = (this.flags & frameFlag.autocommit) === 0 ? 0 : status.autocommit;
-    return autocommit | (this.inTransaction ? status.inTransaction : 0);
+    return autocommit | (this.#isOpenForClient ? status.inTransaction : 0);
+  }
+
+  get #isOpenForClient(): boolean {
+    return this.inTransaction || this.#isTransactionLost;
   }
 
   get canMove(): boolean {
@@ -158,6 +164,7 @@ export class RoutedSession implements LinkOwner, WatchingSession, RecordedSessio
     const { kind, kill, isPlainSelect } = request.classification;
     this.#mayWrite = kind !== 'read' && kind !== 'protocol';
     if (this.#isForReplica(request) && (await this.#readOnReplica(request))) return;
+    const wasOpen = this.#isOpenForClient;
     let hasSucceeded = false;
     this.#usesLeader = true;
     try {
@@ -166,6 +173,13 @@ export class RoutedSession implements LinkOwner, WatchingSession, RecordedSessio
       if (kill !== undefined && kill.connectionId >= connectionIdMin) await this.#kill(request, kill);
       else await this.#runOnLeader(request, onSuccess);
       hasSucceeded = this.error === null;
+    } catch (error) {
+      const reportsRollback = isObError(error, 'OBS_PROXY_TRANSACTION_LOST');
+      if (
+        !keepsConnection(request.classification, { wasOpen, isOpen: this.#isOpenForClient, reportsRollback })
+      )
+        this.endReason ??= 'a command that changes the session or ends its transaction failed';
+      throw error;
     } finally {
       this.#usesLeader = false;
       this.continuity.endCommand();
@@ -206,7 +220,6 @@ export class RoutedSession implements LinkOwner, WatchingSession, RecordedSessio
   /** Holds the leader's response back while other servers may have the session. */
   async #kill(request: Command, kill: Kill): Promise<void> {
     const { sequence } = this;
-    const { writer } = this.#options;
     const withheld = new ResponseCopy(Number.POSITIVE_INFINITY);
     this.#withheld = withheld;
     await this.#runOnLeader(request).finally(() => {
@@ -219,14 +232,7 @@ export class RoutedSession implements LinkOwner, WatchingSession, RecordedSessio
     if (!mayBeElsewhere(this.error, response) || !(await killAt(this.#options, others, logIn, kill)))
       return this.#client.send(response);
     this.error = null;
-    encodeOk(writer.start(sequence), {
-      changes: 0,
-      lastInsertId: 0,
-      info: '',
-      status: this.statusFlags,
-      warnings: 0,
-    });
-    return this.#client.send(writer.take());
+    return this.#client.send(killedResponse(this.#options.writer.start(sequence), this.statusFlags));
   }
 
   async #runOnLeader(
@@ -244,7 +250,7 @@ export class RoutedSession implements LinkOwner, WatchingSession, RecordedSessio
       if (this.#isTransactionLost) await this.#replayOrReport(kind, hold);
       const link = this.#usableLeader(hold) ?? (await this.#move(hold, committedAt));
       if (link === undefined) return this.#endWith(this.#takeResponse());
-      if (link.isClosed || (this.#isTransactionLost && kind !== 'protocol')) continue;
+      if (link.isClosed || this.#isTransactionLost) continue;
       if (isRetry) this.#options.counters.retries++;
       const attempt = continuity.attempt(link, request, this.flags, this.#reported.holdsLocks);
       this.#copy = attempt?.copy;
@@ -316,20 +322,13 @@ export class RoutedSession implements LinkOwner, WatchingSession, RecordedSessio
         this.#leader = undefined;
         link.close(why);
       },
-      closeUnused: link => {
-        for (const id of link.statements.keys()) if (!this.statements.has(id)) this.#closeAt(link, id);
-      },
+      closeUnused: link => this.statements.closeRemoved(link, this.#options.writer),
     };
   }
 
   closeStatement(statement: ProxiedStatement): void {
     this.statements.remove(statement);
-    for (const link of [this.#leader, this.#replica]) this.#closeAt(link, statement.id);
-  }
-
-  #closeAt(link: ServerLink | undefined, id: number): void {
-    if (link?.statements.delete(id) === true)
-      link.send(this.#options.writer.start(0).begin().u8(command.statementClose).u32(id).end().take());
+    for (const link of [this.#leader, this.#replica]) closeAt(link, statement.id, this.#options.writer);
   }
 
   /** COM_RESET_CONNECTION has succeeded on the leader. */
@@ -519,16 +518,17 @@ export class RoutedSession implements LinkOwner, WatchingSession, RecordedSessio
     const { counters } = this.#options;
     const recovery = recoveryOf({ kind, progress, wasBound, commitsAlone: commitsAlone(this.flags) });
     this.continuity.endTransaction();
-    this.#isTransactionLost = kind === 'protocol' && (wasBound || this.#isTransactionLost);
+    // Drivers drop the errors of their own pings and prepares, so the next statement reports the loss again.
+    this.#isTransactionLost = kind === 'protocol' && wasBound;
     if (recovery === 'transaction-lost') {
-      counters.lostTransactions++;
+      if (!this.#isTransactionLost) counters.lostTransactions++;
       throw new ObError('OBS_PROXY_TRANSACTION_LOST');
     }
     if (recovery === 'outcome-unknown') throw this.#outcomeUnknown(address);
   }
 
   #isForReplica({ classification, statement }: Command): boolean {
-    if (!classification.isPlainSelect || this.inTransaction || this.#isTransactionLost) return false;
+    if (!classification.isPlainSelect || this.#isOpenForClient) return false;
     if (statement !== undefined && statement.longData?.length !== 0) return false;
     const isSplit =
       this.#splitsReads && this.#options.settings.splitReads && (this.flags & frameFlag.autocommit) !== 0;

@@ -148,8 +148,9 @@ export class SessionContinuity {
   answered(request: Command, attempt: Attempt | undefined, flags: number, holdsLocks: boolean): void {
     if (attempt === undefined || (flags & frameFlag.bound) === 0) return this.endTransaction();
     this.#record ??= new TransactionRecord(this.#options.recorded, attempt.history, attempt.start);
-    if (holdsLocks) this.#record.refuse('unrepeatable');
     const { bytes, classification, statement, binds = false } = request;
+    // Another client may take a lock between the loss and the replay, and leave no trace of it.
+    if (holdsLocks || classification.mayLock === true) this.#record.refuse('unrepeatable');
     // The client may change the statement's types and long data, or close it.
     const longData = [...(statement?.longData ?? [])];
     const kept = { classification, binds, ...(statement && { statement: { ...statement, longData } }) };

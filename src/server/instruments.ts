@@ -142,7 +142,8 @@ export class Instruments implements ReplicaObserver, SqlObserver {
         writes ? this.#timed(this.#commits, session.commit(outcome)) : session.commit(outcome),
       describe: sql => session.describe(sql),
       rollback: () => session.rollback(),
-      setForeignKeys: on => session.setForeignKeys(on),
+      takeNotice: () => session.takeNotice(),
+      setForeignKeys: (on, restarts) => session.setForeignKeys(on, restarts),
       interrupt: reason => session.interrupt(reason),
       close: () => session.close(),
     };

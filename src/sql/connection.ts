@@ -370,7 +370,7 @@ export class Connection {
       : undefined;
   }
 
-  /** Sends the error to the client and keeps the connection open. */
+  /** Sends the error to the client. The connection stays open, unless the session must close. */
   async #refuse(error: unknown, packet: Packet): Promise<void> {
     const numbered = error instanceof NumberedError;
     const cause = numbered ? error.cause : error;
@@ -379,7 +379,8 @@ export class Connection {
     if (this.#proxy !== undefined) return this.#proxy.fail(cause, sequence, numbered ? error : undefined);
     if (this.#commands === undefined) encodeError(this.#host.writer.start(sequence), cause);
     else this.#commands.encodeError(sequence, cause);
-    await this.#channel.send(this.#host.writer.take());
+    if (this.#session?.mustClose === true) this.#channel.end(this.#host.writer.take());
+    else await this.#channel.send(this.#host.writer.take());
   }
 
   /** Works like a new login on the same socket. A refusal closes the connection, as in MySQL. */

@@ -1,8 +1,4 @@
-/**
- * GET_LOCK and its family. The locks live in the memory of the tenant's leader, so a leader change loses
- * them. A session that held one learns that from an error in place of its next statement: it must never go on
- * as if it still excluded others.
- */
+/** GET_LOCK and its family. `session-locks.ts` reports their loss in a leader change. */
 import type { Cell } from '../base/cell.ts';
 import { ObError } from '../base/errors.ts';
 import type { Clock } from '../platform/clock.ts';
@@ -40,8 +36,6 @@ export class NamedLocks {
   readonly #clock: Clock;
   readonly #held = new Map<string, LockTable>();
   #awaited: Lock | undefined;
-  /** The session held locks on the server that it came from. */
-  #heldElsewhere = false;
   #isClosed = false;
 
   constructor(owner: SessionOwner, clock: Clock) {
@@ -49,24 +43,13 @@ export class NamedLocks {
     this.#clock = clock;
   }
 
-  /** As far as the client knows. */
   get holdsAny(): boolean {
-    return this.#heldElsewhere || this.#held.size > 0;
+    return this.#held.size > 0;
   }
 
-  /** A proxy has restored the session here: after a move, or after a read on a replica. */
-  restore(holdsAny: boolean): void {
-    if (!holdsAny) this.releaseAll();
-    this.#heldElsewhere = holdsAny && this.#held.size === 0;
-  }
-
-  /** Throws OBS_SQL_LOCKS_LOST, once. A replica only reads, and the locks are still on the leader. */
-  mustNotBeLost(): void {
-    if (!this.holdsAny || this.#owner.purpose === 'replica') return;
+  get areLost(): boolean {
     const [table] = this.#held.values();
-    if (table === tableOf(this.#owner.tenant.engine)) return;
-    this.releaseAll();
-    throw new ObError('OBS_SQL_LOCKS_LOST');
+    return table !== undefined && table !== tableOf(this.#owner.tenant.engine);
   }
 
   async call(action: LockFunction, [given = null, timeout = null]: readonly Cell[]): Promise<Cell> {
@@ -85,7 +68,6 @@ export class NamedLocks {
 
   /** Returns how many times they were taken. */
   releaseAll(): number {
-    this.#heldElsewhere = false;
     let count = 0;
     for (const [name, table] of this.#held) {
       count += table.locks.get(name)?.count ?? 0;
@@ -137,8 +119,9 @@ export class NamedLocks {
         resolve(granted);
       });
     });
-    this.mustNotBeLost();
-    return isGranted;
+    if (!this.areLost) return isGranted;
+    this.releaseAll();
+    throw new ObError('OBS_SQL_LOCKS_LOST');
   }
 
   #release(table: LockTable, name: string): void {

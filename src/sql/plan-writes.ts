@@ -34,6 +34,7 @@ const harmlessKinds: ReadonlySet<Plan['kind']> = new Set([
   'error',
   'kill',
   'lock',
+  'lock-tables',
   'ok',
   'rollback',
   'rows',

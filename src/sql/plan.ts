@@ -226,16 +226,18 @@ export interface ColumnstorePlan {
 
 export type Plan = Action & Warned;
 
+export type TransactionPlan =
+  | BeginPlan
+  /** LOCK TABLES … WRITE. It commits, and releases the earlier lock. */
+  | { readonly kind: 'lock-tables' }
+  /** UNLOCK TABLES commits if tables are locked. */
+  | { readonly kind: 'unlock' }
+  /** With `chain`, the next transaction begins at once. */
+  | { readonly kind: 'commit' | 'rollback'; readonly chain?: boolean };
+
 type Action =
   | EnginePlan
-  | BeginPlan
-  /**
-   * UNLOCK TABLES commits if tables are locked. LOCK TABLES … WRITE unlocks them first, always commits, and
-   * sets `locksAgain`.
-   */
-  | { readonly kind: 'unlock'; readonly locksAgain?: boolean }
-  /** With `chain`, the next transaction begins at once. */
-  | { readonly kind: 'commit' | 'rollback'; readonly chain?: boolean }
+  | TransactionPlan
   /** `values`: the query that computes the values of the assignments that have a `column` */
   | {
       readonly kind: 'set';

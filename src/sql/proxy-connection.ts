@@ -169,7 +169,11 @@ export class ProxyConnection implements ResponseChannel {
     if (!isObError(error) || progress === 'unknown' || !this.#belongsElsewhere(error)) {
       if (this.#served === undefined) encodeError(this.#writer.start(sequence), error);
       else this.#served.commands.encodeError(sequence, error);
-      return this.#respond(frameFlag.failed, this.#writer.take());
+      if (this.#served?.session.mustClose !== true)
+        return this.#respond(frameFlag.failed, this.#writer.take());
+      void this.#write(frameFlag.ended, noBytes, this.#writer.take());
+      this.#channel.end();
+      return undefined;
     }
     const statements = [...(multiple?.statements ?? [])];
     if (progress === 'owes-read-only') statements[0] = 'START TRANSACTION READ ONLY';

@@ -81,19 +81,18 @@ export async function assign(
       try {
         if (change.on) await transaction.commitOpen();
       } catch (error) {
-        // If autocommit stayed on, later writes would join a transaction that is never committed.
-        state.settings.assign({ ...assignment, value: 0 });
+        state.mustClose = true;
         throw error;
       }
       return;
     case 'foreign-keys':
       try {
-        await transaction.wantForeignKeys(change.on);
+        await transaction.setForeignKeys(change.on);
       } catch (error) {
         state.settings.assign({ ...assignment, value: 1 });
         throw error;
       }
-      return transaction.settleForeignKeys();
+      return;
     case 'none':
       return;
     default:

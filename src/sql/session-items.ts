@@ -7,9 +7,9 @@
  */
 import type { ByteReader } from '../mysql/byte-reader.ts';
 import { assignmentsOf } from './isolation.ts';
-import type { NamedLocks } from './named-locks.ts';
 import type { Assignment } from './plan.ts';
 import type { PreparedStatements } from './prepared-statements.ts';
+import type { SessionLocks } from './session-locks.ts';
 import type { SessionSnapshot } from './session-snapshot.ts';
 import type { SessionState } from './session-state.ts';
 import type { SessionTransaction } from './session-transaction.ts';
@@ -17,7 +17,7 @@ import type { StatementTranslator } from './statement-translator.ts';
 
 export interface SessionParts {
   readonly state: SessionState;
-  readonly locks: NamedLocks;
+  readonly locks: SessionLocks;
   readonly translator: StatementTranslator;
   readonly prepared: PreparedStatements;
   multiStatements: boolean;
@@ -86,18 +86,19 @@ export const snapshotItems: {
     restore: ({ transaction }, isOpen) => (isOpen ? transaction().resume() : undefined),
     reset: endsWithTransaction,
   },
-  locksTables: {
-    version: ({ transaction }) => transaction().locksTables,
-    save: ({ transaction }) => transaction().locksTables,
-    restore: ({ transaction }, locksTables) => void (transaction().locksTables = locksTables),
-    reset: endsWithTransaction,
-  },
-  /** Named locks cannot move, so the next server reports their loss. Their holder reads on the leader. */
+  /** Locks cannot move, so the next server reports their loss. Their holder reads on the leader. */
   holdsLocks: {
     version: ({ locks }) => locks.holdsAny,
     save: ({ locks }) => locks.holdsAny,
     restore: ({ locks }, holdsAny) => locks.restore(holdsAny === true),
-    reset: ({ locks }) => void locks.releaseAll(),
+    reset: ({ locks }) => locks.releaseAll(),
+  },
+  /** Until 0.9: a server of 0.7.0 requires this field, and leaves its table lock out of `holdsLocks`. */
+  locksTables: {
+    version: ({ locks }) => locks.tables.isHeld,
+    save: ({ locks }) => locks.tables.isHeld,
+    restore: ({ locks }, locksTables) => (locksTables ? locks.restore(true) : undefined),
+    reset: ({ locks }) => locks.tables.release(),
   },
   hasSeenOk: {
     version: ({ state }) => state.hasSeenOk,

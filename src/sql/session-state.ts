@@ -68,6 +68,11 @@ export class SessionState implements DialectContext {
   totalChanges = 0;
   /** The client has received a statement's OK packet. Tracked only for drivers that match `obeysLate`. */
   hasSeenOk = false;
+  /**
+   * A ROLLBACK, a reset or `SET autocommit = 1` has failed. Pools and frameworks assume that these succeed or
+   * that the connection is dead, and would send later writes into a transaction that nobody commits.
+   */
+  mustClose = false;
   /** The tables loaded for the current statement. */
   loadedTables: ReadonlyMap<string, TableShape | null> = new Map();
   /** The schema that the current statement is translated for. */

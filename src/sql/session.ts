@@ -1,10 +1,10 @@
 /**
- * One client session on one tenant. Runs the plans of its statements on the tenant's engine,
- * and enforces MySQL's rules for autocommit, implicit commits and privileges. Independent of the wire
- * protocol.
+ * One client session on one tenant. Runs the plans of its statements on the tenant's engine, and enforces
+ * privileges. `session-transaction.ts` begins and ends its transactions. Independent of the wire protocol.
  *
  * A result is returned only after the engine has released it, so it has the engine's durability guarantee
- * (K4). Statements run one at a time; the caller must await each. The session remains usable after any error.
+ * (K4). Statements run one at a time; the caller must await each. The session remains usable after an error,
+ * unless `mustClose` is set.
  */
 import { must, unreachable } from '../base/assert.ts';
 import type { Cell, Column } from '../base/cell.ts';
@@ -12,6 +12,7 @@ import { isObError, ObError, reviveError } from '../base/errors.ts';
 import { backquoted } from '../base/sqlite-script.ts';
 import { status } from '../mysql/wire-constants.ts';
 import type { DoneResult, EngineSession, StatementResult } from '../tenant/engine.ts';
+import { runAlter } from './alter-runner.ts';
 import { applyClause, runProcedure } from './client-statements.ts';
 import { ColumnstoreQueries } from './columnstore-queries.ts';
 import { withDatabaseName } from './database-names.ts';
@@ -23,7 +24,6 @@ import {
   wholeTransactionBytesMax,
   wholeTransactionWaitShare,
 } from './limits.ts';
-import { NamedLocks } from './named-locks.ts';
 import type {
   AlterPlan,
   EnginePlan,
@@ -53,12 +53,12 @@ import { takesWriter } from './running-read.ts';
 import { assign, refuseUnusedPragma } from './session-assignments.ts';
 import type { SessionHost } from './session-host.ts';
 import { resetSession, type SessionParts, useSessionDefaults } from './session-items.ts';
+import { SessionLocks } from './session-locks.ts';
 import type { SessionSettings } from './session-settings.ts';
 import { type SessionOwner, SessionState } from './session-state.ts';
 import { type Progress, SessionTransaction } from './session-transaction.ts';
 import { type StatementText, StatementTranslator } from './statement-translator.ts';
 import { executeUserStatement } from './user-statements.ts';
-import { withUtf8Conversions } from './utf16-text.ts';
 import { type ClientStatement, type WholeStep, wholePlans } from './whole-plans.ts';
 
 interface DoneAnswer {
@@ -78,7 +78,7 @@ export class Session {
   readonly #host: SessionHost;
   readonly #state: SessionState;
   readonly translator: StatementTranslator;
-  readonly #locks: NamedLocks;
+  readonly #locks: SessionLocks;
   readonly #columnstore = new ColumnstoreQueries();
   #transaction: SessionTransaction;
   readonly parts: SessionParts;
@@ -96,8 +96,8 @@ export class Session {
       this.#query,
       () => this.#transaction.schemaView,
     );
-    this.#locks = new NamedLocks(owner, host.clock);
-    this.#transaction = new SessionTransaction(host, this.#state);
+    this.#locks = new SessionLocks(owner, host.clock);
+    this.#transaction = new SessionTransaction(host, this.#state, this.#locks.tables);
     this.parts = {
       state: this.#state,
       locks: this.#locks,
@@ -107,7 +107,7 @@ export class Session {
       transaction: () => this.#transaction,
       replaceTransaction: async () => {
         await this.#transaction.engine.close();
-        this.#transaction = new SessionTransaction(host, this.#state);
+        this.#transaction = new SessionTransaction(host, this.#state, this.#locks.tables);
       },
       assign: assignment => assign(assignment, this.#state, this.#transaction),
     };
@@ -143,21 +143,19 @@ export class Session {
   }
 
   get statusFlags(): number {
-    let flags = 0;
+    let flags = this.#transaction.statusFlags;
     if (this.#state.autocommit) flags |= status.autocommit;
     if (this.#state.noBackslashEscapes) flags |= status.noBackslashEscapes;
-    // A drain may end the transaction just before a response. A proxy replays it, so it is still open there.
-    const mayContinue = this.owner.purpose !== undefined && this.#transaction.isOpen;
-    if (mayContinue || this.#transaction.isDeferred || this.#transaction.engine.inTransaction) {
-      flags |= status.inTransaction;
-      if (this.#transaction.isReadOnly) flags |= status.inReadOnlyTransaction;
-    }
     return flags;
+  }
+
+  get mustClose(): boolean {
+    return this.#state.mustClose;
   }
 
   /** A transaction is open that cannot continue on another server. */
   get isBound(): boolean {
-    return this.#transaction.isBound;
+    return this.#transaction.isOpen && !this.#transaction.isMovable;
   }
 
   get schemaVersion(): number {
@@ -191,7 +189,6 @@ export class Session {
   /** Runs one statement. Throws `ObError`; the error is then the session's only warning. */
   run(source: StatementText, parameters: readonly Cell[]): Promise<StatementAnswer> {
     try {
-      this.#locks.mustNotBeLost();
       const plans = this.translator.translate(source, parameters);
       const only = plans instanceof Promise || plans.length !== 1 ? undefined : plans[0];
       return only?.kind === 'engine'
@@ -220,7 +217,7 @@ export class Session {
   ): Promise<StatementAnswer> {
     try {
       const plans = await translated;
-      this.#locks.mustNotBeLost();
+      if (this.#locks.holdsAny) await this.#mustHoldLocks(plans.at(-1));
       return await this.#runTogether(plans, parameters);
     } catch (failure) {
       return this.#afterFailure(failure, source, parameters);
@@ -233,25 +230,38 @@ export class Session {
     parameters: readonly Cell[],
   ): Promise<StatementAnswer> {
     try {
-      this.#locks.mustNotBeLost();
+      if (this.#locks.holdsAny) await this.#mustHoldLocks(plan);
       this.#state.clearWarnings();
       this.#refuseIfReadOnly(plan);
-      if (plan.foundRows !== undefined || !this.#runsAlone(plan))
+      if (plan.foundRows !== undefined || !this.#transaction.runsAlone(plan, this.#mayBeOld(plan)))
         return await this.#runPlan(plan, parameters);
       // Nearly every statement runs here and promises are costly, so this is `#runEngine` with just one.
       this.#mustBeAllowed(plan);
       const request = this.#request(plan, parameters);
-      if (!request.weak) {
-        const admitted = this.owner.tenant.admit();
-        if (admitted !== undefined) await admitted;
+      const admitted = request.weak ? undefined : this.owner.tenant.admit();
+      if (admitted !== undefined) await admitted;
+      const tables = request.weak ? undefined : this.#locks.tables;
+      const entered = tables?.enter(this.#transaction.lockWaitMs);
+      if (entered !== undefined) await entered;
+      try {
+        if (takesWriter(plan)) this.#transaction.mustHaveLease();
+        const running = this.#state.runner.execute(this.#transaction.engine, request);
+        const result = await (takesWriter(plan) ? running : this.#transaction.reading.answer(running));
+        return this.#executed(plan, result, parameters);
+      } finally {
+        tables?.leave();
       }
-      if (takesWriter(plan)) this.#transaction.mustHaveLease();
-      const running = this.#state.runner.execute(this.#transaction.engine, request);
-      const result = await (takesWriter(plan) ? running : this.#transaction.reading.answer(running));
-      return this.#executed(plan, result, parameters);
     } catch (failure) {
       return this.#afterFailure(failure, source, parameters);
     }
+  }
+
+  /** Frameworks assume that ROLLBACK and SET succeed, so those leave the error to the next statement. */
+  async #mustHoldLocks(plan: Plan | undefined): Promise<void> {
+    const loss = plan?.kind === 'rollback' || plan?.kind === 'set' ? undefined : this.#locks.takeLoss();
+    if (loss === undefined) return;
+    if (plan?.kind === 'commit' || plan?.kind === 'unlock') await this.#transaction.end('rollback');
+    throw loss;
   }
 
   /** A statement that was translated for another schema has had no effect, and is translated again. */
@@ -295,7 +305,7 @@ export class Session {
       return { plan, ...this.#request(plan, parametersOf(step)), plannedFor };
     };
     try {
-      this.#locks.mustNotBeLost();
+      await this.#mustHoldLocks(undefined);
       if (!(await transaction.admitsWhole())) return false;
       const requests = await wholePlans(this.translator, statements)
         .then(steps => steps?.map(requestOf))
@@ -306,7 +316,9 @@ export class Session {
         bytesMax: Math.min(wholeTransactionBytesMax, Math.floor(bytesMax / encodedResultFactor)),
         waitMs: transaction.lockWaitMs * wholeTransactionWaitShare,
       };
-      const results = await transaction.call(engine => this.#state.runner.executeWhole(engine, whole));
+      const results = await this.#locks.tables.pass(transaction.lockWaitMs, () =>
+        this.#state.runner.executeWhole(transaction.engine, whole),
+      );
       if (results === undefined) return false;
       this.#state.clearWarnings();
       transaction.showWhole(() => {
@@ -347,7 +359,7 @@ export class Session {
     const [, ...args] = await this.#firstRow(plan.arguments, parameters);
     const values: Cell[] = [];
     for (const { action, argumentCount } of plan.calls)
-      values.push(await this.#locks.call(action, args.splice(0, argumentCount)));
+      values.push(await this.#locks.named.call(action, args.splice(0, argumentCount)));
     return plan.result === null ? this.#answer({ kind: 'ok' }) : this.#runEngine(plan.result, values);
   }
 
@@ -356,22 +368,6 @@ export class Session {
     if (answer.kind !== 'rows') return [];
     answer.rest?.close();
     return answer.rows[0] ?? [];
-  }
-
-  /** The plan runs in no transaction of the engine, and neither begins nor ends one. */
-  #runsAlone(plan: EnginePlan): boolean {
-    if (this.#transaction.readsCommitted) return !takesWriter(plan);
-    if (this.#transaction.isOpen || plan.class === 'ddl' || plan.class === 'savepoint') return false;
-    return !this.#beginsTransaction(plan);
-  }
-
-  /**
-   * Applies with autocommit off. Only REPEATABLE READ begins at a read, so at other levels a client that only
-   * reads blocks no other.
-   */
-  #beginsTransaction(plan: EnginePlan): boolean {
-    if (this.#state.autocommit) return false;
-    return takesWriter(plan) || (this.settings.isolation === 'REPEATABLE-READ' && !this.#mayBeOld(plan));
   }
 
   /** Columns of a plan's result, without running it. Empty where they are only known by running it. */
@@ -384,7 +380,7 @@ export class Session {
     if (plan.kind === 'lock') return this.describe(plan.result === null ? [] : [plan.result]);
     return plan.kind === 'engine'
       ? withTypes(
-          (await this.#transaction.call(engine => engine.describe(plan.sql))).columns,
+          (await this.#transaction.aside(engine => engine.describe(plan.sql))).columns,
           plan.resultTypes,
         )
       : [];
@@ -403,21 +399,24 @@ export class Session {
 
   /** COM_RESET_CONNECTION: rolls back and forgets, as after a new login. */
   async reset(): Promise<void> {
+    this.#state.mustClose = true;
     // The sessions of libSQL streams are reused without end, and would never see a SET GLOBAL.
     if (this.#defaultsVersion !== this.schemaVersion) await this.#readDefaults();
     await resetSession(this.parts);
+    this.#state.mustClose = false;
   }
 
   /** KILL QUERY, from another session. False: no read is under way. */
   interrupt(): boolean {
     const wasReading = this.#transaction.reading.interrupt();
     (this.#altering ?? this.#transaction.engine).interrupt(new ObError('OBS_SQL_INTERRUPTED'));
-    return this.#locks.interrupt() || this.#columnstore.interrupt() || wasReading;
+    return this.#locks.named.interrupt() || this.#columnstore.interrupt() || wasReading;
   }
 
   /** Rolls back what is open. Never rejects. */
   close(): Promise<void> {
-    this.#locks.close();
+    this.#locks.named.close();
+    this.#locks.tables.close();
     this.#columnstore.interrupt();
     this.#altering?.interrupt(new ObError('OBS_SQL_INTERRUPTED'));
     return this.#transaction.engine.close();
@@ -443,11 +442,9 @@ export class Session {
     ddl: boolean,
   ): Promise<StatementAnswer> {
     const enginePlans = plans.filter(isEngine);
-    const begins = enginePlans.length > 1 && !this.#transaction.isOpen;
+    const begins = await this.#transaction.prepareForAll(enginePlans);
     // Without autocommit the transaction stays open behind the statement; DDL commits always.
     const ends = begins && (ddl || this.#state.autocommit);
-    if (this.#transaction.lacksWriter && enginePlans.some(takesWriter)) await this.#transaction.beginWrite();
-    if (begins) await this.#transaction.beginImplicit();
     // A lock wait between its plans would leave the statement half done.
     const locking = this.#transaction.isOptimistic && enginePlans.length > 1 && enginePlans.some(takesWriter);
     const execute = (plan: EnginePlan) => this.#execute(locking ? { ...plan, locking } : plan, parameters);
@@ -460,11 +457,11 @@ export class Session {
         for (const plan of plans)
           answer = await (isEngine(plan) ? execute(plan) : this.#runPlan(plan, parameters));
       }
-      if (ends) await this.#transaction.call(engine => this.#state.runner.commit(engine));
+      if (ends) await this.#transaction.end('commit');
       return answer;
     } catch (error) {
       // Also after a COMMIT that was refused: the client knows of no transaction, and would never end it.
-      if (ends && this.#transaction.isOpen) await this.#transaction.call(engine => engine.rollback());
+      if (ends) await this.#transaction.end('rollback');
       throw error;
     }
   }
@@ -477,17 +474,11 @@ export class Session {
           ? this.#runEngine(plan, parameters)
           : this.#runCounted(plan, plan.foundRows, parameters);
       case 'begin':
-        await this.#transaction.commitOpen();
-        await this.#transaction.begin(plan);
-        this.#transaction.locksTables = plan.locksTables === true;
-        return plainOk;
-      case 'unlock':
-        if (this.#transaction.locksTables || plan.locksAgain === true) await this.#transaction.commitOpen();
-        this.#transaction.locksTables = plan.locksAgain === true;
-        return plainOk;
       case 'commit':
       case 'rollback':
-        await this.#transaction.end(plan.kind, plan.chain === true);
+      case 'lock-tables':
+      case 'unlock':
+        await this.#transaction.run(plan);
         return plainOk;
       case 'set': {
         if (plan.isLastUse === true)
@@ -554,24 +545,7 @@ export class Session {
 
   async #runEngine(plan: EnginePlan, parameters: readonly Cell[]): Promise<StatementAnswer> {
     this.#mustBeAllowed(plan);
-    if (plan.transactional === true && this.#transaction.isOpen) this.#transaction.changesSchema = true;
-    else if (plan.class === 'ddl') await this.#transaction.commitOpen();
-    else if (!this.#transaction.isOpen && plan.savepointWanted !== undefined) {
-      // The transaction may have been ended for the client: OK would let it go on, and commit the rest alone.
-      throw new ObError('OBS_SQL_NO_SUCH_SAVEPOINT', { name: plan.savepointWanted });
-    } else if (!this.#transaction.isOpen && this.#beginsTransaction(plan)) {
-      await this.#transaction.begin({ readOnly: false });
-    }
-    if (plan.class === 'savepoint' && !this.#transaction.isOpen) {
-      // MySQL ignores it. In SQLite it starts a transaction, so the client would expect atomic writes next.
-      if (this.#state.settings.dialect !== 'sqlite') return plainOk;
-      throw new ObError('OBS_SQL_NOT_SUPPORTED', {
-        what: 'SAVEPOINT outside a transaction; run BEGIN first',
-      });
-    }
-    if (plan.class === 'savepoint' && this.#transaction.runSavepoint(plan)) return plainOk;
-    const prepared = this.#transaction.lacksWriter ? this.#transaction.prepareFor(plan) : undefined;
-    if (prepared !== undefined) await prepared;
+    if (!(await this.#transaction.prepareFor(plan, this.#mayBeOld(plan)))) return plainOk;
     if (plan.class !== 'ddl') return this.#execute(plan, parameters);
     return this.#state.shapes.change(() => this.#execute(plan, parameters));
   }
@@ -580,12 +554,7 @@ export class Session {
     const request = this.#request(plan, parameters);
     const admitted = request.weak ? undefined : this.owner.tenant.admit();
     if (admitted !== undefined) await admitted;
-    if (takesWriter(plan)) this.#transaction.admitWrite();
-    const result = await this.#transaction.call(engine => {
-      const running = this.#state.runner.execute(engine, request);
-      return takesWriter(plan) ? running : this.#transaction.reading.answer(running);
-    });
-    return this.#executed(plan, result, parameters);
+    return this.#executed(plan, await this.#transaction.execute(plan, request), parameters);
   }
 
   #request(plan: EnginePlan, parameters: ClientParameters) {
@@ -645,10 +614,7 @@ export class Session {
     // Any replica serves `SELECT 1` and `SELECT @@read_only`, as health checks and drivers send them to all.
     if (!this.#transaction.isOpen && !takesWriter(plan) && !mayNameTable(plan.sql)) return true;
     // A snapshot was current when it began. Behind a proxy it is read to its end, also after a leader change.
-    const inSnapshot =
-      this.owner.purpose !== undefined &&
-      this.#transaction.isReadOnly &&
-      this.#transaction.engine.inTransaction;
+    const inSnapshot = this.owner.purpose !== undefined && this.#transaction.isReading;
     if (inSnapshot || this.owner.purpose === 'replica')
       return plan.class === 'savepoint' || !takesWriter(plan);
     if (plan.class === 'savepoint') return this.#state.settings.weakReads && this.#transaction.isReadOnly;
@@ -690,7 +656,6 @@ export class Session {
     });
   }
 
-  /** Runs in an engine session of its own, so that the client's foreign key setting is untouched. */
   async #alter(plan: AlterPlan): Promise<StatementAnswer> {
     for (const privilege of ['DDL' as const, ...(plan.alsoNeeds ?? [])]) this.#mustHold(privilege);
     await this.#transaction.commitOpen();
@@ -701,16 +666,9 @@ export class Session {
     const engine = this.#transaction.openEngine();
     this.#altering = engine;
     try {
-      await engine.setForeignKeys(false);
-      await engine.begin('write', { lockWaitMs });
-      const encoding = await engine.execute({ sql: 'PRAGMA encoding', parameters: [], rowsMax });
-      const isUtf16 = encoding.kind === 'rows' && encoding.rows[0]?.[0] !== 'UTF-8';
-      await plan.apply(async (text, parameters = []) => {
-        const sql = isUtf16 ? withUtf8Conversions(text) : text;
-        const result = await engine.execute({ sql, parameters, rowsMax, timeoutMs });
-        return result.kind === 'rows' ? result : { kind: 'rows', columns: [], rows: [] };
-      });
-      await engine.commit();
+      await this.#locks.tables.pass(lockWaitMs, () =>
+        runAlter(engine, plan, { lockWaitMs, rowsMax, timeoutMs }),
+      );
       return this.#answer({ kind: 'ok' });
     } finally {
       this.#altering = undefined;

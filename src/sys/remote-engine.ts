@@ -78,9 +78,16 @@ export function remoteSysEngine(options: RemoteSysOptions): TenantEngine {
 
 function awaySession({ leaders, box, elsewhere }: RemoteSysOptions, internal: boolean): EngineSession {
   const refuse = (): Promise<never> => Promise.reject(elsewhere());
+  let isOpen = false;
+  const end = async (): Promise<void> => {
+    isOpen = false;
+  };
   return {
-    inTransaction: false,
+    get inTransaction() {
+      return isOpen;
+    },
     owesNotice: false,
+    takeNotice: () => undefined,
     async execute({ sql, parameters, rowsMax }: StatementRequest): Promise<StatementResult> {
       const asked = { sql, parameters, rowsMax: Math.min(rowsMax, sysRowsMax), internal };
       const call = { findMs: rootCallMs, timeoutMs: rootCallMs, repeatable: true };
@@ -89,9 +96,12 @@ function awaySession({ leaders, box, elsewhere }: RemoteSysOptions, internal: bo
     },
     executeWhole: () => Promise.resolve(undefined),
     describe: refuse,
-    begin: kind => (kind === 'read' ? Promise.resolve() : refuse()),
-    commit: () => Promise.resolve(),
-    rollback: () => Promise.resolve(),
+    async begin(kind): Promise<void> {
+      if (kind !== 'read') throw elsewhere();
+      isOpen = true;
+    },
+    commit: end,
+    rollback: end,
     setForeignKeys: () => Promise.resolve(),
     interrupt: () => {},
     close: () => Promise.resolve(),

@@ -167,6 +167,8 @@ export interface EngineSession {
   readonly inTransaction: boolean;
   /** The engine ended the transaction but has not notified the client. The next call throws the reason. */
   readonly owesNotice: boolean;
+  /** Returns that reason, which no call then throws. */
+  takeNotice(): ObError | undefined;
   execute(request: StatementRequest): Promise<StatementResult>;
   /**
    * Commits a transaction as one member of a write batch. Resolves with undefined, and nothing has changed,
@@ -182,8 +184,11 @@ export interface EngineSession {
   begin(kind: 'read' | 'write', options?: BeginOptions): Promise<void>;
   commit(outcome?: CommitOutcome): Promise<void>;
   rollback(): Promise<void>;
-  /** Sets this session's foreign key enforcement. Call only outside transactions or in an upgradable one. */
-  setForeignKeys(on: boolean): Promise<void>;
+  /**
+   * Sets foreign key enforcement for this session's next write transaction. With `restarts`, the open one
+   * begins again without giving up the writer, and loses what it has written.
+   */
+  setForeignKeys(on: boolean, restarts?: boolean): Promise<void>;
   /** Aborts a long statement or streamed read with `reason`, leaving no changes. Others run to completion. */
   interrupt(reason: Error): void;
   /** Rolls back any open transaction and frees all resources. Never rejects. */

@@ -250,9 +250,14 @@ class DirectSession implements EngineSession {
     this.#end('ROLLBACK');
   }
 
-  #throwNotice(): void {
+  takeNotice(): ObError | undefined {
     const notice = this.#notice;
     this.#notice = undefined;
+    return notice;
+  }
+
+  #throwNotice(): void {
+    const notice = this.takeNotice();
     if (notice !== undefined) throw notice;
   }
 

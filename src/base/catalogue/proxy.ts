@@ -50,9 +50,8 @@ export const proxyErrors = {
   },
   OBS_PROXY_OUTCOME_UNKNOWN: {
     kind: 'unknown',
-    message:
-      'the proxy lost server {address} during this statement: it may or may not have been committed. Do not continue an open transaction',
-    hint: 'Check whether the statement took effect before you retry it. The connection remains usable.',
+    message: 'the proxy lost server {address} during this statement: it may or may not have been committed',
+    hint: 'Check whether the statement took effect before you retry it.',
     mysql: { number: 4012, sqlState: 'HY000' },
   },
   OBS_PROXY_RESPONSE_LOST: {
@@ -66,7 +65,7 @@ export const proxyErrors = {
     kind: 'unavailable',
     message:
       'The transaction was rolled back because its server failed or stopped leading; try restarting transaction',
-    hint: 'Retry the transaction. The connection remains usable.',
+    hint: 'Retry the transaction.',
     mysql: { number: 1213, sqlState: '40001' },
   },
 } as const satisfies Record<string, CatalogueRow>;

@@ -47,8 +47,14 @@ export const queryErrors = {
     mysql: { number: 3058, sqlState: 'HY000' },
   },
   OBS_SQL_LOCKS_LOST: {
-    message: 'The locks that this session took with GET_LOCK were lost in a leader change',
+    message:
+      'The locks that this session took with GET_LOCK or LOCK TABLES were lost, in a leader change or because a table lock was idle for too long',
     hint: 'The statement did not run. Take the locks again.',
+  },
+  OBS_SQL_TRANSACTION_FAILED: {
+    message: 'The transaction was rolled back by an earlier error, and takes no more statements: {why}',
+    hint: 'Send ROLLBACK, and correct the cause before you run the transaction again.',
+    mysql: { number: 6002, sqlState: '25000' },
   },
   OBS_SQL_FUNCTION_ARGUMENTS: {
     message: "Incorrect parameter count in the call to native function '{name}'",

@@ -99,10 +99,11 @@ export class TokenSession {
 
   /** ROLLBACK always succeeds, because the proxy may repeat it at a server that never had the transaction. */
   #checkedControl(sql: string, isLastUse: boolean): string {
-    const { inTransaction, owner } = this.#session;
+    const { inTransaction, owner, parts } = this.#session;
     if (sql === 'COMMIT' && !inTransaction) throw sqliteError('cannot commit - no transaction is active');
     if (!/^(BEGIN|START)/.test(sql)) return sql;
-    if (inTransaction) throw sqliteError('cannot start a transaction within a transaction');
+    if (inTransaction && !parts.transaction().hasFailed)
+      throw sqliteError('cannot start a transaction within a transaction');
     // The client's next statements would commit one by one, and its ROLLBACK would undo none.
     if (isLastUse)
       throw new ObError('OBS_SQL_SETTING_UNUSED', {

@@ -105,6 +105,7 @@ export class EnclosingTransaction {
         return isOpen;
       },
       owesNotice: false,
+      takeNotice: () => undefined,
       execute: request => {
         // SQLite forgets the violations that it has deferred when `defer_foreign_keys` is turned off.
         this.#pragmas = (pragmas?.() ?? this.#pragmas) | (this.#pragmas & deferForeignKeysBit);

@@ -15,6 +15,7 @@ import { misreadValue } from '../native/client-escapes.ts';
 import { dialectVariable } from '../native/tenant-dialect.ts';
 import { Session } from '../session.ts';
 import type { SessionHost } from '../session-host.ts';
+import { TableLock } from '../table-lock.ts';
 import { tableShapesOf } from '../table-shapes.ts';
 import { rootUser } from '../users.ts';
 import { EnclosingTransaction } from './enclosing-transaction.ts';
@@ -47,15 +48,16 @@ export async function runScript(
     connection: refuse,
   };
   const ending = action === 'try' ? 'rollback' : 'commit';
-  return tableShapesOf(tenant.engine).change(() =>
+  const migrate = (): Promise<ScriptOutcome> =>
     EnclosingTransaction.around(tenant.engine, ending, async (engine, transaction) => {
       const enclosed = { ...tenant, engine };
       if (await hasApplied(enclosed, migration, recorded)) return alreadyApplied;
       await recordMigration(engine, migration, recorded);
       if (action === 'mark') return { wasApplied: false, changes: 0, results: [] };
       return runStatements(enclosedHost, enclosed, request, new MigrationStatements(transaction));
-    }),
-  );
+    });
+  const tables = new TableLock(tenant, host.clock);
+  return tables.pass(host.limits.lockWaitMs, () => tableShapesOf(tenant.engine).change(migrate));
 }
 
 async function runStatements(

@@ -18,7 +18,7 @@ import type {
   StatementResult,
   WholeTransaction,
 } from '../engine.ts';
-import { EngineTransaction, stateError, type TransactionHost } from './engine-transaction.ts';
+import { EngineTransaction, type TransactionHost } from './engine-transaction.ts';
 import { ask, askAgain, ignored } from './gated-requests.ts';
 import { sharedWorkerMsMax } from '../isolation/interrupt-check.ts';
 import { textBytesPerMs } from '../isolation/limits.ts';
@@ -192,19 +192,20 @@ export class TenantSession implements EngineSession {
   }
 
   rollback(): Promise<void> {
-    return this.#inOrder(() => this.#transaction.rollback()).catch((error: unknown) => {
-      if (!isObError(error) || error.details['allowsRollback'] !== true) throw error;
-    });
+    return this.#inOrder(() => this.#transaction.rollback());
   }
 
   get owesNotice(): boolean {
     return this.#transaction.owesNotice;
   }
 
-  setForeignKeys(on: boolean): Promise<void> {
+  takeNotice(): ObError | undefined {
+    return this.#transaction.takeNotice();
+  }
+
+  setForeignKeys(on: boolean, restarts = false): Promise<void> {
     return this.#inOrder(async () => {
-      if (this.inTransaction && !this.#transaction.isUpgradable)
-        throw stateError('that no transaction is open');
+      if (restarts) this.#transaction.restart(on);
       this.#foreignKeys = on;
     });
   }

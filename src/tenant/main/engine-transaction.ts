@@ -100,9 +100,14 @@ export class EngineTransaction {
     return this.#notice !== undefined;
   }
 
-  throwNotice(): void {
+  takeNotice(): ObError | undefined {
     const notice = this.#notice;
     this.#notice = undefined;
+    return notice;
+  }
+
+  throwNotice(): void {
+    const notice = this.takeNotice();
     if (notice !== undefined) throw notice;
   }
 
@@ -178,6 +183,19 @@ export class EngineTransaction {
     this.throwNotice();
   }
 
+  /** Begins the write transaction again in the same turn, so no other commit comes between. */
+  restart(foreignKeys: boolean): void {
+    const [open, session, { channel }] = [this.#open, this.#session, this.#host];
+    if (open?.kind !== 'write') throw stateError('an open transaction');
+    open.mayRefuseCommit = true;
+    channel.send('rollback', { session }, ignored);
+    channel.send(
+      'begin',
+      { session, access: 'write', foreignKeys },
+      { settle: settled => this.#begun(open, settled) },
+    );
+  }
+
   /** `begin` has already returned, so a failure must end the whole transaction. */
   #begun(writing: Writing, settled: Settled<TransactionStart>): void {
     if (settled.kind === 'answer') writing.mayRefuseCommit = settled.value.mayRefuseCommit;
@@ -239,12 +257,6 @@ export class EngineTransaction {
     try {
       return await this.#sendStep({ session: this.#session, statement, hidesRowid }, claim, limit, open);
     } catch (error) {
-      const why = error instanceof EndedTransaction ? reachedLimits[error.reason.code] : undefined;
-      if (error instanceof EndedTransaction && why !== undefined) {
-        // MySQL would keep the transaction, so its client may go on, and must not commit the rest alone.
-        this.end(new ObError('OBS_TENANT_TRANSACTION_ENDED', { why, allowsRollback: true }), true);
-        throw error.reason;
-      }
       if (error instanceof EndedTransaction) {
         this.#ended(open);
         // It explains more than the error of a statement that found no transaction.
@@ -427,7 +439,8 @@ export class EngineTransaction {
     // A COMMIT in progress determines the outcome.
     if (open === undefined || (this.#committing && !rolledBack)) return;
     this.stopIdleTimer();
-    this.#notice = notice;
+    const isUnconfirmed = open.kind === 'write' && open.isUnconfirmed === true;
+    this.#notice = isUnconfirmed ? new ObError(notice.code, { ...notice.details, isUnconfirmed }) : notice;
     if (!rolledBack) this.#host.channel.send('rollback', { session: this.#session }, ignored);
     this.#ended(open);
   }
@@ -474,12 +487,6 @@ export class EngineTransaction {
   }
 }
 
-/** SQLite may roll back the whole transaction when a statement reaches one of these limits. */
-const reachedLimits: Partial<Record<ObError['code'], string>> = {
-  OBS_TENANT_SIZE_LIMIT: 'the database reached its size limit',
-  OBS_LOG_ENTRY_TOO_LARGE: 'it changed more than one transaction may',
-};
-
 const savepointWords: ReadonlySet<string> = new Set(['SAVEPOINT', 'RELEASE', 'ROLLBACK']);
 
 /**
@@ -508,5 +515,4 @@ const endedBy = (reason: ObError): ObError =>
 const expired = (): ObError =>
   new ObError('OBS_TENANT_SERIALIZATION', { why: 'its snapshot was too old to keep' });
 
-export const stateError = (wanted: string): ObError =>
-  new ObError('OBS_TENANT_TRANSACTION_STATE', { wanted });
+const stateError = (wanted: string): ObError => new ObError('OBS_TENANT_TRANSACTION_STATE', { wanted });

@@ -101,9 +101,12 @@ const transaction = (begin: string, call: 'query' | 'execute', commands: number)
   async run({ mysql }, n) {
     try {
       for (const statement of begin.split('; ')) await mysql.query(statement);
-      const [[{ balance }]] = await mysql[call]<RowDataPacket[]>(`${read} FOR UPDATE`);
+      const readBalance = async () => (await mysql[call]<RowDataPacket[]>(read))[0][0].balance;
+      // READ COMMITTED protects only the reads that come after it has taken the writer.
+      const early = begin.includes('READ COMMITTED') ? undefined : await readBalance();
       const [{ insertId }] = await mysql[call]<ResultSetHeader>(insert, [n]);
       mysql.unprepare(insert);
+      const balance = early ?? (await readBalance());
       await mysql[call](update, [balance + 1]);
       await mysql.query('COMMIT');
       return insertId;

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { isObError } from '../../../src/base/errors.ts';
-import { classify, type CommandKind, recoveryOf } from '../../../src/client/retry-rules.ts';
+import { classify, type CommandKind, keepsConnection, recoveryOf } from '../../../src/client/retry-rules.ts';
 import { NativeDialect } from '../../../src/sql/native/dialect.ts';
 import { DialectSession } from '../../support/dialect-session.ts';
 
@@ -85,7 +85,7 @@ test.each([
   ['change', 'outcome-unknown', 'resend', 'transaction-lost'],
   ['session', 'resend', 'resend', 'outcome-unknown'],
   ['rollback', 'resend', 'resend', 'resend'],
-  ['protocol', 'resend', 'resend', 'resend'],
+  ['protocol', 'resend', 'resend', 'transaction-lost'],
   ['other', 'outcome-unknown', 'outcome-unknown', 'outcome-unknown'],
 ] as const)('a %s command without a response', (kind, ...expected) => {
   const situations = [
@@ -94,6 +94,35 @@ test.each([
     { wasBound: true, commitsAlone: false },
   ];
   expect(situations.map(each => recoveryOf({ kind, progress: 'sent', ...each }))).toEqual(expected);
+});
+
+test.each([
+  // The text; then no leader outside a transaction, inside one that stays, an unknown outcome, and error 1213.
+  ['SELECT 1', true, true, false, true],
+  ['INSERT INTO t VALUES (1)', true, true, false, true],
+  ['DROP TABLE t', true, false, false, true],
+  ['BEGIN', true, false, true, true],
+  ['COMMIT', true, false, true, true],
+  ['COMMIT AND CHAIN', true, false, false, false],
+  ['ROLLBACK TO a', false, false, false, true],
+  ['BEGIN; UPDATE t SET n = 1; COMMIT', true, false, false, true],
+  ...[
+    'ROLLBACK',
+    'SET autocommit = 1',
+    '/*!40101 SET NAMES utf8 */',
+    'USE a',
+    'UNLOCK TABLES',
+    'PRAGMA foreign_keys = ON',
+    'COMMIT; /* then */ SET autocommit = 1',
+  ].map(text => [text, false, false, false, false] as const),
+] as const)('whether the connection stays open if the proxy fails %s', (text, ...expected) => {
+  const failures = [
+    { wasOpen: false, isOpen: false, reportsRollback: false },
+    { wasOpen: true, isOpen: true, reportsRollback: false },
+    { wasOpen: true, isOpen: false, reportsRollback: false },
+    { wasOpen: true, isOpen: false, reportsRollback: true },
+  ];
+  expect(failures.map(failure => keepsConnection(classify(text), failure))).toEqual(expected);
 });
 
 test.each(['unsent', 'refused'] as const)(

@@ -313,6 +313,7 @@ describe('a replay', () => {
     ['changed', ['BEGIN', 'SELECT RAND()']],
     ['too_large', ['BEGIN', "SELECT REPEAT('x', 1100000)"]],
     ['unrepeatable', ['BEGIN', "SELECT GET_LOCK('a', 0)", "SELECT RELEASE_LOCK('a')"]],
+    ['unrepeatable', ['BEGIN', 'SELECT balance FROM account FOR /* held */ UPDATE']],
     ['unrepeatable', ['BEGIN', insert(15), 'BEGIN']],
     ['unrepeatable', ['BEGIN', insert(16), 'COMMIT AND CHAIN']],
   ])('is refused as %s after %j, and the session continues', async (reason, statements) => {

@@ -66,7 +66,7 @@ describe('after an unknown outcome', () => {
       lose(entry), client.query(`BEGIN; ${insert(entry)}; COMMIT`)
     ),
     ...Object.fromEntries(
-      ['COMMIT', 'BEGIN', 'DROP TABLE IF EXISTS absent'].map(commits => [
+      ['COMMIT', 'BEGIN'].map(commits => [
         `${commits} in a transaction`,
         async (client, entry, lose) => {
           await client.query(`BEGIN; ${insert(entry)}`);
@@ -96,6 +96,16 @@ describe('after an unknown outcome', () => {
         if ((await rowOf(client, count(entry)))?.[0] === 0) await client.query(insert(entry));
       expect([entry, await runOn(a, count(entry))]).toEqual([entry, [[1]]]);
     }
+  });
+
+  test('of another statement in a transaction, the connection closes', async () => {
+    const proxy = await startProxyFor(a, b);
+    const client = await proxy.root({ multipleStatements: true });
+    await client.query('BEGIN');
+    loseResponseTo(proxy.relay, 'in doubt');
+    await expect(client.query(`${insert('in doubt')}; SELECT 1`)).rejects.toMatchObject({ errno: 4012 });
+    await expect(client.query(insert('alone'))).rejects.toMatchObject({ fatal: true });
+    expect(await runOn(a, count('alone'))).toEqual([[0]]);
   });
 
   test.each(['nothing', 'a change of user'])(

@@ -125,7 +125,7 @@ test('a semicolon in a literal makes no outcome unknown, unless the client may s
   expect(errorNumber(await switched.next())).toBe(4012);
 });
 
-test('autocommit stays off after a move if switching it on failed', async () => {
+test('the connection closes if the server fails to switch autocommit on', async () => {
   const proxy = await start();
   const client = await proxy.root();
   const { engine } = server.site;
@@ -139,10 +139,22 @@ test('autocommit stays off after a move if switching it on failed', async () => 
   await client.query('SET autocommit = 0');
   await client.query("INSERT INTO t VALUES ('manual')");
   await expect(client.query('SET autocommit = 1')).rejects.toMatchObject({ errno: 4012 });
-  await client.query('ROLLBACK');
-  await proxy.cut();
-  expect(await rowOf(client, 'SELECT @@autocommit')).toEqual([0]);
+  await expect(client.ping()).rejects.toMatchObject({ fatal: true });
 });
+
+test.each(['SET autocommit = 1', 'ROLLBACK', 'USE acme'])(
+  'the connection closes if %s finds no leader',
+  async statement => {
+    const proxy = await start({ holdMs: 100 });
+    const client = await until(() => proxy.root());
+    await client.query('SET autocommit = 0');
+    server.report.leads = false;
+    closers.push(async () => void (server.report.leads = true));
+    await expect.poll(() => client.query('SELECT 1').catch(({ errno }) => errno)).toBe(4038);
+    await expect(client.query(statement)).rejects.toMatchObject({ errno: 4038 });
+    await expect(client.ping()).rejects.toMatchObject({ fatal: true });
+  },
+);
 
 /** Site `a` goes on accepting writes when `failOver` promotes `b`. The route table never learns of it. */
 async function startTwoSites() {
@@ -193,13 +205,13 @@ test('a replaced primary gets no statement while the site that replaced it has n
   expect(await result).toMatchObject({ errno: 1146 });
 });
 
-test('a lost transaction gets 1213 at its next statement, even after a ping, and a lost COMMIT gets 4012', async () => {
+test('a lost transaction gets 1213 at its next statement, and at each ping before, and a lost COMMIT gets 4012', async () => {
   const proxy = await start();
   const client = await proxy.root();
   const begin = () => client.query('BEGIN').then(() => client.query("INSERT INTO t VALUES ('lost')"));
   await begin();
   await proxy.cut();
-  await client.ping();
+  await expect(client.ping()).rejects.toMatchObject({ errno: 1213 });
   await expect(client.query('COMMIT')).rejects.toMatchObject({ errno: 1213, sqlState: '40001' });
   await begin();
   await proxy.cut();
@@ -218,7 +230,7 @@ test('a statement that has committed and then finds no leader is not reported as
   const drained = server.site.engine.drainWrites('the test says so', 60_000);
   closers.push(() => drained.then(() => server.site.engine.resumeWrites()));
   await expect(client.query('COMMIT AND CHAIN')).rejects.toMatchObject({ errno: 4012 });
-  await expect(client.query("INSERT INTO t VALUES ('chained')")).rejects.toMatchObject({ errno: 4038 });
+  await expect(client.query("INSERT INTO t VALUES ('chained')")).rejects.toMatchObject({ fatal: true });
 });
 
 test('parameter types that were bound once, and long data, reach the next server', async () => {

@@ -214,15 +214,12 @@ test('foreign keys are switched off before a transaction writes, or not at all',
   expect(await rowsLeft('child')).toBe(1);
 });
 
-test('autocommit stays off when the commit of switching it on is refused', async () => {
+test('the connection closes when the commit of switching autocommit on is refused', async () => {
   await makeFamily();
   await client.query('SET autocommit = 0');
   await client.query('DELETE FROM parent');
   await expect(client.query('SET autocommit = 1')).rejects.toThrow(/foreign key/i);
-  const [rows] = await client.query<RowDataPacket[]>('SELECT @@autocommit AS answer');
-  expect(rows).toEqual([{ answer: 0 }]);
-  await client.query('INSERT INTO parent VALUES (1)');
-  await client.query('SET autocommit = 1');
+  await expect(client.ping()).rejects.toMatchObject({ fatal: true });
   expect(await rowsLeft('parent')).toBe(1);
 });
 
@@ -237,9 +234,8 @@ test.each([0, 1])(
     await engine.drainWrites('maintenance', 1);
     engine.resumeWrites();
     await expect(client.query('INSERT INTO t VALUES (3)')).rejects.toMatchObject({ errno: 4012 });
-    const missing = { errno: 1305, message: 'SAVEPOINT s does not exist' };
-    await expect(client.query('ROLLBACK TO SAVEPOINT s')).rejects.toMatchObject(missing);
-    await expect(client.query('RELEASE SAVEPOINT s')).rejects.toMatchObject(missing);
+    for (const sql of ['ROLLBACK TO SAVEPOINT s', 'RELEASE SAVEPOINT s', 'INSERT INTO t VALUES (5)'])
+      await expect(client.query(sql)).rejects.toMatchObject({ errno: 4012, sqlState: '25000' });
     // The failed statements began no transaction, so other connections can write.
     const other = await connect();
     await other.query('INSERT INTO t VALUES (4)');

@@ -2,6 +2,7 @@
 import { expect, test } from 'vitest';
 import { nodeClock } from '../../../src/platform/clock.ts';
 import { NamedLocks } from '../../../src/sql/named-locks.ts';
+import { SessionLocks } from '../../../src/sql/session-locks.ts';
 import type { SessionOwner } from '../../../src/sql/session-state.ts';
 import { rowsOf, useSqlClients } from '../../support/sql-clients.ts';
 
@@ -53,9 +54,9 @@ test('a wait that would deadlock is refused', async () => {
 });
 
 test('a session that a proxy moved learns once that its locks are gone', () => {
-  const locks = newLocks();
+  const locks = new SessionLocks({ tenant: { engine: site().engine } } as SessionOwner, nodeClock);
   locks.restore(true);
-  expect(() => locks.mustNotBeLost()).toThrow('were lost');
+  expect(locks.takeLoss()).toMatchObject({ code: 'OBS_SQL_LOCKS_LOST' });
   expect(locks.holdsAny).toBe(false);
 });
 

@@ -216,7 +216,8 @@ test('a drain does not wait for it, and ends it at its next statement', async ()
   await expect(clients[0].query(add(2))).rejects.toMatchObject(ended);
   await expect(clients[1].query('COMMIT')).rejects.toMatchObject(ended);
   site().engine.resumeWrites();
-  for (const client of clients) await client.query('COMMIT');
+  await expect(clients[0].query('COMMIT')).rejects.toMatchObject(ended);
+  await clients[1].query('COMMIT');
   expect(await balances()).toEqual([100, 100]);
 });
 

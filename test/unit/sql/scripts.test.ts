@@ -99,24 +99,6 @@ test("SQLite's recipe for rebuilding a table keeps the rows that refer to it", a
   ]);
 });
 
-test('a transaction that the size limit has ended can be rolled back, but not committed', async () => {
-  await run('CREATE TABLE file (body LONGBLOB)');
-  const session = server.site.engine.openSession();
-  const outcomes = [];
-  for (const end of ['commit', 'rollback'] as const) {
-    await session.begin('write');
-    const sql = 'INSERT INTO file VALUES (?)';
-    outcomes.push(await outcomeOf(session.execute({ sql, parameters: [new Uint8Array(2e6)], rowsMax: 0 })));
-    outcomes.push(await outcomeOf(session[end]()));
-  }
-  expect(outcomes).toEqual([
-    'OBS_TENANT_SIZE_LIMIT',
-    'OBS_TENANT_TRANSACTION_ENDED',
-    'OBS_TENANT_SIZE_LIMIT',
-    'done',
-  ]);
-});
-
 test('a size limit refuses growth, and nothing else', async () => {
   const { engine } = server.site;
   const grow = "INSERT INTO file VALUES (REPEAT('x', 700000))";

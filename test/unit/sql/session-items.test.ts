@@ -115,16 +115,6 @@ const cases: readonly Case[] = [
     read: isInTransaction,
     staysOnLeader: true,
   }),
-  sqlCase('locksTables', 'LOCK TABLES log WRITE', '', {
-    // Only then does UNLOCK TABLES commit.
-    async read(client) {
-      for (const sql of ['SET autocommit = 0', 'DELETE FROM log WHERE 0', 'UNLOCK TABLES'])
-        await client.query(sql);
-      const isOpen = await isInTransaction(client);
-      await client.query('SET autocommit = 1');
-      return isOpen;
-    },
-  }),
   sqlCase('holdsLocks', "DO GET_LOCK('item', 60)", 'SELECT RELEASE_ALL_LOCKS()', {
     moved: 'OBS_SQL_LOCKS_LOST',
     staysOnLeader: true,
@@ -152,7 +142,7 @@ const cases: readonly Case[] = [
 ];
 
 test('every item and every variable that has an effect is tested', () => {
-  expect(new Set([...cases.map(({ item }) => item), 'multiStatements', 'hasSeenOk'])).toEqual(
+  expect(new Set([...cases.map(({ item }) => item), 'multiStatements', 'hasSeenOk', 'locksTables'])).toEqual(
     new Set(Object.keys({ ...snapshotItems, ...counterItems })),
   );
   expect(new Set(Object.keys(variables))).toEqual(effectiveVariables);
@@ -227,6 +217,21 @@ test('multiStatements: COM_SET_OPTION survives a split read, a reset and a move,
   client.send(scrambleOf('mysql_native_password', challenge, rootPassword), 2);
   expect(isOk(await client.next())).toBe(true);
   expect(await runsSeveral()).toBe(false);
+});
+
+test('locksTables: the lock ends at a reset, keeps reads on the leader, and is reported lost after a move', async () => {
+  const proxy = await startProxyFor(a, b);
+  const [client, other] = [await proxy.root(), await connectDirectly()];
+  await proxy.untilSplit(client);
+  await client.query('LOCK TABLES log WRITE');
+  await client.reset();
+  await other.query('DELETE FROM log WHERE 0');
+  await client.query('LOCK TABLES log WRITE');
+  await proxy.catchUp();
+  expect(await serverOf(client)).toBe('a');
+  await proxy.relay.cut();
+  await expect.poll(() => valueOf(client, 'SELECT 1')).toBe('OBS_SQL_LOCKS_LOST');
+  await other.query('DELETE FROM log WHERE 0');
 });
 
 test('hasSeenOk: a driver that obeys late stays trusted after a split read and a move', async () => {

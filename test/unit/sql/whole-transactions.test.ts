@@ -43,8 +43,14 @@ async function observe(settings: string, script: string) {
   const wholes = ranWhole();
   const [warnings] = await client.query('SHOW WARNINGS');
   await client.query("SET ob_sql_dialect = 'mysql'");
-  const [state] = await client.query(`SELECT LAST_INSERT_ID(), ROW_COUNT(), FOUND_ROWS(); DO 1;
-    SELECT * FROM t; SELECT * FROM child; SELECT * FROM audit; ROLLBACK; SELECT * FROM t`);
+  const [counts] = await client.query('SELECT LAST_INSERT_ID(), ROW_COUNT(), FOUND_ROWS(); DO 1');
+  // A transaction that an error has rolled back refuses these reads.
+  const inside = await client.query('SELECT * FROM t; SELECT * FROM child; SELECT * FROM audit').then(
+    ([rows]) => rows,
+    ({ errno }) => errno,
+  );
+  const [after] = await client.query('ROLLBACK; SELECT * FROM t');
+  const state = [counts, inside, after];
   return { wholes, seen: { outcome, warnings, state } };
 }
 

@@ -61,9 +61,8 @@ export function planTransaction(statement: StatementText): readonly Plan[] | nul
 /** A read lock blocks no writer, but its holder, such as a dump, sees one snapshot of all tables. */
 const lockedRead: Plan = { kind: 'begin', readOnly: true, locksTables: true };
 
-/** Dumps lock for WRITE and may rely on the implicit commit. Write transactions are serialised anyway. */
 const lockTables = (cursor: TokenCursor): Plan =>
-  cursor.has('write') ? { kind: 'unlock', locksAgain: true } : lockedRead;
+  cursor.has('write') ? { kind: 'lock-tables' } : lockedRead;
 
 function startTransaction(cursor: TokenCursor): Plan {
   cursor.expect('start');
