@@ -45,6 +45,8 @@ interface AppliedMigrations {
   /** Of each text, or null for a mark that stands for any. */
   readonly digests?: readonly (string | null)[];
   readonly dialect: 'mysql' | 'sqlite';
+  /** The tenant has libSQL tokens, and nobody has chosen its dialect. */
+  readonly isDialectInDoubt?: boolean;
 }
 
 export interface RecordChange {

@@ -5,6 +5,7 @@ import { isObError, ObError } from '../base/errors.ts';
 import { firstToken } from '../base/sqlite-script.ts';
 import { status } from '../mysql/wire-constants.ts';
 import { parseSessionDialect } from '../sql/native/tenant-dialect.ts';
+import { choosesDialect, doubtfulText } from '../sql/scripts/dialect-difference.ts';
 import { mayChangeMode, type ScriptMode, ScriptReader } from '../sql/scripts/script-reader.ts';
 import { type Output, verbatimTable } from './output.ts';
 import { undamaged } from './script-input.ts';
@@ -25,6 +26,9 @@ export function throwSqlError(error: unknown): never {
   throw new ObError('OBS_CLI_SQL', { number: errno, why: message }, error);
 }
 
+/** Throws if the tenant's dialect is in doubt. `what` is text that the dialects read differently. */
+type DialectCheck = (what: string) => Promise<void>;
+
 export class SqlShell {
   readonly #connection: Connection;
   readonly #output: Output;
@@ -32,8 +36,11 @@ export class SqlShell {
   #reader = new ScriptReader(() => this.#mode);
   #hasUncommittedChanges = false;
   #statementBytesMax = Infinity;
+  /** Undefined once the dialect is known to be meant. */
+  #checkDialect: DialectCheck | undefined;
 
-  constructor(connection: Connection, output: Output) {
+  constructor(connection: Connection, output: Output, checkDialect?: DialectCheck) {
+    this.#checkDialect = checkDialect;
     this.#connection = connection;
     this.#output = output;
   }
@@ -99,7 +106,15 @@ export class SqlShell {
     return !startsWithQuit(this.#reader.pending);
   }
 
+  async #mustKnowDialect(sql: string): Promise<void> {
+    if (this.#checkDialect === undefined || this.#mode.dialect !== 'mysql') return;
+    const what = doubtfulText(sql);
+    if (what !== undefined) await this.#checkDialect(what);
+    if (what !== undefined || (mayChangeMode(sql) && choosesDialect(sql))) this.#checkDialect = undefined;
+  }
+
   async #run(sql: string): Promise<void> {
+    await this.#mustKnowDialect(sql);
     const [result, fields] = await this.#connection.query({ sql, rowsAsArray: true }).catch(throwSqlError);
     if (Array.isArray(result)) {
       const [columns, rows] = [fields.map(({ name }) => name), result as unknown as Value[][]];

@@ -1,9 +1,10 @@
 /** The operations on a tenant that need the `sql` layer, which the tenant handlers may not import. */
-import type { SqlOperations } from '../api/data-operations.ts';
+import type { ScriptRequest, SqlOperations } from '../api/data-operations.ts';
 import { ObError } from '../base/errors.ts';
 import type { TenantAccess, TenantDirectory } from '../sql/directory.ts';
-import { readTenantDialect } from '../sql/native/tenant-dialect.ts';
+import { isDialectInDoubt, readTenantDialect } from '../sql/native/tenant-dialect.ts';
 import { issueOperatorLogin } from '../sql/operator-logins.ts';
+import { doubtfulText } from '../sql/scripts/dialect-difference.ts';
 import { amendMigration, readMigrations } from '../sql/scripts/migration-record.ts';
 import { runScript } from '../sql/scripts/run-script.ts';
 import type { SessionHost } from '../sql/session-host.ts';
@@ -20,8 +21,11 @@ export function sqlOperations(
     await tenant.admit();
     return tenant;
   };
-  const run: SqlOperations['runScript'] = async (name, request) =>
-    runScript(host, await admitted(name), request);
+  const run: SqlOperations['runScript'] = async (name, request) => {
+    const tenant = await admitted(name);
+    await refuseDoubtfulText(tenant, request);
+    return runScript(host, tenant, request);
+  };
   return {
     runScript: run,
     runScriptWithOptions: run,
@@ -33,6 +37,7 @@ export function sqlOperations(
         migrations: records.map(([each]) => each),
         digests: records.map(([, digest]) => digest),
         dialect,
+        isDialectInDoubt: await isDialectInDoubt(engine),
       };
     },
     amendMigration: async (name, change) => ({
@@ -47,4 +52,15 @@ export function sqlOperations(
     },
     setSizeLimit: async (name, bytes) => storeSizeLimit((await admitted(name)).engine, bytes),
   };
+}
+
+/** A migration that the tenant has applied does not run, so its dialect does not matter. */
+async function refuseDoubtfulText(
+  { name, engine }: TenantAccess,
+  { sql, migration, action, dialect }: ScriptRequest,
+): Promise<void> {
+  const what = dialect === undefined && action !== 'mark' ? doubtfulText(sql) : undefined;
+  if (what === undefined || !(await isDialectInDoubt(engine))) return;
+  if ((await readMigrations(engine)).some(([each]) => each === migration)) return;
+  throw new ObError('OBS_SCRIPT_NO_DIALECT', { what, tenant: name });
 }

@@ -84,6 +84,32 @@ describe('a created tenant, its restored copy and an uploaded file', { tags: 'sh
     expect((await obstandby(site, 'tenant', 'migrations', '--all')).body).toMatchObject({ tenants: listed });
   });
 
+  test('a tenant is created with a dialect, which a repeated command leaves', async () => {
+    await obstandby(site, 'tenant', 'create', 'chosen', '--dialect', 'sqlite');
+    await obstandby(site, 'tenant', 'create', 'chosen', '--dialect', 'mysql', '--if-not-exists');
+    expect(await site.api.call('tenant-migrations', { name: 'chosen' })).toMatchObject({ dialect: 'sqlite' });
+  });
+
+  test('such a text is refused where a libSQL application has a tenant whose dialect nobody chose', async () => {
+    for (const name of ['open', 'open-customer']) {
+      await obstandby(site, 'tenant', 'create', name);
+      await site.api.call('tenant-sql', { name, sql: schema });
+    }
+    await site.api.call('tenant-token-create', { tenant: 'open-customer', name: 'app' });
+    const refused = 'OBS_SCRIPT_NO_DIALECT';
+    expect(await migrate('open*')).toEqual({ exitCode: 1, open: refused, 'open-customer': refused });
+    expect(await migrate('open-customer')).toEqual({ exitCode: 1, 'open-customer': refused });
+    for (const text of [countries.sql, 'ALTER TABLE person ADD name TEXT'])
+      expect((await obstandby(site, 'sql', 'open-customer', '-e', text)).body).toMatchObject({
+        error: { code: refused },
+      });
+    expect([await cityOf('open'), await cityOf('open-customer')]).toEqual(['Rome', 'Rome']);
+
+    await sql('open*', '-e', "SET GLOBAL ob_sql_dialect = 'sqlite'");
+    expect(await migrate('open*')).toEqual({ exitCode: 0, open: 'done', 'open-customer': 'done' });
+    expect(await cityOf('open-customer')).toBe('Rome, Italy');
+  });
+
   test('an operator needs no password for a customer, and can replace that of root@sys', async () => {
     const withPassword = async (given: string, name: string) =>
       runProgram(['sql', name, '-e', 'SELECT 4711', '--config', site.configFile], {

@@ -12,6 +12,11 @@ export const dataErrors = {
       "the script has {what}, which tenant '{mysql}' would read as MySQL does and tenant '{sqlite}' as SQLite does",
     hint: 'Nothing was changed. Name the dialect of the script with --dialect sqlite or --dialect mysql.',
   },
+  OBS_SCRIPT_NO_DIALECT: {
+    message:
+      "the SQL has {what}, which MySQL and SQLite read differently; tenant '{tenant}' has libSQL tokens, and nobody has chosen its dialect",
+    hint: `It did not run. Add --dialect sqlite or --dialect mysql, or choose for good with obstandby sql TENANT -e "SET GLOBAL ob_sql_dialect = 'sqlite'". Do that for the template too.`,
+  },
   OBS_MIGRATION_DOWN_SECTION: {
     message: 'the migration has a down section, whose statements would undo it',
     hint: 'Nothing was changed. Give only the statements of the up section. If the comment "{marker}" starts no down section, reword it.',

@@ -7,7 +7,7 @@ import { runBatch, selectTenants, whyNotFollowing } from '../../api/tenant-batch
 import type { TenantInfo } from '../../api/tenant-types.ts';
 import { isObError, ObError, reviveError } from '../../base/errors.ts';
 import type { ApiClient } from '../../client/api-client.ts';
-import { dialectDifference } from '../../sql/scripts/dialect-difference.ts';
+import { dialectDifference, doubtfulText } from '../../sql/scripts/dialect-difference.ts';
 import { awakeTenant } from '../awake-tenant.ts';
 import type { ManyTenants } from './batch.ts';
 
@@ -23,10 +23,11 @@ export async function surveyTenants(
   request: ScriptRequest,
 ): Promise<Survey> {
   const { sql, migration, action, dialect } = request;
-  const what = dialect === undefined && action !== 'mark' ? dialectDifference(sql) : undefined;
+  const what = dialect === undefined && action !== 'mark' ? doubtfulText(sql) : undefined;
   if (what === undefined && migration === null) return () => undefined;
   const known = new Map<string, ScriptOutcome | ObError>();
   const tenantOfDialect = new Map<string, string>();
+  const undecided: string[] = [];
   const outcomes = await runBatch(
     // A tenant that is being created cannot answer yet, and its turn comes when it can.
     selectTenants(await api.call('tenant-list', {}), pattern).filter(({ status }) => status !== 'CREATING'),
@@ -38,15 +39,23 @@ export async function surveyTenants(
       // A tenant that has the name runs nothing, and compares the texts.
       if (found.migrations.some(each => each === migration))
         known.set(name, await api.call('tenant-script', { name, ...request }));
+      else if (found.isDialectInDoubt === true) undecided.push(name);
       return { state: 'done', detail: '' };
     },
     { parallel, now: () => performance.now() },
   );
   for (const { tenant, error } of outcomes) if (error !== undefined) known.set(tenant, reviveError(error));
-  const refusal =
-    what !== undefined && tenantOfDialect.size > 1
-      ? new ObError('OBS_SCRIPT_DIALECTS', { what, ...Object.fromEntries(tenantOfDialect) })
-      : [...known.values()].find(each => isObError(each, 'OBS_MIGRATION_CHANGED'));
+  const difference = what === undefined ? undefined : dialectDifference(sql);
+  let refusal: ObError | undefined = [...known.values()].find(each =>
+    isObError(each, 'OBS_MIGRATION_CHANGED'),
+  );
+  if (difference !== undefined && tenantOfDialect.size > 1)
+    refusal = new ObError('OBS_SCRIPT_DIALECTS', {
+      what: difference,
+      ...Object.fromEntries(tenantOfDialect),
+    });
+  else if (what !== undefined && undecided.length > 0)
+    refusal = new ObError('OBS_SCRIPT_NO_DIALECT', { what, tenant: undecided[0] });
   const copies = new Set(outcomes.filter(({ state }) => state === 'skipped').map(({ tenant }) => tenant));
   return tenant => (copies.has(tenant) ? undefined : (known.get(tenant) ?? refusal));
 }

@@ -82,6 +82,14 @@ async function connect(name: string, options: SqlOptions): Promise<Connection> {
   }
 }
 
+/** With `--address`, the command may have no access to the API, and is a MySQL client like any other. */
+async function checkDialect(name: string, options: SqlOptions, what: string): Promise<void> {
+  if (options.dialect !== undefined || options.address !== undefined || name === 'sys') return;
+  const api = connectTarget(options, options.tls === true);
+  const { isDialectInDoubt } = await api.call('tenant-migrations', { name });
+  if (isDialectInDoubt === true) throw new ObError('OBS_SCRIPT_NO_DIALECT', { what, tenant: name });
+}
+
 export function addSql(program: CliCommand): void {
   withSelection(withTarget(program.command('sql')))
     .option('-e, --execute <sql>', 'run these statements instead of reading standard input')
@@ -140,7 +148,7 @@ export function addSql(program: CliCommand): void {
       try {
         if (options.dialect !== undefined)
           await connection.query(`SET ob_sql_dialect = '${options.dialect}'`).catch(throwSqlError);
-        const shell = new SqlShell(connection, output);
+        const shell = new SqlShell(connection, output, what => checkDialect(name, options, what));
         if (options.execute === undefined && process.stdin.isTTY) await shell.runTerminal(`${name}> `);
         else await shell.runScript(scriptInput(options.execute));
         return exitCodes.done;

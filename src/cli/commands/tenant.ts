@@ -58,6 +58,9 @@ async function connectText(api: ApiClient, name: string, hasPassword: boolean): 
     : `${connect}\nNEXT: root has no password, so anyone on the server's machine can log in, and nobody elsewhere. To set one: ALTER USER root IDENTIFIED BY '…'`;
 }
 
+const exists = async (api: ApiClient, name: string): Promise<boolean> =>
+  (await api.call('tenant-list', {})).some(each => each.name === name && each.status === 'NORMAL');
+
 async function signUp(
   { api, output }: CommandContext,
   name: string,
@@ -88,7 +91,7 @@ export function addTenant(program: CliCommand): void {
     .addOption(
       new Option(
         '--dialect <name>',
-        "SQL dialect of an adopted tenant (default: an exported tenant's own, or sqlite)",
+        "SQL dialect of the tenant; choose sqlite for libSQL clients (default: mysql; with --from-sqlite, an exported tenant's own, or sqlite)",
       ).choices(['sqlite', 'mysql']),
     )
     .addOption(foreignKeysOption())
@@ -98,6 +101,7 @@ export function addTenant(program: CliCommand): void {
         'copy this tenant without its users and tokens, and print a token for the copy',
       ).conflicts([
         'fromSqlite',
+        'dialect',
         'ifNotExists',
         'pageBytes',
         'autoVacuum',
@@ -131,7 +135,7 @@ export function addTenant(program: CliCommand): void {
       "\nExamples:\n  OBSTANDBY_PASSWORD=s3cret obstandby tenant create orders --config site-a.yaml\n  obstandby tenant create acme --template starter > acme.token\n  obstandby tenant create orders --locality 'F@zone1,F@zone2,F@zone3' --primary-zone zone1 --config server-1.yaml",
     )
     .hook('preAction', command => {
-      const { fromSqlite, dialect, foreignKeys, template, secretFile } = command.opts<CreateOptions>();
+      const { fromSqlite, foreignKeys, template, secretFile } = command.opts<CreateOptions>();
       if (secretFile !== undefined && template === undefined)
         command.error('error: --secret-file requires --template');
       if (fromSqlite !== undefined) return;
@@ -140,10 +144,6 @@ export function addTenant(program: CliCommand): void {
         command.error(
           'error: --foreign-keys requires --from-sqlite; for another tenant, use SET GLOBAL foreign_key_checks',
         );
-      if (dialect !== undefined)
-        command.error(
-          'error: --dialect requires --from-sqlite; for another tenant, use SET GLOBAL ob_sql_dialect',
-        );
     })
     .runOnServer(async ({ api, output }, given: string | undefined, options: CreateOptions) => {
       if (options.fromSqlite !== undefined)
@@ -151,6 +151,8 @@ export function addTenant(program: CliCommand): void {
       const name = must(given, 'a name');
       if (options.template !== undefined) return signUp({ api, output }, name, options.template, options);
       const rootPassword = passwordFrom(options);
+      // An existing tenant keeps its dialect.
+      const setsDialect = options.dialect !== undefined && !(await exists(api, name));
       await api.call('tenant-create', {
         name,
         ifNotExists: options.ifNotExists === true,
@@ -160,6 +162,8 @@ export function addTenant(program: CliCommand): void {
         ...(rootPassword === undefined ? {} : { rootPassword }),
         ...placementOf(options),
       });
+      if (setsDialect)
+        await api.call('tenant-sql', { name, sql: `SET GLOBAL ob_sql_dialect = '${options.dialect}'` });
       // An existing tenant keeps its users and passwords.
       const isProtected = options.ifNotExists === true || (rootPassword ?? '') !== '';
       output.result(

@@ -1,6 +1,7 @@
 /** A tenant's default dialect, replicated in the hidden table `__obs_dialect`. Without that, it is MySQL. */
 import type { Cell } from '../../base/cell.ts';
 import { ObError } from '../../base/errors.ts';
+import { tokenUserPrefix } from '../../base/tenant-token.ts';
 import type { TenantEngine } from '../../tenant/engine.ts';
 import { firstRow, withInternalSession, writeInternally } from '../internal-session.ts';
 
@@ -52,6 +53,18 @@ export const readTenantDialect = (engine: TenantEngine): Promise<TenantDialect> 
       collation: typeof collation === 'string' ? collation : null,
       databaseName: typeof databaseName === 'string' ? databaseName : null,
     };
+  });
+
+/** The tenant has MySQL's dialect only because nobody chose one, and a token shows a libSQL application. */
+export const isDialectInDoubt = (engine: TenantEngine): Promise<boolean> =>
+  withInternalSession(engine, { weak: true }, async session => {
+    const [isInDoubt] = await firstRow(
+      session,
+      `SELECT EXISTS (SELECT 1 FROM __obs_user WHERE instr(name, ?) = 1)
+        AND NOT EXISTS (SELECT 1 FROM sqlite_schema WHERE name = '__obs_dialect')`,
+      tokenUserPrefix,
+    );
+    return isInDoubt === 1;
   });
 
 export const storeTenantDialect = (engine: TenantEngine, dialect: DialectName): Promise<void> =>
