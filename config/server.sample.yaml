@@ -1,211 +1,192 @@
 # obstandby server configuration. Generated from the schema; lists every key with its default.
+# To change a value, remove the # before its key.
 # Durations and sizes may have a unit, such as 2s, 1h30m or 8GiB.
 
-# Level of defaults: the settings and the opt-in behaviour that a release recommends. Explicit keys win. An existing site keeps its level until obstandby cluster raise-defaults. (0.4 | 0.5 | 0.6 | 0.7)
-defaults: null
-# With defaults: the level of a site that was created without one. The Compose file, the manifests and the chart set it, so that such a site keeps its settings. (0.4 | 0.5)
-fallbackDefaults: null
 # Name of this cluster. Remote sites display it, and clients may append it to the user name after #.
-clusterName: "obstandby"
+#clusterName: "obstandby"
 # Zone (failure domain) of this server. Servers in one zone may fail together. LOCALITY refers to zones.
-zone: "zone1"
+#zone: "zone1"
 # Region that contains the zone. Shown in the views.
-region: "default_region"
+#region: "default_region"
 # Directory for all data of this server, created with mode 0700. Each server needs its own.
 dataDirectory: ./data
 # File with the first password of root@sys. It is used only when the site is created; change it later with ALTER USER.
-sysPasswordFile: null
+#sysPasswordFile: null
 
 # Client connections (MySQL protocol).
 sql:
   # Listen address for MySQL clients.
-  host: "127.0.0.1"
+  #host: "127.0.0.1"
   # Port for MySQL clients; 0 selects a free port. (0 … 65535)
-  port: 2881
+  #port: 2881
   # PEM certificate. If set, clients may use TLS.
-  tlsCertFile: null
+  #tlsCertFile: null
   # PEM private key of the certificate.
-  tlsKeyFile: null
+  #tlsKeyFile: null
   # Refuse proxies that present no API token of this site, such as those that were not given this site. The proxy key of a deleted proxy is then useless. (true | false)
-  proxyTokenRequired: false
-  # Let proxies hide a lost server: they find out whether a write has committed, and replay an open transaction. Each write through a proxy then also stores its result in a hidden table. (true | false; delete it to let defaults set it)
-  continuity: false
+  #proxyTokenRequired: false
+  # Let proxies hide a lost server: they find out whether a write has committed, and replay an open transaction. Each write through a proxy then also stores its result in a hidden table. (true | false)
+  #continuity: true
   # Maximum number of client connections per tenant. (1 … 100000; reloadable)
-  connectionsPerTenantMax: 1000
+  #connectionsPerTenantMax: 1000
   # Maximum number of rows that a statement may return. With 0, only a result that cannot be streamed is limited, to a million. (0 … 100000000; reloadable)
-  resultRowsMax: 0
+  #resultRowsMax: 0
   # Maximum size of a statement. (1024 … 1073741824; reloadable)
-  statementBytesMax: 67108864
+  #statementBytesMax: 67108864
   # A transaction that holds the writer or a REPEATABLE READ snapshot is rolled back if it is idle for longer than this. (100 … 86400000; reloadable)
-  idleInTransactionMs: 60000
+  #idleInTransactionMs: 60000
   # How long a transaction waits for the write lock before it fails with error 1205. (1 … 3600000)
-  lockWaitMs: 50000
+  #lockWaitMs: 50000
 
 # Client connections (libSQL protocol over HTTP).
 libsql:
   # Listen address for libSQL clients.
-  host: "127.0.0.1"
+  #host: "127.0.0.1"
   # Port for libSQL clients, usually 2890; 0 selects a free port. If not set, the protocol is off. (0 … 65535)
-  port: null
+  #port: null
   # PEM certificate. If set, the listener accepts only HTTPS.
-  tlsCertFile: null
+  #tlsCertFile: null
   # PEM private key of the certificate.
-  tlsKeyFile: null
+  #tlsKeyFile: null
   # Maximum size of a request. Parsing a very large batch delays all other clients. (1024 … 67108864)
-  bodyBytesMax: 4194304
+  #bodyBytesMax: 4194304
   # Maximum size of the results of one request. (1024 … 67108864)
-  responseBytesMax: 33554432
+  #responseBytesMax: 33554432
   # A stream that receives no request for this long is closed, and its transaction is rolled back. (100 … 3600000)
-  streamIdleMs: 10000
+  #streamIdleMs: 10000
 
 # Connections to remote sites, for log shipping and role changes.
 peer:
   # Listen address for remote sites. It must be reachable from every other site, on a standby as well as on a primary.
-  host: "127.0.0.1"
+  #host: "127.0.0.1"
   # Port for remote sites; 0 selects a free port. (0 … 65535)
-  port: 2882
+  #port: 2882
   # host:port that remote sites connect to, if different. Required if host is 0.0.0.0 or :: and cluster.secretFile is not set.
-  advertise: null
+  #advertise: null
   # host:port of another site. If this machine no longer has the IP address in host, the server listens on the address that leads there instead.
-  routeTo: null
+  #routeTo: null
   # PEM certificate. If set, all connections between sites use TLS.
-  tlsCertFile: null
+  #tlsCertFile: null
   # PEM private key of the certificate.
-  tlsKeyFile: null
+  #tlsKeyFile: null
   # PEM CA certificates used to verify remote sites, on both incoming and outgoing connections.
-  tlsCaFile: null
+  #tlsCaFile: null
 
 # Connections between the servers of this cluster.
 cluster:
   # Listen address for the other servers of this cluster.
-  host: "127.0.0.1"
+  #host: "127.0.0.1"
   # Port for the other servers of this cluster; 0 selects a free port. (0 … 65535)
-  port: 2885
+  #port: 2885
   # host:port that the other servers connect to, if different. This address identifies the server.
-  advertise: null
+  #advertise: null
   # File (mode 0600) with the secret that authenticates cluster members. Generate it with obstandby cluster secret. If not set, the server runs standalone.
-  secretFile: null
+  #secretFile: null
   # PEM certificate. If set, all connections between cluster members use TLS.
-  tlsCertFile: null
+  #tlsCertFile: null
   # PEM private key of the certificate.
-  tlsKeyFile: null
+  #tlsKeyFile: null
   # PEM CA certificates used to verify cluster members, on both incoming and outgoing connections.
-  tlsCaFile: null
+  #tlsCaFile: null
 
 # Consensus timing, which determines how quickly a failed leader is replaced.
 palf:
   # Leader lease: how long a leader remains leader without a response from a majority. Use the same value on all servers; change it with a rolling restart. Values above 1940 are refused unless renewMs or canvassMs is lowered. (200 … 4000)
-  leaseMs: 1200
+  #leaseMs: 1200
   # Interval between lease renewals. (20 … 1000)
-  renewMs: 300
+  #renewMs: 300
   # Delay between successive candidates in an election. (10 … 1000)
-  canvassMs: 40
+  #canvassMs: 40
   # Log streams share one lease for each pair of servers. With off, each stream led here renews its own. (on | off)
-  quiescence: "on"
+  #quiescence: "on"
 
 # The admin API, /metrics and the dashboard.
 http:
   # Listen address for the admin API and metrics.
-  host: "127.0.0.1"
+  #host: "127.0.0.1"
   # Port for the admin API and metrics; 0 selects a free port. (0 … 65535)
-  port: 2886
+  #port: 2886
   # host:port that local commands and login URLs use, if different. With TLS, the host must be in the certificate.
-  advertise: null
+  #advertise: null
   # PEM certificate. If set, the listener accepts only HTTPS.
-  tlsCertFile: null
+  #tlsCertFile: null
   # PEM private key of the certificate.
-  tlsKeyFile: null
+  #tlsKeyFile: null
   # PEM CA certificates with which local commands verify this server. Not needed for a public CA or a self-signed certificate.
-  tlsCaFile: null
+  #tlsCaFile: null
   # Only http.token may drop, erase, purge, or change retention, pairings, servers and other settings. Named tokens may not. (true | false)
-  restrictTokens: false
+  #restrictTokens: false
 
 # The commit log.
 log:
   # Size of one clog block file. (262144 … 1073741824)
-  blockBytes: 16777216
+  #blockBytes: 16777216
   # Maximum clog size per tenant; writes are rejected above it. Log that every replica, standby and archive has is recycled after each checkpoint. Log for one that is away is kept up to 80 % of this size, while 1 GiB of disk space is free. Reserve this much for each tenant whose standby or archive may lag for long. (1048576 … 1099511627776; reloadable)
-  diskBytesMax: 8589934592
-  # Interval between the keep-alive entries that follow a write. (10 … 60000)
-  keepAliveMs: 500
-  # Time after its last write at which a tenant stops writing keep-alive entries and becomes quiescent. 0: never. With a value from 1 to log.keepAliveMs, it writes none; read Upgrading first if releases are mixed. (0 … 86400000; delete it to let defaults set it)
-  quiesceAfterMs: 1000
+  #diskBytesMax: 8589934592
 
 # The SQLite engine.
 tenant:
   # Number of threads that run SQLite and are shared by the tenants. (1 … 64)
-  workerThreads: 2
+  #workerThreads: 2
   # Further threads that are started for tenants with long statements or a heavy load. With 0, tenants never change threads. (0 … 64)
-  dedicatedThreadsMax: 8
+  #dedicatedThreadsMax: 8
   # A statement is ended shortly before it has run for this long. If it cannot be interrupted, the server exits so that other servers can lead its tenants. (1000 … 86400000)
-  stuckMs: 120000
+  #stuckMs: 120000
   # WAL size that triggers a checkpoint. (65536 … 1073741824)
-  checkpointWalBytes: 4194304
+  #checkpointWalBytes: 4194304
   # Maximum time between checkpoints, if anything was written. (100 … 3600000)
-  checkpointIntervalMs: 300000
+  #checkpointIntervalMs: 300000
   # Idle time after which a database is closed until it is needed again. 0: never. (0 … 86400000)
-  closeAfterMs: 240000
-  # Time without connections after which a tenant becomes cold. Setting it turns warmMax off. Use the same on all servers. 0: never. (0 … 604800000; delete it to let defaults set it)
-  coolAfterMs: 0
-  # How many of its most recently used tenants a site keeps warm. One with a protection mode must be in the most recent quarter. Ignored if you set coolAfterMs. 0: tenants cool by time alone. (0 … 20000; delete it to let defaults set it)
-  warmMax: 0
+  #closeAfterMs: 240000
+  # Time without connections after which a tenant becomes cold. Use the same on all servers. 0: never. (0 … 604800000)
+  #coolAfterMs: 129600000
+  # How many of its most recently used tenants a site keeps warm. One with a protection mode must be in the most recent quarter. 0: tenants cool by time alone, which is the default if you set coolAfterMs. (0 … 20000)
+  #warmMax: 200
   # With warmMax: the time without connections after which any other tenant becomes cold. (1000 … 86400000)
-  coolOthersAfterMs: 300000
+  #coolOthersAfterMs: 300000
   # Size beyond which a database refuses to grow, unless obstandby tenant limit gave it its own. 0: no limit. (0 … 17592186044416)
-  sizeBytesMax: 0
+  #sizeBytesMax: 0
   # SQLite page size of new tenants: a power of two from 512 to 65536. (512 | 1024 | 2048 | 4096 | 8192 | 16384 | 32768 | 65536)
-  pageBytes: 4096
-  # Default collation of tenants that are created empty and name none, such as utf8mb4_0900_ai_ci. Unset: text compares as bytes. (utf8mb4_bin | utf8mb4_general_ci | utf8mb4_unicode_ci | utf8mb4_unicode_520_ci | utf8mb4_0900_ai_ci | utf8mb4_0900_as_ci; delete it to let defaults set it)
-  collation: null
+  #pageBytes: 4096
+  # Default collation of tenants that are created empty and name none. null: text compares as bytes. (utf8mb4_bin | utf8mb4_general_ci | utf8mb4_unicode_ci | utf8mb4_unicode_520_ci | utf8mb4_0900_ai_ci | utf8mb4_0900_as_ci)
+  #collation: "utf8mb4_0900_ai_ci"
 
 # Columnstore (C) replicas on this server.
 columnstore:
   # DuckDB's memory limit for each columnstore replica. (67108864 … 1099511627776)
-  memoryBytes: 1073741824
+  #memoryBytes: 1073741824
   # Threads with which each columnstore replica runs its queries. (1 … 1024)
-  threads: 4
+  #threads: 4
 
 # Log archiving.
 archive:
   # Every primary without a destination archives here and gets a first base backup: a directory or s3://bucket/prefix. Use the same value on all servers. obstandby archive default overrides it.
-  location: null
+  #location: null
   # An archive key that invited servers and sites receive. A server that accepts an invitation stores the key here. To encrypt with it, name it as key_file in the location.
-  sharedKeyFile: null
+  #sharedKeyFile: null
   # Default target for the maximum archive lag. (10 … 7200000)
-  lagTargetMs: 1000
-  # If not 0, the lag target of an S3 archive while standbys at other sites confirm the log. It saves requests. A destination with its own LAG_TARGET keeps that. (0 … 7200000; delete it to let defaults set it)
-  standbyLagTargetMs: 0
-  # Which S3 locations this server converts, so that a small batch of log takes one request: none (inherit), empty ones (new) or all. Every server then follows. This changes the stored format; see Upgrading. (inherit | new | all; delete it to let defaults set it)
-  inlineLog: "inherit"
-  # Apply standbyLagTargetMs and inlineLog to directory archives too. It saves CPU time and flushes. (true | false; delete it to let defaults set it)
-  batchInDirectories: false
-  # Which locations this server converts, so that a purge also deletes old manifests: none (inherit), empty ones (new) or all. It applies to tenants that begin to archive there afterwards. This changes the stored format; see Upgrading. (inherit | new | all; delete it to let defaults set it)
-  pruneManifests: "inherit"
+  #lagTargetMs: 1000
+  # If not 0, the lag target of an archive while standbys at other sites confirm the log. It saves requests. A destination with its own LAG_TARGET keeps that. (0 … 7200000)
+  #standbyLagTargetMs: 60000
 
 # Background jobs. A schedule from obstandby jobs schedule overrides these defaults.
 jobs:
   # Maximum number of jobs that run at once at this site. Use the same value on all servers. (1 … 64)
-  concurrency: 2
-  # If not 0, a daily job deletes the backups and log that no restore within this window needs. Use the same value on all servers. (0 … 315360000000; delete it to let defaults set it)
-  retentionMs: 0
-  # Restore every archived tenant into a scratch copy once a week, and check it. Unchanged tenants take turns. (true | false; delete it to let defaults set it)
-  restoreTests: false
+  #concurrency: 2
+  # If not 0, a daily job deletes the backups and log that no restore within this window needs. Use the same value on all servers. A site that deleted nothing before an upgrade keeps everything until you set this key. (0 … 315360000000)
+  #retentionMs: 1209600000
   # If set, the servers share jobs through BullMQ in this Redis: redis://[[user]:password@]host[:port][/database], or rediss://… for TLS. If not, the leader of the sys tenant runs them.
-  redisUrl: null
+  #redisUrl: null
 
 # Role changes.
 role:
-  # strict: a restarted primary accepts writes only after all its standbys, and its archive if it has one, confirm that no standby was promoted. Where two of three decide, either is enough. off: it skips this check. (strict | off)
-  restartFencing: "strict"
   # How long a switchover or leader transfer lets running transactions finish. (10 … 600000; reloadable)
-  drainMs: 5000
+  #drainMs: 5000
   # How long a switchover waits for the standby to catch up. (100 … 3600000; reloadable)
-  catchUpMs: 30000
+  #catchUpMs: 30000
   # How long an interrupted switchover waits for a command, once both sites respond, before it finishes or rolls back by itself. A promotion that failed after its decision is retried as often. 0 turns both off. (0 … 600000)
-  recoverMs: 5000
+  #recoverMs: 5000
   # How long a failover tries to reach the primary. (50 … 60000; reloadable)
-  probeMs: 2000
-  # Take over a paired site's job schedules with its tenants, and its API tokens with the last of them. (true | false; delete it to let defaults set it)
-  inheritSettings: false
+  #probeMs: 2000
 # Minimum level of the log records written to standard error as JSON lines. (debug | info | warn | error | silent; reloadable)
-logLevel: "info"
+#logLevel: "info"

@@ -23,7 +23,6 @@ import { eventModules } from './cluster/event-types.ts';
 import { fleetOperations } from './proxy/fleet-operations.ts';
 import { autoFailoverOperations } from './site/auto-failover-types.ts';
 import { groupOperations } from './site/group-types.ts';
-import { defaultsOperations } from './site/defaults-operations.ts';
 import { openOperations } from './site/open-types.ts';
 import { invitationOperations } from './site/invitation-operations.ts';
 import { type JobFilter, type JobPage, jobInputs } from './cluster/job-types.ts';
@@ -702,7 +701,6 @@ export const operations = {
     route: { runsAt: 'tenant-leader', arity: 1, repeatable: true, wakes: 'leading' },
   }),
   ...invitationOperations,
-  ...defaultsOperations,
   ...autoFailoverOperations,
   ...fleetOperations,
   ...groupOperations,

@@ -19,7 +19,6 @@ import type { SignUpOperations } from './sign-up.ts';
 import type { DataOperations } from './data-operations.ts';
 import type { ClusterEvent, EventFilter } from './cluster/event-types.ts';
 import type { FleetOperations } from './proxy/fleet-operations.ts';
-import type { RaisedDefaults } from './site/defaults-operations.ts';
 import type { GroupOperations } from './site/group-types.ts';
 import type {
   ArchiveListing,
@@ -116,7 +115,6 @@ export interface ServerOperations
   startServer(address: string): Promise<void>;
   /** Null names the server that receives the call. */
   acceptClock(address: string | null): Promise<void>;
-  raiseDefaults(planOnly: boolean): Promise<RaisedDefaults>;
   addArbiter(address: string, progress?: Progress): Promise<void>;
   replaceArbiter(old: string, address: string, progress?: Progress): Promise<ArbiterOutcome>;
   removeArbiter(address: string, progress?: Progress): Promise<ArbiterOutcome>;

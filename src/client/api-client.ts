@@ -55,8 +55,6 @@ export interface AboutServer {
   readonly uptimeSeconds: number;
   /** Servers report this from release 0.4.0 on. */
   readonly resources?: Resources;
-  /** The level of defaults in effect, or null for none. Servers report this from release 0.6.0 on. */
-  readonly defaults?: string | null;
   /** Whether root@sys has a password. Null or absent if the server does not know. */
   readonly sysPasswordSet?: boolean | null;
   readonly sqlAddress: string;

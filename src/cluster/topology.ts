@@ -106,7 +106,7 @@ export const topologySchema = z.object({
   root: nodeShape,
   /** The site came straight from release 0.2.0 or earlier, which bound a whole DOUBLE as an integer. */
   bindsIntegers: z.literal(true).optional(),
-  /** First elections have a tie-break (`palf/standing.ts`). It is here so that all expect the same winner. */
+  /** Until 0.9: without this, a server of 0.7.0 expects another winner of a first election. */
   spreadsFirstLeaders: z.literal(true).optional(),
   arbitration: arbitrationSettingsSchema.default(noArbitration as z.output<typeof arbitrationSettingsSchema>),
   servers: z.array(serverEntrySchema),

@@ -5,7 +5,6 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { stringify } from 'yaml';
-import { newestDefaults } from '../base/defaults-level.ts';
 import { ObError } from '../base/errors.ts';
 import { ApiClient } from '../client/api-client.ts';
 import { freePort } from './free-port.ts';
@@ -32,7 +31,6 @@ export class LocalSite extends LocalProcess {
 
   /**
    * `settings`: configuration keys and sections beside addresses and directory, as the schema spells them.
-   * The server has the level of defaults that `init` writes, unless they set `defaults`, even to undefined.
    */
   constructor(
     name: string,
@@ -119,7 +117,6 @@ export class LocalSite extends LocalProcess {
     });
     const config = {
       clusterName: this.name,
-      defaults: newestDefaults,
       ...this.#settings,
       dataDirectory: this.dataDirectory,
       sql: section('sql', ports.sql),

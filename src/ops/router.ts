@@ -90,7 +90,6 @@ export interface RouterOptions extends ClusterStatusOptions, StalledChangeOption
   readonly tokens: ApiTokens;
   readonly events: EventLog;
   readonly conditions: ServerConditions;
-  readonly raiseDefaults: ServerOperations['raiseDefaults'];
 }
 
 const forwardedRoutes = Object.values(operations).flatMap(({ method, route }): [string, ForwardedRoute][] =>
@@ -382,10 +381,6 @@ export class Router extends Forwarder implements ServerOperations {
       advice: [...advice, ...(info.advice ?? [])],
     };
   };
-
-  raiseDefaults(planOnly: boolean): ReturnType<ServerOperations['raiseDefaults']> {
-    return this.#options.raiseDefaults(planOnly);
-  }
 
   acceptClock(address: string | null): Promise<void> {
     return this.#options.conditions.acceptClock(address);

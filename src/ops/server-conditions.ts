@@ -17,7 +17,6 @@ import { parseBody } from '../rpc/node-body.ts';
 import type { NodeCalls } from '../rpc/node-calls.ts';
 import { configDifferences } from './catalogue/differences.ts';
 import { conditionCallMs, lowDiskBytes } from './limits.ts';
-import { levelAdvice, serverLevelsSchema } from './site/defaults-core.ts';
 
 const conditionSchema = z.object({
   wall: z.number(),
@@ -28,8 +27,6 @@ const conditionSchema = z.object({
     .object({
       compared: sharedSettingsSchema,
       unapplied: z.string().nullable(),
-      /** Absent before release 0.6.0. */
-      levels: serverLevelsSchema.optional(),
     })
     .optional(),
   /** Absent before release 0.5.0, and if the disk does not respond. */
@@ -84,7 +81,6 @@ export class ServerConditions {
         configuration: {
           compared: options.configuration.compared,
           unapplied: options.configuration.unapplied,
-          levels: options.configuration.levels,
         },
       }),
     );
@@ -120,14 +116,11 @@ export class ServerConditions {
   async advice(): Promise<SiteFinding[]> {
     const servers = this.#options.servers();
     const advice: SiteFinding[] = [];
-    const aboutLevels: SiteFinding[] = [];
     for (const { address, configuration, freeBytes = lowDiskBytes } of await this.#ask(servers)) {
       const subject = servers.length > 1 ? `server ${address}` : 'server';
       const keys = configDifferences(configuration?.compared, this.#options.configuration.compared);
       if (freeBytes >= leaderDiskRoomBytes && freeBytes < lowDiskBytes)
         advice.push(diskFinding(subject, freeBytes));
-      const aboutLevel = configuration?.levels && levelAdvice(configuration.levels);
-      if (aboutLevel) aboutLevels.push({ subject, ...aboutLevel });
       if (configuration?.unapplied)
         advice.push({
           subject,
@@ -141,7 +134,7 @@ export class ServerConditions {
           nextStep: 'Give all servers of this site the same values, and restart them one at a time.',
         });
     }
-    return [...advice, ...aboutLevels];
+    return advice;
   }
 
   /** Confirms the system clock of the server with that address, or of this one. */

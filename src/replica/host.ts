@@ -3,8 +3,6 @@
  * the site identity, the settings and the sys tenant's tables.
  */
 import type { FollowingState, LedState } from '../api/status/tenant-state.ts';
-import type { ConversionScope } from '../archive/conversions.ts';
-import type { DefaultsLevel } from '../base/defaults-level.ts';
 import type { NodeId, Scn, TenantId } from '../base/scalars.ts';
 import type { TaskLimiter } from '../base/task-limiter.ts';
 import type { DurableEnds } from '../logstream/durable-ends.ts';
@@ -47,22 +45,16 @@ import type { SourceContacts } from './sites/source-contacts.ts';
 
 /** The running configuration. Read a value when it is needed, since a reload may change it. */
 export interface TenantSettings {
-  /** The level in effect. Test it with `hasDefaults`. */
-  readonly defaults?: DefaultsLevel | null;
   readonly blockBytes: number;
   readonly logDiskBytesMax: number;
   readonly pageBytes: number;
   readonly engine: Partial<EngineLimits>;
   readonly archiveLagTargetMs: number;
-  readonly archiveStandbyLagTargetMs?: number;
-  readonly archiveInlineLog?: ConversionScope;
-  readonly archiveBatchInDirectories?: boolean;
-  readonly archivePruneManifests?: ConversionScope;
+  readonly archiveStandbyLagTargetMs: number;
   readonly drainMs: number;
   readonly catchUpMs: number;
   readonly recoverMs: number;
   readonly probeMs: number;
-  readonly restartFencing: 'strict' | 'off';
 }
 
 /** A node's addresses. One that is not known here is null. */

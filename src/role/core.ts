@@ -175,7 +175,7 @@ export class RoleCore {
     this.#now = options.now;
     const { role, tenant, epoch } = options.row;
     const mayOpen = wroteHistory(options.row) || isUnfinished(options.row);
-    this.#uncheckedEpoch = mayOpen && options.settings.restartFencing === 'strict' ? epoch : null;
+    this.#uncheckedEpoch = mayOpen && !options.settings.wasJustServed ? epoch : null;
     this.#unconfirmed = role === 'PRIMARY' ? unconfirmed(tenant, ['restart check']) : null;
     this.#context = {
       settings: options.settings,
@@ -737,7 +737,6 @@ export class RoleCore {
 
   #mayNeedArchivedSuccessor(): boolean {
     const row = this.#row;
-    if (this.#context.settings.talksThroughArchive !== true) return false;
     return awaitsArchivedClaim(row) || (isFormerPrimary(row) && row.epoch > this.#followedEpoch);
   }
 

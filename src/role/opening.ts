@@ -31,7 +31,7 @@ import { advance, current, finish, propose, refuseFenced, rowChanged } from './t
  */
 export function* refuseShorterLog(context: RoleContext, had: LogPosition): Procedure<LogPosition> {
   const { end } = yield* call('local', 'observe');
-  if (end.lsn >= had.lsn || context.settings.restartFencing === 'off') return end;
+  if (end.lsn >= had.lsn || context.settings.wasJustServed || context.openAnyway()) return end;
   const { tenant, site } = context.row();
   throw new ObError('OBS_ROLE_LOG_SHORTER', { tenant, site, had: had.lsn, end: end.lsn });
 }

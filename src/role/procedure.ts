@@ -78,17 +78,14 @@ export interface RoleSettings {
    * it waits indefinitely.
    */
   readonly recoverMs?: number;
-  readonly restartFencing: 'strict' | 'off';
+  /** A leader served the tenant a moment ago, so it had passed the restart check. */
+  readonly wasJustServed: boolean;
   /** A standby that confirmed the tenant while it was cold. The restart check's first round skips it. */
   readonly confirmedBy?: string | null;
   /** Its site has found no notice of a claim since it restarted. That round then needs no archive. */
   readonly isUnclaimed?: boolean;
   /** The witnesses that the site's operator has decided to do without (`tenant open --all`). */
   readonly excused?: Excused | undefined;
-  /** The site's level of defaults includes the archive promise (`fencing/archive-promise.ts`). */
-  readonly usesArchivePromise?: boolean;
-  /** At its level of defaults, a former primary follows and reports through its archive without a command. */
-  readonly talksThroughArchive?: boolean;
   /** The site's current uptime period (`ColdSite`), if the tenant has ever been cold. */
   readonly uptimePeriod?: number | undefined;
   /** The source may be dormant, and background requests should not wake it. `source-awake` ends this. */

@@ -9,10 +9,8 @@
 import { Registry } from 'prom-client';
 import type { Caller } from '../api/cluster/event-types.ts';
 import type { ServerOperations } from '../api/operations.ts';
-import { storeVariables } from '../archive/store/variables.ts';
 import { addressText } from '../base/address.ts';
 import { must } from '../base/assert.ts';
-import type { DefaultsLevel } from '../base/defaults-level.ts';
 import type { MonoMs } from '../base/scalars.ts';
 import { twoPrimariesOf } from '../ops/config-server/proxy-list.ts';
 import { audited } from '../ops/events/audit.ts';
@@ -44,7 +42,6 @@ import { LogServer } from '../standby/network/log-server.ts';
 import { SourceServers } from '../standby/network/source-servers.ts';
 import { WorkerPool } from '../tenant/main/worker-pool.ts';
 import { provePages } from '../tenant/pages/self-test.ts';
-import { effectiveConfig, warmMaxIgnored } from './config/level-settings.ts';
 import {
   frontEndLimitsOf,
   reloadableLimits,
@@ -54,7 +51,7 @@ import {
 import type { ServerConfig } from './config/schema.ts';
 import { watchConfig } from './config/watch.ts';
 import { type ClusterIdentity, clusterIdentity } from './directory/cluster-identity.ts';
-import { type DataDirectory, openDataDirectory, recordFirstDefaults } from './directory/data-directory.ts';
+import { type DataDirectory, openDataDirectory } from './directory/data-directory.ts';
 import type { EarlyLock } from './directory/directory-lock.ts';
 import { Instruments } from './instruments.ts';
 import { joinCluster } from './joining/join-cluster.ts';
@@ -96,8 +93,6 @@ export interface StartOptions {
   readonly config: ServerConfig;
   /** The server watches this file for changes of reloadable keys. */
   readonly configPath: string | null;
-  /** The level that a data directory without data records. By default, the configured one. */
-  readonly firstDefaults?: DefaultsLevel | null | undefined;
   /** The lock of the data directory, if it has been taken. */
   readonly lock?: EarlyLock | undefined;
   /** Called as the server starts waiting for a cluster, with only the HTTP API open. `giveUp` aborts that. */
@@ -108,8 +103,7 @@ const viewTimeoutMs = 10_000;
 
 /** Every step of the start shares this. */
 interface Context {
-  /** At the configured level of defaults until the server has joined its cluster, and then at the site's. */
-  config: ServerConfig;
+  readonly config: ServerConfig;
   readonly certificates: Certificates;
   readonly directory: DataDirectory;
   /** Components that store or compare the time of day use this clock, not the system's. */
@@ -185,21 +179,12 @@ async function start(
     );
   const context = await openContext(config, logger, shutdown, options.lock);
   const { directory } = context;
-  const { firstDefaults = config.defaults } = options;
-  await recordFirstDefaults(directory, firstDefaults);
   const cluster = await openLinks(context);
   const joined = cluster === null ? null : await join(context, cluster, options.onWaiting);
   if (cluster !== null && joined === null) {
     await shutdown.begin();
     return null;
   }
-  context.config = effectiveConfig(config, directory.defaults);
-  if (context.config.defaults !== config.defaults)
-    logger.warn(
-      { configured: config.defaults, inEffect: context.config.defaults },
-      'an existing site keeps its level of defaults; see obstandby cluster raise-defaults --plan',
-    );
-  if (config.written?.isWarmMaxIgnored === true) logger.warn({}, warmMaxIgnored);
   const tenants = createTenants(context, cluster);
   const { parts, configServer } = tenants;
   // This listener is bound first, because tenants send its address to the sites that they contact.
@@ -224,7 +209,7 @@ async function start(
     'configuration watch',
     watchConfig(
       options.configPath,
-      effectiveConfig(options.config, directory.defaults),
+      options.config,
       logger,
       next => {
         context.listeners.sql?.changeLimits(reloadableLimits(next));
@@ -236,7 +221,6 @@ async function start(
       why => {
         parts.settings.unapplied = why;
       },
-      next => parts.settings.reread(next),
     ),
   );
   logger.info(
@@ -398,7 +382,7 @@ function createTenants(context: Context, cluster: Cluster | null): Tenants {
         tls: peerTls,
         onFatal,
       }),
-      variables: storeVariables(process.env, config.defaults),
+      variables: process.env,
       followers: incarnation => listeners.peer?.followers(incarnation) ?? [],
       forgetFollowers: incarnation => listeners.peer?.forget(incarnation),
       mayChangeRoles: async (engine, user) => {
@@ -602,7 +586,6 @@ async function createHttpBackend(
       ...addresses,
       sysPasswordSet: await sysPassword.isSet(),
       clusterName: config.clusterName,
-      defaults: config.defaults,
       siteId: directory.siteId,
       siteNames: siteNames.all(),
       twoPrimaries: twoPrimariesOf(configServer.proxies.list()),

@@ -116,6 +116,8 @@ export const sysAdditions: readonly string[] = [
   'CREATE TABLE IF NOT EXISTS __obs_failed_store (place TEXT PRIMARY KEY, row TEXT NOT NULL)',
   // The decisions to open without some witnesses (`open-decisions.ts`), in one row.
   'CREATE TABLE IF NOT EXISTS __obs_open_decision (id INTEGER PRIMARY KEY, decisions TEXT NOT NULL)',
+  // Whether the site keeps all backups while no window is configured (`site-window.ts`), in one row.
+  'CREATE TABLE IF NOT EXISTS __obs_default_window (id INTEGER PRIMARY KEY, keeps_all INTEGER NOT NULL)',
   // Background jobs. The scheduler removes dropped tenants' rows, as an earlier release may do the drop.
   `CREATE TABLE IF NOT EXISTS __obs_schedule (
     tenant_id INTEGER NOT NULL, kind TEXT NOT NULL, row TEXT NOT NULL, PRIMARY KEY (tenant_id, kind))`,

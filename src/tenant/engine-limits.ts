@@ -55,7 +55,7 @@ export const engineLimitsDefault: EngineLimits = {
   lockWaitMs: 10_000,
   idleInTransactionMs: 30_000,
   keepAliveMs: 500,
-  quiesceAfterMs: 1_000,
+  quiesceAfterMs: 1,
   checkpointWalBytes: 4_194_304,
   checkpointSpacingMs: 30_000,
   checkpointIntervalMs: 300_000,
@@ -68,5 +68,5 @@ export const engineLimitsDefault: EngineLimits = {
   restFromBytes: 2_097_152,
   closeAfterMs: 240_000,
   sizeBytesMax: 0,
-  stopsTransactionsAtLimit: false,
+  stopsTransactionsAtLimit: true,
 };

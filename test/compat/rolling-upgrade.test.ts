@@ -3,7 +3,6 @@
  * `docs/operate/upgrading.md` describes. Clients write throughout, and automatic failover stays enabled.
  * The servers have the variables of their release's Helm chart.
  */
-import { readFileSync } from 'node:fs';
 import { parseEnv } from 'node:util';
 import { afterAll, expect, test } from 'vitest';
 import manifest from '../../package.json' with { type: 'json' };
@@ -56,9 +55,8 @@ async function startPreviousRelease() {
   await fillCompileCache({}, oldProgram);
   const directory = temporaryDirectory();
   const environment = { ...process.env, ...parseEnv(previousFile(chartFile)) };
-  const settings = { defaults: undefined };
-  const rome = await LocalCluster.make('rome', directory, { environment, settings });
-  const oslo = await LocalCluster.make('oslo', directory, { servers: 1, environment, settings });
+  const rome = await LocalCluster.make('rome', directory, { environment });
+  const oslo = await LocalCluster.make('oslo', directory, { servers: 1, environment });
   const observer = new LocalObserver('observer', directory);
   const proxy = new LocalProxy(directory, { workers: 1 });
   const servers = [...rome.servers, ...oslo.servers];
@@ -99,8 +97,6 @@ async function upgrade(running: LocalProcess, start: () => Promise<void>): Promi
 
 async function upgradeServer(server: LocalSite): Promise<void> {
   for (const name of Object.keys(parseEnv(previousFile(chartFile)))) server.setEnvironment(name, null);
-  for (const [name, value] of Object.entries(parseEnv(readFileSync(chartFile, 'utf8'))))
-    server.setEnvironment(name, value);
   await upgrade(server, () => server.start());
 }
 

@@ -71,7 +71,7 @@ test('an invalid configuration is refused with every problem at once, each with 
       sql: { port: 70_000, resultRowMax: 5 },
       log: { blockBytes: 1 },
       tenant: { pageBytes: 1000 },
-      role: { restartFencing: 'sometimes' },
+      role: { drainMs: 'sometimes' },
       flavour: 'new',
     }),
   );
@@ -83,7 +83,7 @@ test('an invalid configuration is refused with every problem at once, each with 
     'sql.resultRowMax: unknown key',
     'log.blockBytes',
     'tenant.pageBytes',
-    'role.restartFencing',
+    'role.drainMs',
     'flavour: unknown key',
   ]) {
     expect(message).toContain(place);

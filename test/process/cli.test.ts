@@ -456,9 +456,9 @@ test('a changed configuration takes effect where a key is reloadable, is said wh
   expect(log()).toContain('sql.workers: unknown key');
   expect(await rows()).toBe(3);
 
-  change({ resultRowsMax: 2 }, { logLevel: 'warn', log: { keepAliveMs: 400 } });
+  change({ resultRowsMax: 2 }, { logLevel: 'warn', tenant: { stuckMs: 100_000 } });
   await until('the limit holds', rows, found => found !== 3);
-  expect(log()).toContain('"keys":["log.keepAliveMs"]');
+  expect(log()).toContain('"keys":["tenant.stuckMs"]');
   expect(log().match(/"msg":"configuration changes applied"/g)?.length).toBe(1);
 
   writeFileSync(a.configFile, before);

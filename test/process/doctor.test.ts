@@ -13,8 +13,8 @@ import { makeCertificate } from '../support/certificate.ts';
 import { runProgram } from '../support/command.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'obstandby-test-'));
-// Without a level of defaults, it has more to warn of.
-const site = new LocalSite('site', directory, process.env, { defaults: undefined });
+// Without retention, it has more to warn of.
+const site = new LocalSite('site', directory, process.env, { jobs: { retentionMs: 0 } });
 const archive = `file://${directory}/archive`;
 afterAll(async () => {
   await site.kill();

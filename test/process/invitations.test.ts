@@ -236,7 +236,7 @@ test('a server joins the cluster, also after it was killed on the way, and takes
   expect(await refusal(c, invitation)).toBe('OBS_INVITATION_USED');
   expect(await a2.join(invitation)).toMatchObject({ site: 'a', zone: 'zone2' });
   expect(readFileSync(a2.configFile, 'utf8')).toContain('retentionMs: 259200000');
-  expect(readFileSync(a2.configFile, 'utf8')).not.toContain('quiesceAfterMs');
+  expect(readFileSync(a2.configFile, 'utf8')).not.toContain('coolAfterMs');
   expect(readFileSync(join(a2.home, 'archive.key'), 'utf8')).toBe(archiveKey);
   await a2.kill();
   await a2.join(invitation, 'ready');

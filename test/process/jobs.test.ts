@@ -34,8 +34,8 @@ const metricsOf = async (site: LocalSite): Promise<string> =>
 
 test('one server backs up on a schedule, tests its backups, reports damage and applies retention', async () => {
   const archive = temporaryDirectory();
-  // It begins without retention and restore tests, and turns them on itself.
-  const settings = { jobs: { retentionMs: 0, restoreTests: false } };
+  // It begins without retention, and turns it on itself.
+  const settings = { jobs: { retentionMs: 0 } };
   const site = await startSite({ tenants: [tenant], settings });
   const listing = () => site.api.call('archive-list', { name: tenant });
   await writeNotes(site, tenant, 20);

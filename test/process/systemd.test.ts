@@ -108,7 +108,7 @@ describe.runIf(isPresent('the systemd test', programs))('under systemd', () => {
     init();
     init({ name: 'other' });
     const config = join(directory, 'var/lib/obstandby/obstandby.yaml');
-    expect(readConfig(config)).toMatchObject({ clusterName: 'rome', jobs: { restoreTests: true } });
+    expect(readConfig(config)).toMatchObject({ clusterName: 'rome', jobs: { retentionMs: 14 * 86_400_000 } });
     const dropIn = read('etc/systemd/system/obstandby.service.d/installed.conf');
     expect(dropIn).toContain(`server --config ${config}\nReadWritePaths="-${directory}/100%% \\"safe\\""\n`);
     expect(read('etc/obstandby/environment')).toContain('AWS_SECRET_ACCESS_KEY="hunter\\"2"\n');

@@ -7,7 +7,6 @@ import { probeKeptMs } from '../../src/archive/limits.ts';
 import { isBeacon } from '../../src/archive/watermark/beacon.ts';
 import { QuietMarkers } from '../../src/archive/watermark/quiet-markers.ts';
 import { must } from '../../src/base/assert.ts';
-import { newestDefaults } from '../../src/base/defaults-level.ts';
 import { openHostStore } from '../../src/replica/sites/host-store.ts';
 import { runCommand } from './clusters/cli.ts';
 import { type CostKind, totals } from './clusters/costs.ts';
@@ -22,22 +21,18 @@ const budgets = {
   location: { archive: 12, login: 0, flush: 0, sysCommit: 1 },
   adopt: { archive: 73, login: 0, flush: 36, sysCommit: 12 },
   standby: { archive: 16, login: 4, flush: 24, sysCommit: 11 },
-  switchover: { archive: 95, login: 4, flush: 11, sysCommit: 23 },
-  restart: { archive: 70, login: 3, flush: 19, sysCommit: 3 },
+  switchover: { archive: 98, login: 4, flush: 11, sysCommit: 23 },
+  restart: { archive: 75, login: 3, flush: 19, sysCommit: 3 },
   failover: { archive: 93, login: 0, flush: 11, sysCommit: 8 },
   return: { archive: 34, login: 5, flush: 13, sysCommit: 9 },
 };
 
-/** At the newest level a chain is prunable, and its writers and readers also look for guards. */
-const prunableBudgets = { switchover: { archive: 98 }, restart: { archive: 75 } };
-
-test.for([null, newestDefaults])('each operation stays within its budget, at the level %s', async level => {
+test('each operation stays within its budget', async () => {
   await new MeasuredSites(async sites => {
     const { a, b } = sites;
     const check = async (operation: keyof typeof budgets, work: () => Promise<unknown>) => {
       const spent = totals(await sites.measure(work));
-      const own = { ...budgets[operation], ...(level && prunableBudgets[operation]) };
-      for (const [kind, budget] of Object.entries(own) as [CostKind, number][]) {
+      for (const [kind, budget] of Object.entries(budgets[operation]) as [CostKind, number][]) {
         expect.soft(spent[kind], `${kind} of ${operation}`).toBeLessThanOrEqual(budget);
         // A counter that is no longer connected would pass every budget.
         expect.soft(spent[kind] > 0, `${kind} of ${operation} is counted`).toBe(budget > 0);
@@ -62,9 +57,7 @@ test.for([null, newestDefaults])('each operation stays within its budget, at the
     await check('failover', () => sites.call(a, 'failover', { name }));
     await check('return', async () => b.start());
     expect([await sites.write(a, name), await sites.write(b, name)]).toEqual([true, false]);
-  })
-    .atLevel(level)
-    .run();
+  }).run();
 });
 
 /**
@@ -113,37 +106,32 @@ test.for([
   }
 });
 
-test.for([null, newestDefaults])(
-  'role changes stop writes for few round trips, at the level %s',
-  async level => {
-    await new MeasuredSites(async sites => {
-      const { a, b, archive, network, scheduler } = sites;
-      const tripMs = 500;
-      const within = (trips: number, ms: number) => {
-        expect.soft(Math.floor(ms / tripMs)).toBeLessThanOrEqual(trips);
-      };
-      await sites.adopt(name);
-      await sites.createStandby(name);
-      archive.latencyMs = tripMs;
-      await sites.startArchive(b, name);
-      within(12, await sites.switchoverPauseMs(name, a, b));
+test('role changes stop writes for few round trips', async () => {
+  await new MeasuredSites(async sites => {
+    const { a, b, archive, network, scheduler } = sites;
+    const tripMs = 500;
+    const within = (trips: number, ms: number) => {
+      expect.soft(Math.floor(ms / tripMs)).toBeLessThanOrEqual(trips);
+    };
+    await sites.adopt(name);
+    await sites.createStandby(name);
+    archive.latencyMs = tripMs;
+    await sites.startArchive(b, name);
+    within(12, await sites.switchoverPauseMs(name, a, b));
 
-      archive.latencyMs = 0;
-      await sites.measure(() => sites.call(b, 'tenant-protection', { name, mode: 'maximum-protection' }));
-      network.siteLatencyMs = tripMs / 2;
-      within(7, await sites.switchoverPauseMs(name, b, a));
+    archive.latencyMs = 0;
+    await sites.measure(() => sites.call(b, 'tenant-protection', { name, mode: 'maximum-protection' }));
+    network.siteLatencyMs = tripMs / 2;
+    within(7, await sites.switchoverPauseMs(name, b, a));
 
-      await sites.measure(() => sites.write(a, name));
-      await sites.measure(async () => a.kill());
-      archive.latencyMs = tripMs;
-      const requests = await scheduler.costs.during(() => sites.call(b, 'failover', { name }));
-      const starts = requests.filter(({ kind }) => kind === 'archive').map(({ at }) => at);
-      within(level === null ? 17 : 18, Math.max(...starts) - Math.min(...starts));
-    })
-      .atLevel(level)
-      .run();
-  },
-);
+    await sites.measure(() => sites.write(a, name));
+    await sites.measure(async () => a.kill());
+    archive.latencyMs = tripMs;
+    const requests = await scheduler.costs.during(() => sites.call(b, 'failover', { name }));
+    const starts = requests.filter(({ kind }) => kind === 'archive').map(({ at }) => at);
+    within(18, Math.max(...starts) - Math.min(...starts));
+  }).run();
+});
 
 test('status names a tenant whose mode is pending after a failover', async () => {
   await new MeasuredSites(async sites => {

@@ -1,5 +1,4 @@
 /** Puts a known bug into the running code, and looks for a seed with which the simulator detects it. */
-import type { DefaultsLevel } from '../../src/base/defaults-level.ts';
 import type { Alteration } from './group/swarm.ts';
 import { applyPatches, type Patch } from './patch.ts';
 import { simulators, type SwarmName } from './simulators.ts';
@@ -18,7 +17,6 @@ export interface Mutant {
   readonly seedsMax?: number;
   /** The conditions that the mutant needs, in swarms of a single log stream. */
   readonly alter?: Alteration;
-  readonly level?: DefaultsLevel;
 }
 
 export interface Verdict {
@@ -57,10 +55,10 @@ async function search(swarm: SwarmName, mutant: Mutant): Promise<Verdict> {
 
 const failureOf = (
   swarm: SwarmName,
-  { alter, level }: Mutant,
+  { alter }: Mutant,
   seed: number,
 ): Promise<(Error & { story?: string }) | null> =>
-  simulators[swarm](seed, { alter, level }).then(
+  simulators[swarm](seed, { alter }).then(
     () => null,
     error => error,
   );

@@ -1,5 +1,4 @@
 /** Runs one seed of any simulator. Each is loaded on demand, so that a variant can set its limits first. */
-import { type DefaultsLevel, newestDefaults } from '../../src/base/defaults-level.ts';
 import { directionOf } from './direction.ts';
 import type { Alteration } from './group/swarm.ts';
 
@@ -9,8 +8,6 @@ interface RunOptions {
   readonly trace?: ((line: string) => void) | undefined;
   /** Overrides what the seed draws, in the swarms of one log stream. */
   readonly alter?: Alteration | undefined;
-  /** The level of defaults in the swarm `cold`, if it is not the newest. */
-  readonly level?: DefaultsLevel | undefined;
 }
 
 /** Resolves with counts of what happened. Rejects when an invariant breaks. */
@@ -92,10 +89,10 @@ export const simulators = {
   ),
   survivor: async (seed, { trace } = {}) =>
     new (await import('./clusters/survivor.ts')).SurvivorWorld(seed, trace).run(),
-  async cold(drawn, { trace, level = newestDefaults } = {}) {
+  async cold(drawn, { trace } = {}) {
     const { ColdWorld } = await import('./clusters/cold.ts');
     const { seed, isReversed } = directionOf(drawn);
-    return new ColdWorld(seed, trace).atLevel(level).reversed(isReversed).run();
+    return new ColdWorld(seed, trace).reversed(isReversed).run();
   },
   protected: twoSites(async (...run) => (await import('./clusters/protected-runs.ts')).runProtected(...run)),
   'two-of-three': twoSites(async (...run) =>

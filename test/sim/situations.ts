@@ -178,7 +178,6 @@ const situations: Record<SwarmName, Counts> = {
     'foreign directory',
     'empty bucket',
     'foreign bucket',
-    'sites without a promise',
   ),
   protected: once(reversedSituation, 'clusters', 'lost site killed', 'lost site only cut off'),
   'site-roles': once(

@@ -12,13 +12,7 @@ export default (project: TestProject): Promise<void> => fillCompileCache(project
 
 export async function fillCompileCache(environment: NodeJS.ProcessEnv, program?: string): Promise<void> {
   const directory = mkdtempSync(join(tmpdir(), 'obstandby-warm-up-'));
-  // An earlier release may not know the newest level.
-  const site = new LocalSite(
-    'warm-up',
-    directory,
-    { ...process.env, ...environment },
-    { defaults: undefined },
-  );
+  const site = new LocalSite('warm-up', directory, { ...process.env, ...environment });
   site.program = program ?? site.program;
   try {
     await site.start();

@@ -1,14 +1,13 @@
 /** Runs a test of real servers with the settings of `init`, once with warm tenants and once with cold ones. */
-import { newestDefaults } from '../../src/base/defaults-level.ts';
 import type { LocalCluster } from '../../src/lab/local-cluster.ts';
 import type { LocalSite } from '../../src/lab/local-site.ts';
 import { until } from './wait.ts';
 
 export type Temperature = 'warm' | 'cold';
 
-/** The level that `init` writes. Cold tenants cool within seconds. */
+/** Cold tenants cool within seconds. */
 export function settingsOfInit(temperature: Temperature) {
-  return { defaults: newestDefaults, tenant: temperature === 'cold' ? { coolAfterMs: 1_500 } : {} };
+  return { tenant: temperature === 'cold' ? { coolAfterMs: 1_500 } : {} };
 }
 
 /** In a cold run, waits until these sites' tenants are cold: all of them, or the named ones. */

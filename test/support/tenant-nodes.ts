@@ -510,7 +510,7 @@ export class TenantNodes {
       drainMs: 1_000,
       catchUpMs: 10_000,
       probeMs: 500,
-      restartFencing: 'strict',
+      archiveStandbyLagTargetMs: 0,
       ...this.#options.settings,
     };
     const links = this.mesh.linksOf(node.id);

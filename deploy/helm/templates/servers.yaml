@@ -15,14 +15,6 @@
   "OBSTANDBY_HTTP_TLS_CERT_FILE" "/etc/obstandby/tls.crt"
   "OBSTANDBY_HTTP_TLS_KEY_FILE" "/etc/obstandby/tls.key"
   "OBSTANDBY_SYS_PASSWORD_FILE" "/etc/obstandby/sys-password" }}
-{{- range regexFindAll "(?m)^OBSTANDBY_.*" (.Files.Get "production.env") -1 }}
-  {{- $pair := splitn "=" 2 . }}
-  {{- $_ := set $env $pair._0 $pair._1 }}
-{{- end }}
-{{- if .Values.invitationSecret }}
-  {{- $_ := set $env "OBSTANDBY_ARCHIVE_INLINE_LOG" "inherit" }}
-  {{- $_ := set $env "OBSTANDBY_ARCHIVE_PRUNE_MANIFESTS" "inherit" }}
-{{- end }}
 {{- with $archive.location }}
   {{- $key := print (contains "?" . | ternary "&" "?") "key_file=/etc/obstandby/archive.key" }}
   {{- $_ := set $env "OBSTANDBY_ARCHIVE_LOCATION" (print . (ternary $key "" $archive.encrypted)) }}

@@ -40,16 +40,6 @@ export const invitationErrors = {
     message: 'the proxy is to serve site {site} too, which is invited and has not joined yet',
     hint: 'Run obstandby join there, and then repeat this command. To do without it, run obstandby invite revoke at the inviting site, or obstandby standby unfollow if that invitation was used.',
   },
-  OBS_SITE_DEFAULTS_NOT_RAISED: {
-    message: 'this site cannot be raised to level {level} of defaults: {why}',
-    hint: 'Nothing was changed. {next}, and repeat the command.',
-  },
-  OBS_SITE_DEFAULTS_PARTLY_RAISED: {
-    kind: 'unknown',
-    message:
-      'server {address} did not confirm level {level} of defaults, and other servers may have it: {why}',
-    hint: 'Check that server with obstandby cluster status, and repeat the command before you restart any server.',
-  },
   OBS_SITE_KEY_NOT_ROTATED: {
     retry: ['slowly'],
     message: 'the site keeps its TLS key: {why}',

@@ -21,7 +21,7 @@ export const roleErrors = {
     kind: 'unavailable',
     message:
       'tenant {tenant} stays sealed: site {site} restarted during the switchover and has not confirmed that no newer primary exists (waiting for {waiting})',
-    hint: 'Start the listed sites or the archive, then run the command again. If a site is permanently gone, run obstandby standby forget TENANT --site SITE at the restarted site and at each site it is listed as following. If you are sure that no standby was promoted, start the restarted site once with role.restartFencing: off, which applies to all its tenants.',
+    hint: 'Start the listed sites or the archive, then run the command again. If a site is permanently gone, run obstandby standby forget TENANT --site SITE at the restarted site and at each site it is listed as following.',
   },
   OBS_ROLE_GRANT_UNCONFIRMED: {
     kind: 'unavailable',
@@ -44,7 +44,7 @@ export const roleErrors = {
   OBS_ROLE_LOG_SHORTER: {
     message:
       'tenant {tenant} cannot be promoted at site {site}: its log reached LSN {had} during this role change but now ends at LSN {end}, so its data is an older copy',
-    hint: 'If this standby is still pulling log, let it catch up, then run obstandby resume TENANT. Otherwise promote the site with the most log: run obstandby switchover TENANT --to-primary there or, if that is refused, obstandby failover TENANT --force. To discard the missing log, start this site once with role.restartFencing: off, which applies to all its tenants, and run the command again; the other sites must then be re-created.',
+    hint: 'If this standby is still pulling log, let it catch up, then run obstandby resume TENANT. Otherwise promote the site with the most log: run obstandby switchover TENANT --to-primary there or, if that is refused, obstandby failover TENANT --force. To discard the missing log, run obstandby failover TENANT --force here or, if that is refused, obstandby tenant open TENANT; the other sites must then be re-created.',
   },
   OBS_ROLE_STANDBY_DENIES: {
     kind: 'unavailable',

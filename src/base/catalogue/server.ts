@@ -39,10 +39,6 @@ export const serverErrors = {
     message: '{path} has format version {found}; this release supports versions up to {known}',
     hint: 'Upgrade obstandby to at least the release that wrote it.',
   },
-  OBS_SERVER_DEFAULTS_NEWER: {
-    message: 'data directory {path} has level {level} of defaults; this release knows levels up to {known}',
-    hint: 'Upgrade obstandby to at least the release of that level.',
-  },
   OBS_SERVER_CLOCK_JUMPED: {
     retry: ['unsettled'],
     message: 'the system clock jumped {seconds} s {direction}; the server keeps its own time',

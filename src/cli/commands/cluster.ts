@@ -13,7 +13,6 @@ import { durationMs } from '../options/times.ts';
 import { makeOutputPrivate } from '../private-output.ts';
 import { addArbiterOf } from './cluster-arbiter.ts';
 import { addBalance } from './cluster-balance.ts';
-import { addRaiseDefaults } from './cluster-defaults.ts';
 import { addResetPassword } from './cluster-password.ts';
 import { addRecover } from './cluster-recover.ts';
 import { addReplicate } from './cluster-replicate.ts';
@@ -94,7 +93,6 @@ export function addCluster(program: CliCommand): void {
   addReplicate(cluster);
   addBalance(cluster);
   addAcceptClock(cluster);
-  addRaiseDefaults(cluster);
 
   for (const [name, description, done] of [
     [

@@ -77,7 +77,7 @@ export function portsFrom(text: string): FirstSettings['ports'] {
 /** Returns the paths of the configuration, the password and any other secrets, and the archive's location. */
 export function writeFirstFiles(
   directory: string,
-  options: InitOptions & Pick<FirstSettings, 'routeTo' | 'isFirstSite' | 'inviterDefaults' | 'sharedKeyFile'>,
+  options: InitOptions & Pick<FirstSettings, 'routeTo' | 'sharedKeyFile'>,
 ): { readonly files: readonly [string, string, ...string[]]; readonly location: string | null } {
   const { name, data, archive = null, keep, host, cluster = false, encrypt = false } = options;
   const ports = portsFrom(options.port);
@@ -100,8 +100,6 @@ export function writeFirstFiles(
     libsql: options.libsql === true,
     host,
     routeTo: cluster ? undefined : options.routeTo,
-    isFirstSite: options.isFirstSite,
-    inviterDefaults: options.inviterDefaults,
     ports,
   });
   const parsed = parseConfig(text, resolve(directory));
@@ -133,7 +131,7 @@ function encryptedLocation(location: string | null, keyFile: string): string {
 }
 
 async function init(output: Output, directory: string, options: InitOptions): Promise<void> {
-  const { files, location } = writeFirstFiles(directory, { ...options, isFirstSite: true });
+  const { files, location } = writeFirstFiles(directory, options);
   const [config, password] = files;
   try {
     if (options.cluster === true) await createCluster(readConfig(config));

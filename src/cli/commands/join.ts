@@ -8,11 +8,9 @@ import { dirname, join, resolve } from 'node:path';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { addressText, isLocalHost, isWildcardHost, netAddress } from '../../base/address.ts';
-import { type DefaultsLevel, lowerDefaults } from '../../base/defaults-level.ts';
 import { durationText } from '../../base/duration.ts';
 import { isObError, ObError } from '../../base/errors.ts';
 import { countText } from '../../base/quantities.ts';
-import { defaultsBeforeLevels } from '../../server/config/first-config.ts';
 import type { ServerConfig } from '../../server/config/schema.ts';
 import { checkedArchive } from '../../server/config/server-config.ts';
 import { createCluster, readConfig } from '../../server/entry.ts';
@@ -162,9 +160,8 @@ async function joinAsSite(joining: Joining): Promise<number> {
   const { output, options, text, invitation, steps, machine, path, newFile } = joining;
   let written: readonly string[] = [];
   if (newFile !== null) {
-    const { retentionMs, defaults } = await withRetries(joining, () => machine.check());
+    const { retentionMs } = await withRetries(joining, () => machine.check());
     const own = {
-      inviterDefaults: defaults,
       keep: options.keep ?? (retentionMs > 0 ? durationText(retentionMs) : defaultKeep),
       name: invitation.invitee,
       host: options.host ?? machine.host,
@@ -177,8 +174,7 @@ async function joinAsSite(joining: Joining): Promise<number> {
   const config = await checkedConfig(joining, written);
   const target = { data: config.dataDirectory };
   const isRunning = (await (async () => connectTarget(target).about())().catch(nullOnObError)) !== null;
-  const firstDefaults = isRunning ? undefined : await joinedDefaults(joining, config);
-  const server = isRunning ? undefined : await serve(output, { configPath: path, config, firstDefaults });
+  const server = isRunning ? undefined : await serve(output, { configPath: path, config });
   if (server === null) return 0;
   try {
     const accepted = join(config.dataDirectory, 'invitation.accepted');
@@ -198,18 +194,6 @@ async function joinAsSite(joining: Joining): Promise<number> {
     throw error;
   }
   return server === undefined ? 0 : untilEnd(joining, server);
-}
-
-/**
- * A new site takes the level of the inviting one, so that a role change does not change how tenants behave.
- * Its configuration may name a newer level, as a newer Compose file does after a volume was lost.
- */
-async function joinedDefaults(joining: Joining, config: ServerConfig): Promise<DefaultsLevel | null> {
-  const { machine, newFile } = joining;
-  if (newFile !== null || config.defaults === null || !(await machine.isUnused(config)))
-    return config.defaults;
-  const { defaults } = await withRetries(joining, () => machine.check(config));
-  return lowerDefaults(config.defaults, defaults ?? config.fallbackDefaults ?? defaultsBeforeLevels);
 }
 
 async function joinAsServer(joining: Joining): Promise<number> {

@@ -1,6 +1,5 @@
 /** `obstandby server`: runs one server in the foreground until a signal or a fatal error. */
 import type { RunningServer, StartOptions } from '../../server/compose.ts';
-import { warmMaxIgnored } from '../../server/config/level-settings.ts';
 import { checkedArchive, firstSysPassword } from '../../server/config/server-config.ts';
 import { readConfig, sampleConfig, startServer } from '../../server/entry.ts';
 import type { CliCommand } from '../cli-command.ts';
@@ -25,8 +24,6 @@ export function addServer(program: CliCommand): void {
         const config = readConfig(path, environment);
         firstSysPassword(config);
         checkedArchive(config);
-        // A server that starts logs this.
-        if (options.check === true && config.written?.isWarmMaxIgnored === true) output.note(warmMaxIgnored);
         return { configPath: path, config };
       });
       if (found === undefined) return 0;

@@ -92,9 +92,11 @@ export async function configToRun<Config>(
 ): Promise<Config | undefined> {
   if (options.sample === true) return void process.stdout.write(sample());
   const path = configPath(options, program);
-  const config = await read(path, processEnvironment);
-  if (options.check !== true) return config;
-  output.result({ ok: true, config: path }, `${path ?? 'The configuration'} is valid`);
+  if (options.check !== true) return read(path, processEnvironment);
+  const advice: string[] = [];
+  await read(path, { ...processEnvironment, onRetired: line => advice.push(line) });
+  const text = [`${path ?? 'The configuration'} is valid`, ...advice].join('\n');
+  output.result({ ok: true, config: path, ...(advice.length > 0 && { advice }) }, text);
   return undefined;
 }
 

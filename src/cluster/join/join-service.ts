@@ -7,7 +7,6 @@ import { z } from 'zod';
 import type { BootstrapReport } from '../../api/cluster/cluster-types.ts';
 import type { Progress } from '../../api/tenant-types.ts';
 import { netAddress } from '../../base/address.ts';
-import { defaultsLevels } from '../../base/defaults-level.ts';
 import { ObError } from '../../base/errors.ts';
 import { rootOrderMs } from '../../base/limits.ts';
 import { parseJson } from '../../codec/json-bytes.ts';
@@ -34,7 +33,6 @@ const admission = z.object({
     sysNodes: z.array(nodeShape).min(1),
   }),
   sealedKey: z.base64().max(512),
-  defaults: z.enum(defaultsLevels).nullable().default(null),
 });
 
 export interface JoinServiceOptions {
@@ -63,8 +61,8 @@ export class JoinService {
       calls.onRequest('join.commit', body => server.commit(parseBody(ofPlan, body).planId)),
       calls.onRequest('join.abandon', body => server.abandon(parseBody(ofPlan, body).planId)),
       calls.onRequest('join.admit', body => {
-        const { cluster, sealedKey, defaults } = parseBody(admission, body);
-        return server.admit(cluster, sealedKey, defaults);
+        const { cluster, sealedKey } = parseBody(admission, body);
+        return server.admit(cluster, sealedKey);
       }),
     ];
   }

@@ -5,7 +5,6 @@
  * A prepared plan can be replaced only by another plan for the same servers, and not after this server has
  * decided. So two plans that share a server are never both carried out.
  */
-import type { DefaultsLevel } from '../../base/defaults-level.ts';
 import { ObError } from '../../base/errors.ts';
 import { SerialQueue } from '../../base/serial-queue.ts';
 import type { ClusterFile, ClusterServer } from '../cluster-file.ts';
@@ -26,7 +25,6 @@ export interface WaitingServerPorts {
   readonly directory: {
     readonly cluster: ClusterFile | null;
     contents(): Promise<string | null>;
-    recordDefaults(level: DefaultsLevel | null): Promise<void>;
     join(cluster: ClusterFile, secretKey: Uint8Array): Promise<void>;
   };
   /** Stores the prepared plan. It is durable when `save` resolves. */
@@ -121,12 +119,8 @@ export class WaitingServer {
     });
   }
 
-  /** Joins a running cluster. `sealedKey` is that cluster's encrypted key, and `defaults` its level. */
-  admit(
-    cluster: Omit<ClusterFile, 'nodeId' | 'firstSysNodes'>,
-    sealedKey: string,
-    defaults: DefaultsLevel | null = null,
-  ): Promise<void> {
+  /** Joins a running cluster. `sealedKey` is that cluster's encrypted key. */
+  admit(cluster: Omit<ClusterFile, 'nodeId' | 'firstSysNodes'>, sealedKey: string): Promise<void> {
     return this.#turns.run(async () => {
       if (this.#isMemberOf(cluster.clusterId)) return;
       if (this.#state !== null && this.#state.plan.planId !== cluster.clusterId)
@@ -135,8 +129,6 @@ export class WaitingServer {
       const contents = await directory.contents();
       if (contents !== null)
         throw new ObError('OBS_CLUSTER_SERVER_NOT_EMPTY', { address: description.address, what: contents });
-      // The empty directory has the configured level, which may be newer than that of the cluster.
-      await directory.recordDefaults(defaults);
       await this.#join({ ...cluster, nodeId: description.nodeId, firstSysNodes: [] }, sealedKey);
     });
   }

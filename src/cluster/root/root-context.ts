@@ -1,5 +1,4 @@
 /** The shared state of the root service: its rows, server liveness, calls to servers, and lifetime. */
-import type { DefaultsLevel } from '../../base/defaults-level.ts';
 import { isSurvivable, ObError } from '../../base/errors.ts';
 import { type MonoMs, monoMs, type NodeId, type TenantId } from '../../base/scalars.ts';
 import { sleep } from '../../platform/clock.ts';
@@ -35,10 +34,6 @@ export interface RootServiceOptions extends ServicePorts {
   readonly clusterName: string;
   /** Encrypts the key of the sys tenant's credentials for a joining server. */
   readonly sealJoinKey: () => string;
-  /** The site's level of defaults, which a joining server records. */
-  readonly siteDefaults?: () => DefaultsLevel | null;
-  /** See `Topology`. */
-  readonly spreadsFirstLeaders?: () => boolean;
   /** Encrypts the secret part of a command. */
   readonly seal: (value: object) => string;
   /** The block size of new logs. */
@@ -77,7 +72,6 @@ export class RootContext {
       tenants: ids => tenants.tenants(ids),
       sys,
       watch: this.watch,
-      spreadsFirstLeaders: options.spreadsFirstLeaders,
       clock,
       onChange,
     });

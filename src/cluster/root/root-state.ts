@@ -41,7 +41,6 @@ export interface RootStateOptions {
   readonly sys: StoredTenant;
   readonly watch: ServerWatch;
   readonly clock: Clock;
-  readonly spreadsFirstLeaders?: (() => boolean) | undefined;
   /** Called for each tenant whose rows were read again. */
   readonly onChange: (tenant: TenantId) => void;
 }
@@ -375,7 +374,7 @@ export class RootState {
       clusterId,
       root: self,
       ...(this.parameters.some(({ name }) => name === 'binds_integers') && { bindsIntegers: true }),
-      ...(this.#options.spreadsFirstLeaders?.() === true && { spreadsFirstLeaders: true }),
+      spreadsFirstLeaders: true,
       arbitration: this.#arbitrationSettings(),
       servers: this.servers.map(server => {
         const leaseMs = watch.leaseMs(server.nodeId);

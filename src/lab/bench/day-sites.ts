@@ -1,15 +1,13 @@
 /**
  * The recommended layout on one machine: three servers, a standby site, an archive and a proxy. The servers
- * have the settings of `init`, except that tenants go idle sooner until `useDefaults`.
+ * have the default settings, except that tenants go idle sooner until `useDefaults`.
  */
 import { randomUUID } from 'node:crypto';
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { type Connection, createConnection, type RowDataPacket } from 'mysql2/promise';
-import { parse } from 'yaml';
 import { must } from '../../base/assert.ts';
-import { firstConfigText } from '../../server/config/first-config.ts';
 import { LocalCluster } from '../local-cluster.ts';
 import type { LocalProcess } from '../local-process.ts';
 import { LocalProxy } from '../local-proxy.ts';
@@ -32,15 +30,6 @@ interface DayOptions {
   readonly proxy?: object;
 }
 
-function settingsOfInit(location: string, isFirstSite: boolean): Record<string, object | string> {
-  const ports = { sql: 0, libsql: 0, peer: 0, cluster: 0, http: 0 };
-  const unused = { clusterName: '', dataDirectory: '', sysPasswordFile: '', host: '', libsql: false, ports };
-  const { defaults, archive } = parse(
-    firstConfigText({ ...unused, archive: location, isFirstSite, keep: '14d' }),
-  ) as { defaults: string; archive: object };
-  return { defaults, archive };
-}
-
 export class DaySites implements DaySystem, AsyncDisposable {
   /** Each tenant's token for libSQL clients. */
   readonly tokens = new Map<string, string>();
@@ -61,15 +50,15 @@ export class DaySites implements DaySystem, AsyncDisposable {
   static async make(directory: string, { coolAfterMs, archive, proxy }: DayOptions): Promise<DaySites> {
     mkdirSync(join(directory, 'archive'), { recursive: true });
     const location = archive ?? pathToFileURL(join(directory, 'archive')).href;
-    const site = (name: string, servers: number, isFirst: boolean): Promise<LocalCluster> =>
+    const site = (name: string, servers: number): Promise<LocalCluster> =>
       LocalCluster.make(name, directory, {
         servers,
         environment: { ...process.env, [coolAfterVariable]: String(coolAfterMs) },
-        settings: settingsOfInit(location, isFirst),
+        settings: { archive: { location } },
       });
     return new DaySites(
-      await site('rome', 3, true),
-      await site('oslo', 1, false),
+      await site('rome', 3),
+      await site('oslo', 1),
       new LocalProxy(directory, proxy),
       coolAfterMs,
     );

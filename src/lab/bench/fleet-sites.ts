@@ -10,7 +10,7 @@ import { type WatchResponse, watchPath } from '../../api/proxy/route-protocol.ts
 import type { TenantRoute } from '../../api/proxy/route-types.ts';
 import { must } from '../../base/assert.ts';
 import { unlessFailed } from '../../base/errors.ts';
-import { warmMaxOfInit } from '../../server/config/level-settings.ts';
+import { warmMaxDefault } from '../../server/config/schema.ts';
 import { type ClusterLayout, LocalCluster } from '../local-cluster.ts';
 import { LocalObserver } from '../local-observer.ts';
 import { program } from '../local-process.ts';
@@ -72,7 +72,7 @@ interface FleetOptions {
 }
 
 /** A small fleet has a smaller warm set than `init` gives it, so that most of its tenants are cold too. */
-const warmOf = (tenants: number): number => Math.min(warmMaxOfInit, Math.ceil(tenants / 3));
+const warmOf = (tenants: number): number => Math.min(warmMaxDefault, Math.ceil(tenants / 3));
 
 export class Fleet {
   readonly names: readonly string[];

@@ -13,15 +13,9 @@ const parallelCreates = 4;
 
 async function run(context: BenchContext): Promise<Figures> {
   const tenants = context.small ? 10 : 1_000;
-  // Keep-alives are off for this figure, because their CPU time varies by more than the 2 % to be measured.
-  await using quiet = await startSite('observe', context.directory, process.env, {
-    log: { keepAliveMs: 60_000 },
-  });
-  await createTenants(quiet, tenants, context);
-  const dashboardCpuPercent = await measureDashboardCpu(quiet, tenants, context);
-  await quiet.stop();
-  context.note('Restarting with the default configuration');
   await using site = await startSite('observe', context.directory);
+  await createTenants(site, tenants, context);
+  const dashboardCpuPercent = await measureDashboardCpu(site, tenants, context);
   return {
     tenants,
     dashboardCpuPercent,

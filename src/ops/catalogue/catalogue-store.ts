@@ -54,6 +54,8 @@ export interface CatalogueStoreOptions {
   readonly site: () => Pick<SiteState, 'pairings' | 'defaultArchive'>;
   /** Returns the same object until the configuration changes. */
   readonly config: () => SharedSettings;
+  /** The window in effect, which replaces that of `config`. */
+  readonly retentionMs: number;
   /** Whether all other servers of the site run with this value. */
   readonly allConfigure: (key: string, value: unknown) => Promise<boolean>;
 }
@@ -85,6 +87,18 @@ const copiesQuery = `
 
 const parsed = <Value>(row: SysRow | undefined, column: string): Value =>
   JSON.parse(String(row?.[column])) as Value;
+
+/** Reads a site's record without loading the catalogue, whose table may not exist yet. */
+export async function storedSite(
+  session: SysSession,
+  box: SecretBox,
+  siteId: string,
+): Promise<SiteRecord | undefined> {
+  const tables = await session.query("SELECT 1 FROM sqlite_schema WHERE name = '__obs_catalogue'");
+  if (tables.length === 0) return undefined;
+  const [row] = await session.query('SELECT sealed FROM __obs_catalogue WHERE key = ?', `site ${siteId}`);
+  return row && ((decryptJson(box, context, String(row['sealed'])) as StoredEntry).record as SiteRecord);
+}
 
 export class CatalogueStore {
   /** The drops in progress, by incarnation. Each is recorded when its tenant's rows are gone. */
@@ -392,12 +406,12 @@ export class CatalogueStore {
    * server with an older file would look like an operator's order to shorten the window.
    */
   async #withAgreedWindow(config: SharedSettings, known: SiteRecord | undefined): Promise<SharedSettings> {
-    const { allConfigure, clock } = this.#options;
+    const { allConfigure, clock, retentionMs } = this.#options;
     const key = 'jobs.retentionMs';
     const recorded = known?.config?.[key];
     this.#rescanAt = Number.POSITIVE_INFINITY;
-    if (recorded === undefined || recorded === config[key] || (await allConfigure(key, config[key])))
-      return config;
+    if (recorded === undefined || recorded === retentionMs || (await allConfigure(key, config[key])))
+      return { ...config, [key]: retentionMs };
     this.#rescanAt = clock.now() + windowDisputeMs;
     return { ...config, [key]: recorded };
   }

@@ -68,7 +68,7 @@ export class Chores {
   keepMs(record: TenantRecord): number | null {
     const { store, siteId, retentionMs } = this.#ports;
     if (store.entry(record.incarnation)?.origin !== null) return null;
-    const ownMs = keepMsOf(record, store.site(siteId)?.jobs ?? [], retentionMs());
+    const ownMs = keepMsOf(record, store.site(siteId)?.jobs ?? [], retentionMs);
     return keptMs(windowOf(record, store.site), ownMs);
   }
 
@@ -150,9 +150,9 @@ export class Chores {
    * token's template from there. Such a token opens nothing else, so it need not wait for the other tenants.
    */
   #followsItsTemplate({ name, hash }: TokenRecord, { origin }: Entry): boolean {
-    const { store, inheritsSettings } = this.#ports;
+    const { store } = this.#ports;
     const template = signUpScopeOf(withoutExpiry(hash))?.template;
-    if (template === undefined || origin === null || !inheritsSettings()) return false;
+    if (template === undefined || origin === null) return false;
     const isTakenOver = store.copies.some(
       copy =>
         copy.name === template &&
@@ -196,20 +196,19 @@ export class Chores {
   }
 
   /**
-   * Takes over settings after tenants of a paired site have become primary here. With `role.inheritSettings`,
-   * each such tenant gets the schedules that it had there. If the pairing covers all tenants and none of them
-   * is still a standby here, this site also becomes responsible for the other site's dropped tenants and,
-   * with that setting, takes over its site-wide schedules and API tokens.
+   * Takes over settings after tenants of a paired site have become primary here. Each such tenant gets the
+   * schedules that it had there. If the pairing covers all tenants and none of them is still a standby here,
+   * this site also takes over the other site's dropped tenants, site-wide schedules and API tokens.
    */
   async #inherit(): Promise<void> {
-    const { store, site, inheritsSettings, logger } = this.#ports;
+    const { store, site, logger } = this.#ports;
     const pending = store.entries.flatMap(({ record, inherits }) =>
       inherits ? { ...inherits, key: keyOf(record) } : [],
     );
     const notes: string[] = [];
     for (const { key, jobs } of pending)
       for (const copy of store.copiesOf(key))
-        if (copy.isPrimary && inheritsSettings()) notes.push(...(await applyJobs(this.#ports, copy, jobs)));
+        if (copy.isPrimary) notes.push(...(await applyJobs(this.#ports, copy, jobs)));
     for (const [id, origin] of new Map(pending.map(each => [each.site, each.origin]))) {
       const theirs = (): Entry[] => store.entries.filter(entry => entry.origin === origin);
       const isWhole = site().pairings.some(each => each.site === origin && each.pattern === '*');
@@ -219,7 +218,7 @@ export class Chores {
       const tokens = theirs().flatMap(({ record }) =>
         record.kind === 'token' && !store.isProxyToken(record.name) ? record : [],
       );
-      if (inheritsSettings()) notes.push(...(await applyToSite(this.#ports, store.site(id), tokens)));
+      notes.push(...(await applyToSite(this.#ports, store.site(id), tokens)));
       await store.update(() =>
         theirs().flatMap(entry =>
           tenantOf(entry)?.drop && !isUnconfirmed(entry) ? { ...entry, origin: null } : [],

@@ -53,12 +53,10 @@ export interface CataloguePorts {
   readonly storeFailures: () => readonly StoreFailure[];
   /** `archive.location` of the configuration. */
   readonly configuredArchive: string | null;
-  /** `jobs.retentionMs` of the configuration. */
-  readonly retentionMs: () => number;
+  /** The site's retention window (`site-window.ts`), or 0 if it keeps everything. */
+  readonly retentionMs: number;
   /** Unlike the operator's `scheduleJob`, this never shortens the retention window of an archive. */
   readonly setSchedule: ServerOperations['scheduleJob'];
-  /** `role.inheritSettings` of the configuration. */
-  readonly inheritsSettings: () => boolean;
   /** Changes with every commit of the sys tenant. */
   readonly sysEnd: () => number;
   readonly stores: Pick<Responsiveness, 'whileAnswered'>;

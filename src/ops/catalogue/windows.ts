@@ -29,6 +29,11 @@ export class RetentionWindows {
     this.#ports = ports;
   }
 
+  /** The window of tenants to which no schedule applies, or 0 if the site keeps everything. */
+  get siteMs(): number {
+    return this.#ports.retentionMs;
+  }
+
   /** What a retention job whose schedule says `ownMs` must keep. Null if it must delete nothing. */
   async keepMs(tenant: string, ownMs: number | null): Promise<number | null> {
     const { store } = this.#ports;

@@ -5,7 +5,7 @@ import type { TenantId } from '../../base/scalars.ts';
 import type { Topology } from '../../cluster/topology.ts';
 import { FailureLog } from '../../platform/failure-log.ts';
 import { asFollower, type ColdStanding, coldState, isHeard } from '../../replica/cold/report.ts';
-import { forecastRestartCheck, isArchiveRead, passingCheck } from '../../replica/cold/restart-forecast.ts';
+import { forecastRestartCheck, isArchiveRead } from '../../replica/cold/restart-forecast.ts';
 import type { ColdView } from '../../replica/cold/view.ts';
 import type { ColdReports, TenantHost } from '../../replica/host.ts';
 import { withLease } from '../../replica/status/replica-state.ts';
@@ -45,10 +45,7 @@ export class LocalColdTenants implements ColdReports {
     const [{ head }, topology] = [view, this.#options.topology()];
     const speaker = topology && speakerOf(topology, id);
     if (head === null || speaker === null) return null;
-    const forecast =
-      host.settings.restartFencing === 'strict'
-        ? forecastRestartCheck(entry, head, host.siteLease.held)
-        : passingCheck;
+    const forecast = forecastRestartCheck(entry, head, host.siteLease.held);
     return {
       entry,
       head,

@@ -27,7 +27,7 @@ export function speakerOf(topology: Topology, id: TenantId): NodeId | null {
   const known = favourites.get(topology) ?? new Map<string, readonly NodeId[]>();
   if (!known.has(placement)) favourites.set(topology, known.set(placement, bestVoters(topology, id)));
   const best = known.get(placement) ?? [];
-  return (topology.spreadsFirstLeaders === true ? favouriteOf(incarnation, best) : best[0]) ?? null;
+  return favouriteOf(incarnation, best) ?? null;
 }
 
 /** The live voters with the best priority, ordered by name. Empty without a majority. */

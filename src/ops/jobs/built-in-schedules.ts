@@ -6,31 +6,21 @@ const daily: JobSchedule = { when: '1d', timeZone: 'UTC', jitterMs: 3_600_000, k
 const weekly: JobSchedule = { when: '7d', timeZone: 'UTC', jitterMs: 86_400_000, keepMs: null };
 const off: JobSchedule = { when: 'off', timeZone: 'UTC', jitterMs: 0, keepMs: null };
 
-/** No archive is purged, and no scratch space is used, until an operator asks for it. */
+/** Retention is off only at a site without a window. */
 const builtIn: Readonly<Record<JobKind, JobSchedule>> = {
   backup: daily,
   retention: off,
   'archive-verify': weekly,
   verify: weekly,
-  'restore-test': off,
+  'restore-test': weekly,
   drill: off,
   reinstate: off,
   'expire-cells': daily,
 };
 
-/** The keys of the configuration that change built-in schedules. */
-export interface JobDefaults {
-  readonly retentionMs?: number;
-  readonly restoreTests?: boolean;
-}
-
-export function builtInOf(
-  kind: JobKind,
-  { retentionMs = 0, restoreTests = false }: JobDefaults = {},
-): JobSchedule {
-  if (kind === 'retention' && retentionMs > 0) return { ...daily, keepMs: retentionMs };
-  return kind === 'restore-test' && restoreTests ? weekly : builtIn[kind];
-}
+/** `retentionMs` is the site's retention window, or 0 if it keeps everything. */
+export const builtInOf = (kind: JobKind, retentionMs: number): JobSchedule =>
+  kind === 'retention' && retentionMs > 0 ? { ...daily, keepMs: retentionMs } : builtIn[kind];
 
 /**
  * A tenant's occurrences come `jitterMs` later, and count from `leadMs` before the schedule's anchor. Built-

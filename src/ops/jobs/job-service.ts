@@ -18,7 +18,6 @@ import { parseBody } from '../../rpc/node-body.ts';
 import type { NodeCalls } from '../../rpc/node-calls.ts';
 import type { SysSession } from '../../sys/sys-session.ts';
 import type { Assignment } from './assignment.ts';
-import type { JobDefaults } from './built-in-schedules.ts';
 import { EmbeddedQueue } from './embedded.ts';
 import { executeJob, type JobOperations } from './job-kinds.ts';
 import { JobStore } from './job-store.ts';
@@ -26,7 +25,7 @@ import { workerCallMs } from './limits.ts';
 import type { JobQueue, RunHandler } from './queue.ts';
 import { Scheduler, type SchedulerOptions } from './scheduler.ts';
 
-export interface JobSettings extends JobDefaults {
+export interface JobSettings {
   readonly redisUrl: string | null;
   readonly concurrency: number;
 }
@@ -39,6 +38,8 @@ export interface JobServiceOptions extends ServicePorts {
   readonly calls: NodeCalls;
   readonly leaders: LeaderCalls;
   readonly operations: JobOperations;
+  /** The site's retention window, or 0 if it keeps everything. Asked only at the root service. */
+  readonly retentionMs: () => number;
   /** What retention keeps of the tenant's archive, given the window of its schedule. Null if everything. */
   readonly keepMs: (tenant: string, ownMs: number | null) => Promise<number | null>;
   readonly load?: LoadShedder | undefined;
@@ -110,7 +111,7 @@ export class JobService {
       holds: (node, runId) => this.#holds(nodeId(node), runId),
       isRecovering,
       concurrency: settings.concurrency,
-      defaults: settings,
+      retentionMs: this.#options.retentionMs(),
       clock,
       logger,
       onFinished: run => this.#finished(run),

@@ -21,7 +21,7 @@ import { ObError } from '../../base/errors.ts';
 import { type WallMicros, wallMicros } from '../../base/scalars.ts';
 import type { Calendar } from '../../platform/calendar.ts';
 import type { Assignment, RunReport } from './assignment.ts';
-import { builtInOf, type JobDefaults, spreadOf } from './built-in-schedules.ts';
+import { builtInOf, spreadOf } from './built-in-schedules.ts';
 import {
   attemptsMax,
   clockSkewMsMax,
@@ -80,7 +80,8 @@ export interface ScheduleCoreOptions {
   readonly rows: readonly JobRow[];
   readonly lastRunId: number;
   readonly concurrency: number;
-  readonly defaults?: JobDefaults | undefined;
+  /** The window of the built-in retention schedule, or 0 for none. */
+  readonly retentionMs: number;
   readonly calendarOf: (schedule: JobSchedule) => Calendar;
 }
 
@@ -531,7 +532,7 @@ export class ScheduleCore {
       return { schedule: own.schedule, scheduleSource: 'tenant', anchor: own.anchor };
     const scheduleSource = site.schedule === null ? 'built-in' : 'site';
     return {
-      schedule: site.schedule ?? builtInOf(kind, this.#options.defaults),
+      schedule: site.schedule ?? builtInOf(kind, this.#options.retentionMs),
       scheduleSource,
       anchor: Math.max(own.anchor, site.anchor),
     };

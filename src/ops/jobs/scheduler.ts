@@ -33,7 +33,6 @@ import { onTick, tickMs } from '../../platform/tick.ts';
 import type { StoredTenant } from '../../sys/sys-store.ts';
 import { cachedCalendars } from '../../platform/calendar.ts';
 import type { Assignment, RunReport } from './assignment.ts';
-import type { JobDefaults } from './built-in-schedules.ts';
 import { checkKinds } from './idle-tenants.ts';
 import type { JobStore } from './job-store.ts';
 import {
@@ -58,7 +57,7 @@ export interface SchedulerOptions extends ServicePorts {
   /** The schedules of all tenants are not read during a recovery, unless an operation needs them. */
   readonly isRecovering?: () => boolean;
   readonly concurrency: number;
-  readonly defaults?: JobDefaults | undefined;
+  readonly retentionMs: number;
   readonly onFinished: (run: JobRun) => void;
 }
 
@@ -255,7 +254,7 @@ export class Scheduler {
   }
 
   async #load(): Promise<ScheduleCore> {
-    const { store, concurrency, defaults, clock } = this.#options;
+    const { store, concurrency, retentionMs, clock } = this.#options;
     const stored = await store.load();
     const calendarOf = cachedCalendars();
     // A thousand different cron expressions would hold up commits and lease renewals for half a second.
@@ -266,7 +265,7 @@ export class Scheduler {
       await sleep(clock, 0);
       sliceEnd = clock.now() + parseSliceMs;
     }
-    this.#core = new ScheduleCore({ ...stored, concurrency, defaults, calendarOf }, clock.wall());
+    this.#core = new ScheduleCore({ ...stored, concurrency, retentionMs, calendarOf }, clock.wall());
     this.#seenTenants = null;
     return this.#core;
   }

@@ -24,10 +24,8 @@ import type {
   InvitationRequest,
 } from '../../api/site/invitation-types.ts';
 import type { ServerOperations } from '../../api/operations.ts';
-import { prunesManifests } from '../../archive/conversions.ts';
 import { isLocalHost, parseAddress } from '../../base/address.ts';
-import { type DefaultsLevel, hasDefaults } from '../../base/defaults-level.ts';
-import { isSurvivable, ObError } from '../../base/errors.ts';
+import { ObError } from '../../base/errors.ts';
 import { deriveScramKeys, scramIterationsMin, scramVerifierOf } from '../../codec/scram.ts';
 import type { Clock } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/logger.ts';
@@ -52,10 +50,6 @@ export interface InvitationPorts extends ProxyAdmissionPorts {
   readonly advertise: () => string | null;
   /** `jobs.retentionMs`, which a new site copies. */
   readonly retentionMs: number;
-  /** The level of defaults in effect, which a new site copies. */
-  readonly defaults: DefaultsLevel | null;
-  /** Whether `archive.pruneManifests` lets this site convert locations. */
-  readonly prunesManifests: boolean;
   readonly openArchive: OpenArchive;
   /** `archive.sharedKeyFile`, which a new server or site copies. */
   readonly sharedKey?: { readonly file: string; readonly read: () => Promise<string> };
@@ -175,9 +169,10 @@ export class Invitations implements InvitationOperations {
       this.#audited('invitation-use', words, { name: `invite:${id}`, from }, run);
     if (request.kind !== 'check') return audited(() => this.#grant(user, request));
     const refusal = this.#refusal(this.#get(user), null);
-    const { retentionMs, defaults, sharedKey } = this.#options.ports;
+    const { retentionMs, sharedKey } = this.#options.ports;
+    // Until 0.9: without `defaults`, `join` of 0.7.0 would create a site without its guards.
     return refusal === null
-      ? { retentionMs, defaults, keyFile: sharedKey?.file }
+      ? { retentionMs, defaults: '0.7', keyFile: sharedKey?.file }
       : audited(() => Promise.reject(refusal));
   }
 
@@ -186,11 +181,6 @@ export class Invitations implements InvitationOperations {
     const { id, kind, invitee } = this.#get(user);
     if (request.kind !== kind)
       throw new ObError('OBS_INVITATION_WRONG_KIND', { kind, why: `it was given to a ${request.kind}` });
-    if (request.kind === 'site' && request.readsPruned !== true && (await this.#mayPrune()))
-      throw refusedError(
-        'the inviting site uses archive.pruneManifests, so this release could not read its archive in a failover',
-        'upgrade the joining site to 0.5.0 or later, and use the invitation again',
-      );
     // Read first, so that a missing key does not use up the invitation.
     const shared = kind === 'site' || kind === 'server' ? ports.sharedKey : undefined;
     const archiveKey = shared && { file: shared.file, key: await shared.read() };
@@ -206,7 +196,7 @@ export class Invitations implements InvitationOperations {
       if (request.kind !== 'site') return { invitations };
       this.#mustBeNewSite(state, invitee);
       const secret = newCredential(random, { id, pins: [ports.pin, request.pin] });
-      const pairing = { ...issuedPairing(invitee, secret), isMutual: hasDefaults(ports.defaults, '0.7') };
+      const pairing = { ...issuedPairing(invitee, secret), isMutual: true };
       return { invitations, pairings: withPairing(state.pairings, pairing) };
     });
     if (request.kind === 'proxy') return { sites: await this.#sitesFor(`proxy-${id.slice(0, 8)}`) };
@@ -222,33 +212,6 @@ export class Invitations implements InvitationOperations {
     // The pairing was ended since.
     if (secret === undefined) throw new ObError('OBS_INVITATION_USED');
     return { secret, archiveKey };
-  }
-
-  /**
-   * Whether manifests may be pruned in the archive that the invited site would read. A site that itself
-   * joined by invitation does not set `archive.pruneManifests`. It follows what the first site stored in the
-   * archive, so the archive is read too.
-   */
-  async #mayPrune(): Promise<boolean> {
-    const { ports, store, logger } = this.#options;
-    if (ports.prunesManifests) return true;
-    const { defaultArchive, pairings } = store.state;
-    const paired = pairings.flatMap(({ archive, reportedArchive }) => archive ?? reportedArchive ?? []);
-    for (const location of defaultArchive === null ? paired : [defaultArchive]) {
-      try {
-        const archive = await ports.openArchive(location, 'read');
-        try {
-          if (await prunesManifests(archive, 'inherit')) return true;
-        } finally {
-          await archive.close();
-        }
-      } catch (error) {
-        if (!isSurvivable(error)) throw error;
-        // Earlier releases admit a site while the archive is unreachable, so this is no reason to refuse it.
-        logger.warn({ code: error.code }, 'cannot tell whether the invited site can read the archive');
-      }
-    }
-    return false;
   }
 
   #refusal(stored: StoredInvitation, claimed: string | null): ObError | null {

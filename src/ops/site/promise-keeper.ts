@@ -34,7 +34,7 @@ export interface PromiseKeeperOptions extends ServicePorts {
   readonly siteId: string;
   readonly table: ArchivePromiseTable;
   readonly random: Random;
-  /** The site's level of defaults includes the promise, and every server can keep it. Null until known. */
+  /** Every server can keep the promise. Null until known. */
   readonly isEnabled: () => boolean | null;
   /** The id that this site knows for a location. It does not access the archive. */
   readonly knownId: (location: string) => Promise<string | null>;

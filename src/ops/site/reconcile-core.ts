@@ -45,8 +45,6 @@ export interface Handovers {
 
 export interface Observation {
   readonly handovers?: Handovers;
-  /** At the site's level of defaults, a replaced primary makes its archive its source by itself. */
-  readonly followsArchives?: boolean;
   readonly state: SiteState;
   readonly local: readonly TenantInfo[];
   /** The remote tenants, by pairing. A site that did not respond is absent. */
@@ -91,7 +89,7 @@ export function unreadyOf({ local, remote }: Omit<Observation, 'state'>): Unread
 function pairingPlan(
   pairing: Pairing,
   listed: readonly RemoteTenant[],
-  { local, handovers, followsArchives }: Observation,
+  { local, handovers }: Observation,
 ): Plan {
   const here = new Map(local.map(info => [info.name, info]));
   const incarnations = new Set(local.map(({ incarnation }) => incarnation));
@@ -139,7 +137,7 @@ function pairingPlan(
     else if (!shared.has(own.incarnation)) findings.push(conflict(name, pairing));
     else if (!obstacle && own.incarnation === incarnation && isDamagedPrimary(own) && isOlder(own, epoch))
       findings.push(replacedPrimary(own, pairing));
-    else if (hasRevokedCredential(own, pairing) || (followsArchives && wasHere && fellBack(own, pairing)))
+    else if (hasRevokedCredential(own, pairing) || (wasHere && fellBack(own, pairing)))
       tasks.push({ kind: 'set-source', name, source: sourceOf(pairing, name) });
     else if (pairing.from === null && own.incarnation === incarnation && awaitsArchive(own, epoch))
       tasks.push({ kind: 'set-source', name, source: sourceOf(pairing, incarnation) });

@@ -52,7 +52,6 @@ export interface ReconcilerOptions extends ServicePorts {
   /** The number of the catalogue's last change. */
   readonly changes: () => number;
   readonly handovers: () => Handovers;
-  readonly followsArchives?: () => boolean;
   readonly onObserved?: (observation: Observation) => Promise<void>;
 }
 
@@ -201,8 +200,7 @@ export class Reconciler {
       if (revision !== this.#revision || this.#isStopped) return 'ended';
       this.#pace.compared({ local, remote }, changes, clock.now());
       const handovers = this.#options.handovers();
-      const followsArchives = this.#options.followsArchives?.() === true;
-      const { tasks, findings } = planOf({ state: store.state, local, remote, handovers, followsArchives });
+      const { tasks, findings } = planOf({ state: store.state, local, remote, handovers });
       // A task that ended while the tenants were read may not show in them yet.
       const stillBusy = new Set(this.#queue.pending);
       this.#queue.plan(tasks.filter(({ name }) => !busy.has(name) || stillBusy.has(name)));

@@ -20,7 +20,6 @@ import { batchParallelDefault, runBatch, selectTenants } from '../../api/tenant-
 import type { Progress, TenantInfo } from '../../api/tenant-types.ts';
 import { publicLocation } from '../../archive/store/location.ts';
 import { splitAddresses } from '../../base/address.ts';
-import { hasDefaults } from '../../base/defaults-level.ts';
 import { isSurvivable, ObError } from '../../base/errors.ts';
 import { standbyReturnMs } from '../../cluster/limits.ts';
 import type { NodeId } from '../../base/scalars.ts';
@@ -78,7 +77,7 @@ export interface SitePorts extends InvitationPorts {
   readonly disconnect: (user: string) => Promise<void>;
   /** Tells the servers where the paired sites are. */
   readonly publishMoves: () => void;
-  readonly reports: Pick<StandbyReportsOptions, 'isEnabled' | 'openArchive' | 'publishNames'>;
+  readonly reports: Pick<StandbyReportsOptions, 'openArchive' | 'publishNames'>;
   readonly autoFailover?: () => {
     info(): Promise<AutoFailoverInfo | undefined>;
     mustNotUse(user: string): void;
@@ -130,7 +129,6 @@ export class SiteControl extends Invitations implements Omit<SiteOperations, 'si
       local: options.ports.tenants,
       changes: () => this.catalogue.changes,
       handovers: () => this.catalogue.sites.handovers,
-      followsArchives: () => options.ports.reports.isEnabled(),
       onObserved: async observation => {
         this.#reports.observe(observation);
         await this.catalogue.observe(observation);
@@ -276,7 +274,7 @@ export class SiteControl extends Invitations implements Omit<SiteOperations, 'si
     const matching = tenants.length === 0 && pattern === '*' ? [] : selectTenants(tenants, pattern);
     await this.#options.archives.learn({ site, archive }, archiveIds);
     const replaced = this.pairings.find(each => each.site === site && each.secret !== draft.secret);
-    const isMutual = isPinned(draft.secret) && hasDefaults(ports.defaults, '0.7');
+    const isMutual = isPinned(draft.secret);
     const kept = replaced && (await this.#archiveToKeep(replaced));
     await store.update(({ pairings }) => ({
       pairings: withPairing(pairings, { ...draft, site, reportedArchive, isFollower: true, isMutual }),

@@ -35,7 +35,7 @@ export interface Pairing {
   /** False at the site that issued the credential. */
   readonly isFollower: boolean;
   /**
-   * It works in both directions before any role change. An invitation sets this from the level 0.7. A site
+   * It works in both directions before any role change. Only an invitation sets this. A site
    * that follows with a credential may be a rehearsal, whose own tenants must stay out of the other site.
    */
   readonly isMutual?: boolean;

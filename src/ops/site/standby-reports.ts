@@ -31,8 +31,6 @@ export interface StandbyReportsOptions extends ServicePorts {
   readonly siteName: string;
   readonly store: SiteStore;
   readonly operations: Pick<ServerOperations, 'lossCertificate'>;
-  /** Whether the site's level of defaults includes the reports. */
-  readonly isEnabled: () => boolean;
   readonly openArchive: (location: string) => Promise<ObjectStore>;
   /** The names of the sites in the catalogue, by id. */
   readonly recordedNames: () => Record<string, string>;
@@ -70,10 +68,9 @@ export class StandbyReports {
 
   /** Call after each comparison. It does not wait for an archive. */
   observe(observation: Observation): void {
-    const { siteId: site, siteName: name, clock, isEnabled, onFatal } = this.#options;
+    const { siteId: site, siteName: name, clock, onFatal } = this.#options;
     const pairings = archivePairings(observation.state);
     if (pairings.length > 0) this.#publishNames();
-    if (!isEnabled()) return;
     this.#local = observation.local;
     for (const pairing of pairings) {
       const { archive } = pairing;
@@ -108,9 +105,9 @@ export class StandbyReports {
 
   /** A site that is paired over the network hears its standbys there. */
   #locations(): string[] {
-    const { store, isEnabled } = this.#options;
+    const { store } = this.#options;
     const { defaultArchive, pairings } = store.state;
-    if (!isEnabled() || pairings.some(({ from }) => from !== null)) return [];
+    if (pairings.some(({ from }) => from !== null)) return [];
     return defaultArchive === null
       ? archivePairings(store.state).map(each => each.archive)
       : [defaultArchive];

@@ -1,6 +1,5 @@
 /** Creates a user tenant's leader-only services for one term, wired to each other and to the sys tenant. */
 import { must } from '../../base/assert.ts';
-import { hasDefaults } from '../../base/defaults-level.ts';
 import { type RoleEpoch, scn } from '../../base/scalars.ts';
 import { samePosition } from '../../codec/clog.ts';
 import type { RoleView } from '../../role/core.ts';
@@ -305,12 +304,6 @@ const roleSettings = (host: TenantHost, replica: TenantReplica, services: Leader
   },
   isUnclaimed: services.restartCheckWaiver?.isUnclaimed === true,
   uptimePeriod: services.uptimePeriod,
-  get usesArchivePromise() {
-    return hasDefaults(host.settings.defaults, '0.6');
-  },
-  get talksThroughArchive() {
-    return hasDefaults(host.settings.defaults, '0.7');
-  },
   get excused() {
     return services.excused.current;
   },
@@ -334,11 +327,8 @@ const roleSettings = (host: TenantHost, replica: TenantReplica, services: Leader
   },
   fenceRetryMs: 1000,
   recoverMs: host.settings.recoverMs,
-  /** A leader that served a moment ago had passed the restart check. */
-  get restartFencing() {
-    return replica.wasServedRecently || services.restartCheckWaiver?.hasServed === true
-      ? 'off'
-      : host.settings.restartFencing;
+  get wasJustServed() {
+    return replica.wasServedRecently || services.restartCheckWaiver?.hasServed === true;
   },
 });
 

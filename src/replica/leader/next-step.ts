@@ -33,8 +33,6 @@ export interface TenantSituation {
   readonly needsLease?: boolean;
   /** The tenant's archive destination, without credentials. */
   readonly destination?: string | undefined;
-  /** This site finds a new primary in its archive, and follows it without a command. */
-  readonly followsArchive?: boolean;
   /** The source is only an archive, which says that the tenant was dropped. */
   readonly isClosed?: boolean;
   /** The log before this LSN has been recycled. */
@@ -266,9 +264,8 @@ function sealedStep(situation: TenantSituation): string {
   const follow = followCommand(situation);
   const archive = archiveToFollow(situation);
   if (archive !== null && view.row.sealed?.arbiter === 'archive') {
-    const then = situation.followsArchive
-      ? 'This site then follows the archive by itself. If the new primary writes to another archive, run here: obstandby standby follow --archive URI'
-      : `Once another site is primary, run here: obstandby standby follow --archive ${shellWord(situation.destination ?? archive)}`;
+    const then =
+      'This site then follows the archive by itself. If the new primary writes to another archive, run here: obstandby standby follow --archive URI';
     return (
       `The log is sealed for a switchover. If no site is primary yet, run obstandby switchover ${name} --to-primary at the standby site ` +
       `(--all does so for every tenant); or undo it: obstandby rollback ${name}. ${then}`

@@ -10,7 +10,6 @@
 import type { ArchiveHead } from '../../archive/chain/archive-head.ts';
 import { ArchiveReader } from '../../archive/restore-reader.ts';
 import { publicLocation } from '../../archive/store/location.ts';
-import { hasDefaults } from '../../base/defaults-level.ts';
 import { isObError, ObError } from '../../base/errors.ts';
 import type { LogAccess } from '../../base/log-access.ts';
 import type { Lsn, RoleEpoch, Scn } from '../../base/scalars.ts';
@@ -381,9 +380,9 @@ export class StandbyPull implements TenantPull {
    */
   #planFallback(): void {
     const { host, knowsPrimary } = this.#options;
-    const { clock, settings } = host;
+    const { clock } = host;
     if (this.#fallbackTimer !== null || this.#puller?.hasArchive !== false) return;
-    if (this.pairedArchive === null || !hasDefaults(settings.defaults, '0.7') || !this.#isLinkDown) return;
+    if (this.pairedArchive === null || !this.#isLinkDown) return;
     this.#fallbackTimer = clock.after(fallbackAfterMs, () => {
       this.#fallbackTimer = null;
       const [puller, location] = [this.#puller, this.pairedArchive];

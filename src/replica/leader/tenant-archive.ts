@@ -449,12 +449,12 @@ export class TenantArchive implements ArchiveFence {
       pieceSwitchIntervalMs: dest.pieceSwitchIntervalMs,
       lagTargetMs: dest.lagTargetMs ?? host.settings.archiveLagTargetMs,
       longLag: {
-        ms: dest.lagTargetMs === null ? (host.settings.archiveStandbyLagTargetMs ?? 0) : 0,
+        ms: dest.lagTargetMs === null ? host.settings.archiveStandbyLagTargetMs : 0,
         standbys: () => host.followers(tenant.incarnation).filter(({ site }) => site !== host.siteId),
       },
-      inlineLog: host.settings.archiveInlineLog ?? 'inherit',
-      pruneManifests: host.settings.archivePruneManifests ?? 'inherit',
-      batchInDirectories: host.settings.archiveBatchInDirectories ?? false,
+      inlineLog: 'new',
+      pruneManifests: 'new',
+      batchInDirectories: true,
       newRound,
       isOverloaded: () => host.load.wasSaturated,
       // At most half of the quota, so that an unreachable Optional archive never stops the primary.

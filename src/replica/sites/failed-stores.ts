@@ -1,11 +1,10 @@
 /**
  * A store whose conditional writes are racy passes their test now and then, so one failure is kept in the sys
- * tenant until an operator clears it (H10). From the level of defaults 0.7, the store is refused meanwhile.
+ * tenant until an operator clears it (H10). The store is refused meanwhile.
  *
  * Must never refuse a store because the sys tenant does not respond.
  */
 import type { TestHistory } from '../../archive/store/open.ts';
-import { type DefaultsLevel, hasDefaults } from '../../base/defaults-level.ts';
 import { ObError } from '../../base/errors.ts';
 import { placeOf } from '../../base/location.ts';
 import { momentText } from '../../base/moment.ts';
@@ -17,7 +16,6 @@ import type { SysStore } from '../../sys/sys-store.ts';
 
 export interface FailedStoresOptions extends Pick<ServicePorts, 'clock' | 'logger'> {
   readonly store: Pick<SysStore, 'storeFailure' | 'addStoreFailure' | 'clearStoreFailure'>;
-  readonly settings: { readonly defaults?: DefaultsLevel | null };
 }
 
 export const keptFailure = ({ dest, why, time, isVersioned }: StoreFailure): ObError =>
@@ -63,9 +61,8 @@ export class FailedStores {
   }
 
   async #mustBeClean(place: string): Promise<void> {
-    const { store, settings } = this.#options;
+    const { store } = this.#options;
     await this.#save(place);
-    if (!hasDefaults(settings.defaults, '0.7')) return;
     const stored = await this.#log.attempt('look up earlier tests of a store', store.storeFailure(place));
     if (stored) this.#known.set(place, stored);
     else if (stored === null && !this.#unsaved.has(place)) this.#known.delete(place);

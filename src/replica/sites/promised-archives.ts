@@ -2,7 +2,6 @@
  * Tells a standby's status, without waiting, which archive its site has promised to use in a failover. A
  * standby that follows its primary over the network has no other reason to look at that archive.
  */
-import { hasDefaults } from '../../base/defaults-level.ts';
 import { isObError, type ObError } from '../../base/errors.ts';
 import { FailureLog } from '../../platform/failure-log.ts';
 import type { TenantHost } from '../host.ts';
@@ -19,7 +18,7 @@ const lookups = new WeakMap<TenantHost, Lookup>();
 
 /** Why a failover from the primary at `site` could not use the promised archive, as last checked. */
 export function promisedArchiveFailure(host: TenantHost, site: string | null): ObError | null {
-  if (site === null || !hasDefaults(host.settings.defaults, '0.6')) return null;
+  if (site === null) return null;
   const now = host.clock.now();
   const lookup = lookups.get(host) ?? {
     locations: new Map(),

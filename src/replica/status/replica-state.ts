@@ -11,7 +11,6 @@ import type {
 } from '../../api/status/tenant-state.ts';
 import type { ArchivedLife, TenantInfo } from '../../api/tenant-types.ts';
 import { locationToRepeat } from '../../archive/store/location.ts';
-import { hasDefaults } from '../../base/defaults-level.ts';
 import { scnAheadMsMax } from '../../base/limits.ts';
 import type { LogState } from '../../base/log-access.ts';
 import { momentText } from '../../base/moment.ts';
@@ -177,7 +176,6 @@ function roleState(host: TenantHost, userTenant: UserTenant, leadership: TenantL
       source: pull.source === null ? null : sourceSituation(host, leadership, primaryLife),
       destination: archive.dest === null ? undefined : locationToRepeat(archive.dest.location),
       isClosed,
-      followsArchive: hasDefaults(host.settings.defaults, '0.7'),
       beginLsn: state.beginLsn,
       hasHeard: pull.contact().time !== null || row.primary !== null,
       unarchived: unarchivedHere(leadership),

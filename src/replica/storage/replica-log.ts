@@ -1,5 +1,4 @@
 /** Opens a replica's log stream in the data directory, as a member of its cluster. */
-import { hasDefaults } from '../../base/defaults-level.ts';
 import type { ConfigVersion, LogPosition } from '../../base/log-access.ts';
 import { type LogStreamId, logStreamId, type NodeId } from '../../base/scalars.ts';
 import type { Urgency } from '../../base/urgency.ts';
@@ -53,7 +52,7 @@ export function openReplicaLog(
 ): Promise<LogStream> {
   const { cluster, settings } = host;
   const { initial, birth, onRole, onSuccessor, onRebuild, onCutBack } = options;
-  const spreadsFirstLeaders = stream === userLogStream && hasDefaults(settings.defaults, '0.7');
+  const spreadsFirstLeaders = stream === userLogStream;
   let role: RoleChange['role'] = 'follower';
   return LogStream.open({
     disk: host.disk,

@@ -12,7 +12,7 @@ export function* archiveLoss(
   fork: LogPosition,
   suffix: LogSuffix,
 ): Procedure<void> {
-  if (context.settings.talksThroughArchive !== true || by.address !== null || heir !== null) return;
+  if (by.address !== null || heir !== null) return;
   // A site that has logged in here asks for the count with its fence notice.
   if ((yield* call('peers', 'followers')).some(({ site }) => site === by.site)) return;
   const name = yield* call('archive', 'configured');

@@ -49,7 +49,7 @@ export function* promisedArchiveOf(
   context: RoleContext,
   { promisedArchive }: RoleOperation,
 ): Procedure<string | undefined> {
-  if (promisedArchive !== undefined || context.settings.usesArchivePromise !== true) return promisedArchive;
+  if (promisedArchive !== undefined) return promisedArchive;
   if (isArchiveOptional(context)) return undefined;
   const configured = yield* call('archive', 'configured');
   return (yield* call('archives', 'list')).find(({ name, isPromised }) => isPromised && name !== configured)

@@ -68,8 +68,7 @@ export function* confirmEpoch(
   waiting: (refusal: ObError) => void,
   waiver: () => Waiver = () => noWaiver,
 ): Procedure<boolean> {
-  const isConfirmed =
-    context.settings.restartFencing === 'off' || (yield* awaitAnswers(context, waiting, waiver));
+  const isConfirmed = context.settings.wasJustServed || (yield* awaitAnswers(context, waiting, waiver));
   if (isConfirmed) context.restartCheckPassed();
   return isConfirmed;
 }

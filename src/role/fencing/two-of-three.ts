@@ -28,8 +28,7 @@ export interface Round {
 
 /** A site in a role change always needs both answers. */
 export function* sitesThatPromised(context: RoleContext): Procedure<readonly string[]> {
-  const applies = context.settings.usesArchivePromise === true && holdsWrites(context.row());
-  return applies ? yield* call('archives', 'promisedBy') : [];
+  return holdsWrites(context.row()) ? yield* call('archives', 'promisedBy') : [];
 }
 
 export function* hasTwoOfThree(context: RoleContext, missing: Missing, round: Round): Procedure<boolean> {

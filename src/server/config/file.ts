@@ -29,6 +29,8 @@ export interface Environment {
   readonly variables: Variables;
   /** Called with the names of the variables that have the program's prefix and set nothing. */
   readonly onUnknown?: ((names: readonly string[]) => void) | undefined;
+  /** Called with advice for each retired key that the file or a variable sets. */
+  readonly onRetired?: ((advice: string) => void) | undefined;
 }
 
 export const noEnvironment: Environment = { variables: {} };
@@ -36,6 +38,8 @@ export const noEnvironment: Environment = { variables: {} };
 export interface ConfigFormat<Schema extends z.ZodObject> {
   readonly program: Program;
   readonly schema: Schema;
+  /** The paths of keys that are ignored, so that a file that still has them stays valid. */
+  readonly retired?: readonly string[];
   /** Fills in values that depend on other keys. `explicit` has the paths that the file or a variable sets. */
   readonly complete?: (config: z.output<Schema>, explicit: ReadonlySet<string>) => z.output<Schema>;
   /** Checks the relations between keys. Each problem starts with the paths of its keys, and a colon. */
@@ -45,16 +49,14 @@ export interface ConfigFormat<Schema extends z.ZodObject> {
 /** Throws OBS_CONFIG_INVALID. */
 export function parseSettings<Schema extends z.ZodObject>(
   source: string,
-  { program, schema, complete = config => config, relations }: ConfigFormat<Schema>,
-  { variables, onUnknown }: Environment,
+  { program, schema, retired = [], complete = config => config, relations }: ConfigFormat<Schema>,
+  environment: Environment,
 ): z.output<Schema> {
   const keys = keysOf(schema.shape);
+  const { document, variables } = withoutRetired(yamlOf(source), program, retired, environment);
   const { values, problems, unknown } = overridesOf(program, keys, variables);
-  if (unknown.length > 0) onUnknown?.(unknown);
-  const merged = values.reduce(
-    (all, { path, value }) => withValue(all, path.split('.'), value),
-    yamlOf(source),
-  );
+  if (unknown.length > 0) environment.onUnknown?.(unknown);
+  const merged = values.reduce((all, { path, value }) => withValue(all, path.split('.'), value), document);
   const parsed = schema.safeParse(normalized(merged, schema));
   const found = parsed.success
     ? relations(parsed.data, new Set(values.map(({ path }) => path)))
@@ -68,10 +70,32 @@ export function parseSettings<Schema extends z.ZodObject>(
         return issueTexts(issue);
       });
   if (parsed.success && found.length + problems.length === 0) {
-    const explicit = keys.map(({ path }) => path).filter(path => valueAt(merged, path) !== undefined);
-    return complete(parsed.data, new Set(explicit));
+    const explicit = keys.filter(({ path, isSection }) => !isSection && valueAt(merged, path) !== undefined);
+    return complete(parsed.data, new Set(explicit.map(({ path }) => path)));
   }
   throw invalidConfig([...problems, ...found.map(problem => withVariables(problem, values))]);
+}
+
+function withoutRetired(
+  document: unknown,
+  program: Program,
+  retired: readonly string[],
+  { variables: given, onRetired }: Environment,
+): { readonly document: unknown; readonly variables: Variables } {
+  const variables = { ...given };
+  for (const path of retired) {
+    const dot = path.lastIndexOf('.');
+    const section = dot < 0 ? document : valueAt(document, path.slice(0, dot));
+    if (valueAt(document, path) !== undefined) {
+      Reflect.deleteProperty(section as object, path.slice(dot + 1));
+      onRetired?.(`${path} is retired and has no effect; delete its line`);
+    }
+    for (const name of [variableOf(program, path), `${variableOf(program, path)}_FILE`]) {
+      if (variables[name]) onRetired?.(`${name} is retired and has no effect; delete the line that sets it`);
+      variables[name] = undefined;
+    }
+  }
+  return { document, variables };
 }
 
 function yamlOf(source: string): unknown {
@@ -123,32 +147,26 @@ export function invalidConfig(problems: readonly string[], cause?: unknown): ObE
   return new ObError('OBS_CONFIG_INVALID', { count: problems.length, problems: problems.join('; ') }, cause);
 }
 
-/** Every key with its description, range and default. A key that would override a level says so. */
-export function sampleText(
-  what: string,
-  keys: readonly ConfigKey[],
-  isLevelKey: (path: string) => boolean = () => false,
-): string {
+/** Every key with its description, range and default. Optional keys are comments, so a copy pins no value. */
+export function sampleText(what: string, keys: readonly ConfigKey[]): string {
   const lines = [
     `# ${what} configuration. Generated from the schema; lists every key with its default.`,
+    '# To change a value, remove the # before its key.',
     '# Durations and sizes may have a unit, such as 2s, 1h30m or 8GiB.',
     '',
-    ...keys.flatMap(key => sampleLines(key, isLevelKey(key.path))),
+    ...keys.flatMap(sampleLines),
   ];
   return `${lines.join('\n')}\n`;
 }
 
-function sampleLines(key: ConfigKey, isLevelKey: boolean): string[] {
+function sampleLines(key: ConfigKey): string[] {
   const depth = key.path.split('.').length - 1;
   const indent = '  '.repeat(depth);
   const name = key.path.slice(key.path.lastIndexOf('.') + 1);
   if (key.isSection) return ['', `${indent}# ${key.description}`, `${indent}${name}:`];
-  const notes = [
-    key.type,
-    key.reloadable ? 'reloadable' : '',
-    isLevelKey ? 'delete it to let defaults set it' : '',
-  ].filter(note => note !== 'text' && note !== '');
+  const notes = [key.type, key.reloadable ? 'reloadable' : ''].filter(note => note !== 'text' && note !== '');
   const comment = `${indent}# ${key.description}${notes.length > 0 ? ` (${notes.join('; ')})` : ''}`;
   const value = key.sample ?? (key.byDefault === undefined ? './data' : JSON.stringify(key.byDefault));
-  return [comment, `${indent}${name}: ${value}`];
+  const isRequired = key.byDefault === undefined || key.sample !== null;
+  return [comment, `${indent}${isRequired ? '' : '#'}${name}: ${value}`];
 }

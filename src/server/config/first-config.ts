@@ -1,8 +1,7 @@
 /** The text of the configuration that `obstandby init` writes: production settings for one server. */
 import { stringify } from 'yaml';
-import { type DefaultsLevel, newestDefaults } from '../../base/defaults-level.ts';
 import { parseDuration } from '../../base/duration.ts';
-import { levelSettings } from './level-settings.ts';
+import { retentionMsDefault } from './schema.ts';
 
 export interface FirstSettings {
   readonly clusterName: string;
@@ -11,10 +10,6 @@ export interface FirstSettings {
   readonly archive: string | null;
   readonly sharedKeyFile?: string | undefined;
   readonly clusterSecretFile?: string | undefined;
-  /** No server of an earlier release can be using the archive. */
-  readonly isFirstSite?: boolean | undefined;
-  /** For an invited site: the level of the inviting one, or null if that has none. */
-  readonly inviterDefaults?: DefaultsLevel | null | undefined;
   readonly keep: string;
   readonly libsql: boolean;
   /** The address at which other machines reach this one. */
@@ -23,9 +18,6 @@ export interface FirstSettings {
   readonly routeTo?: string | undefined;
   readonly ports: Readonly<Record<'sql' | 'libsql' | 'peer' | 'cluster' | 'http', number>>;
 }
-
-/** What an invited site gets if the inviting one has no level: the settings that `join` of 0.5.0 wrote. */
-export const defaultsBeforeLevels: DefaultsLevel = '0.5';
 
 const scalar = (text: string): string => stringify(text, { lineWidth: 0, blockQuote: false }).trimEnd();
 
@@ -49,25 +41,15 @@ export function firstConfigText(settings: FirstSettings): string {
     settings.sharedKeyFile,
     'Invited servers and sites receive this key. Keep a copy elsewhere: a restore needs it.',
   );
-  const { inviterDefaults = newestDefaults } = settings;
-  const conversions =
-    settings.isFirstSite === true || settings.inviterDefaults
-      ? ''
-      : `
-  # The inviting site may run an earlier release, so only that site converts a location to a newer format.
-  inlineLog: inherit
-  pruneManifests: inherit`;
-  const isLevelWindow = levelSettings.some(
-    ({ path, value }) => path === 'jobs.retentionMs' && value === parseDuration(keep),
-  );
+  const isDefaultWindow = parseDuration(keep) === retentionMsDefault;
   return `# obstandby server configuration. obstandby server --sample lists every key.
 # Paths are relative to this file. A variable such as OBSTANDBY_SQL_PORT overrides its key.
 
-# The recommended settings, which docs/operate/deployment.md lists. Explicit keys win. Among them:
+# docs/operate/deployment.md describes the defaults. Among them:
 # - While a standby at another site has the log, the archive may lag by a minute (archive.standbyLagTargetMs).
 #   If both sites are destroyed together, the commits of that time are lost.
 # - Tenants that nobody has used lately close until their next use (tenant.warmMax).
-defaults: '${inviterDefaults ?? defaultsBeforeLevels}'
+
 # The name of this site.
 clusterName: ${scalar(clusterName)}
 # Put it on a local SSD.
@@ -98,9 +80,9 @@ cluster:
 
 archive:
   # Every tenant archives its log here and gets a base backup every day. Without it there are no backups.
-  ${archive === null ? '# location: s3://bucket/prefix' : `location: ${scalar(archive)}`}${key}${conversions}
+  ${archive === null ? '# location: s3://bucket/prefix' : `location: ${scalar(archive)}`}${key}
 jobs:
   # Any moment within this window can be restored. Older backups and log are deleted.
-  ${isLevelWindow ? '# ' : ''}retentionMs: ${scalar(keep)}
+  ${isDefaultWindow ? '# ' : ''}retentionMs: ${scalar(keep)}
 `;
 }

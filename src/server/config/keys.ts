@@ -54,6 +54,7 @@ export interface ConfigKey {
   readonly type: string;
   /** Undefined if the key is required. */
   readonly byDefault: unknown;
+  readonly isNullable: boolean;
   readonly reloadable: boolean;
   readonly description: string;
   /** A section groups keys, and has no value itself. */
@@ -75,6 +76,7 @@ export function keysOf(shape: Readonly<Record<string, z.core.$ZodType>>, prefix 
       path,
       type: isSection ? 'section' : typeText(inner),
       byDefault: isSection || !filled.success ? undefined : filled.data,
+      isNullable: z.safeParse(schema, null).success,
       reloadable: note.reloadable ?? false,
       description: note.description,
       isSection,

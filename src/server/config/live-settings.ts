@@ -2,7 +2,6 @@
  * Maps the configuration to the settings of each server component, and applies reloaded values to a running
  * server. Must agree with the keys that the schema marks reloadable.
  */
-import { hasDefaults } from '../../base/defaults-level.ts';
 import { dueAfterMs } from '../../replica/cold/warm-set.ts';
 import type { TenantSettings } from '../../replica/host.ts';
 import { type FrontEndLimits, frontEndLimits } from '../../sql/front-end-limits.ts';
@@ -35,16 +34,12 @@ export const reloadableSettings = ({ log, role }: ServerConfig) => ({
 
 export const tenantSettings = (config: ServerConfig): TenantSettings => ({
   ...reloadableSettings(config),
-  defaults: config.defaults,
   blockBytes: config.log.blockBytes,
   pageBytes: config.tenant.pageBytes,
   engine: {
-    keepAliveMs: config.log.keepAliveMs,
-    quiesceAfterMs: config.log.quiesceAfterMs,
     // Only a closed database cools.
     closeAfterMs: Math.min(config.tenant.closeAfterMs, dueAfterMs(config.tenant) || Number.POSITIVE_INFINITY),
     sizeBytesMax: config.tenant.sizeBytesMax,
-    stopsTransactionsAtLimit: hasDefaults(config.defaults, '0.7'),
     // Only a checkpoint lets a small log be recycled before it is full.
     checkpointWalBytes: Math.min(config.tenant.checkpointWalBytes, config.log.diskBytesMax / 4),
     checkpointIntervalMs: config.tenant.checkpointIntervalMs,
@@ -53,8 +48,4 @@ export const tenantSettings = (config: ServerConfig): TenantSettings => ({
   },
   archiveLagTargetMs: config.archive.lagTargetMs,
   archiveStandbyLagTargetMs: config.archive.standbyLagTargetMs,
-  archiveInlineLog: config.archive.inlineLog,
-  archivePruneManifests: config.archive.pruneManifests,
-  archiveBatchInDirectories: config.archive.batchInDirectories,
-  restartFencing: config.role.restartFencing,
 });

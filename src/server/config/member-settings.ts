@@ -1,30 +1,16 @@
 /** The part of its configuration that a server sends to an invited one, because all must have the same. */
-import { hasDefaults } from '../../base/defaults-level.ts';
-import { configuredLevel, withoutImplied } from './level-settings.ts';
 import type { ServerConfig } from './schema.ts';
 
+/** Has only the keys that the operator has set, so that the invited server's file pins no default. */
 export function memberSettings(config: ServerConfig): object {
-  const { fallbackDefaults, palf, role, jobs, log, tenant } = config;
   const { sharedKeyFile: _ownPath, ...archive } = config.archive;
-  const defaults = configuredLevel(config);
-  return {
-    ...(defaults !== null && { defaults }),
-    ...(fallbackDefaults !== null && { fallbackDefaults }),
-    ...withoutImplied(config, {
-      palf,
-      role,
-      archive,
-      jobs,
-      log: { quiesceAfterMs: log.quiesceAfterMs },
-      tenant: {
-        collation: tenant.collation,
-        coolAfterMs: tenant.coolAfterMs,
-        // A release before 0.6.0 rejects these keys, so they are sent only where they have an effect.
-        ...((tenant.warmMax > 0 || hasDefaults(defaults, '0.6')) && {
-          warmMax: tenant.warmMax,
-          coolOthersAfterMs: tenant.coolOthersAfterMs,
-        }),
-      },
-    }),
-  };
+  const { collation, coolAfterMs, warmMax, coolOthersAfterMs } = config.tenant;
+  const { palf, role, jobs } = config;
+  const tenant = { collation, coolAfterMs, warmMax, coolOthersAfterMs };
+  const sections = Object.entries({ palf, role, archive, jobs, tenant }).map(([name, section]) => [
+    name,
+    Object.fromEntries(Object.entries(section).filter(([key]) => config.explicit?.has(`${name}.${key}`))),
+  ]);
+  // Until 0.9: without `defaults`, an invited server of 0.7.0 would run without its guards.
+  return { defaults: '0.7', ...Object.fromEntries(sections) };
 }

@@ -8,7 +8,6 @@
  */
 import { z } from 'zod';
 import { tenantCollations } from '../../base/collations.ts';
-import { type DefaultsLevel, defaultsLevels } from '../../base/defaults-level.ts';
 import { leaseMsMax } from '../../base/limits.ts';
 import {
   address,
@@ -30,25 +29,11 @@ import { libsqlSection } from './libsql-section.ts';
 const isRedisUrl = (text: string): boolean =>
   URL.canParse(text) && /^rediss?:\/\/([^\s/?#%]|%[0-7][0-9a-fA-F])+(\/\d*)?$/.test(text);
 
+/** Each warm tenant makes a failover slower. `src/lab/bench/README.md` has the measurement. */
+export const warmMaxDefault = 200;
+export const retentionMsDefault = 14 * 86_400_000;
+
 export const configSchema = z.strictObject({
-  defaults: z
-    .enum(defaultsLevels, `must be a level that this release knows: ${defaultsLevels.join(', ')}`)
-    .nullable()
-    .default(null)
-    .register(notes, {
-      description:
-        'Level of defaults: the settings and the opt-in behaviour that a release recommends. Explicit keys win. ' +
-        'An existing site keeps its level until obstandby cluster raise-defaults.',
-    }),
-  fallbackDefaults: z
-    .enum(['0.4', '0.5'])
-    .nullable()
-    .default(null)
-    .register(notes, {
-      description:
-        'With defaults: the level of a site that was created without one. The Compose file, the manifests and ' +
-        'the chart set it, so that such a site keeps its settings.',
-    }),
   clusterName: z
     .string()
     .regex(/^[A-Za-z0-9_.-]{1,64}$/, 'must be 1 to 64 letters, digits, "_", "." or "-"')
@@ -83,7 +68,7 @@ export const configSchema = z.strictObject({
             'Refuse proxies that present no API token of this site, such as those that were not given this site. ' +
             'The proxy key of a deleted proxy is then useless.',
         }),
-      continuity: z.boolean().default(false).register(notes, {
+      continuity: z.boolean().default(true).register(notes, {
         description:
           'Let proxies hide a lost server: they find out whether a write has committed, and replay an open transaction. Each write through a proxy then also stores its result in a hidden table.',
       }),
@@ -216,14 +201,6 @@ export const configSchema = z.strictObject({
           'space is free. Reserve this much for each tenant whose standby or archive may lag for long.',
         true,
       ),
-      keepAliveMs: whole(10, 60_000, 500, 'Interval between the keep-alive entries that follow a write.'),
-      quiesceAfterMs: whole(
-        0,
-        86_400_000,
-        1000,
-        'Time after its last write at which a tenant stops writing keep-alive entries and becomes quiescent. 0: never. ' +
-          'With a value from 1 to log.keepAliveMs, it writes none; read Upgrading first if releases are mixed.',
-      ),
     },
     'The commit log.',
   ),
@@ -261,14 +238,14 @@ export const configSchema = z.strictObject({
       coolAfterMs: whole(
         0,
         604_800_000,
-        0,
-        'Time without connections after which a tenant becomes cold. Setting it turns warmMax off. Use the same on all servers. 0: never.',
+        36 * 3_600_000,
+        'Time without connections after which a tenant becomes cold. Use the same on all servers. 0: never.',
       ),
       warmMax: whole(
         0,
         20_000,
-        0,
-        'How many of its most recently used tenants a site keeps warm. One with a protection mode must be in the most recent quarter. Ignored if you set coolAfterMs. 0: tenants cool by time alone.',
+        warmMaxDefault,
+        'How many of its most recently used tenants a site keeps warm. One with a protection mode must be in the most recent quarter. 0: tenants cool by time alone, which is the default if you set coolAfterMs.',
       ),
       coolOthersAfterMs: whole(
         1_000,
@@ -288,9 +265,9 @@ export const configSchema = z.strictObject({
         .register(notes, {
           description: 'SQLite page size of new tenants: a power of two from 512 to 65536.',
         }),
-      collation: z.enum(tenantCollations).nullable().default(null).register(notes, {
+      collation: z.enum(tenantCollations).nullable().default('utf8mb4_0900_ai_ci').register(notes, {
         description:
-          'Default collation of tenants that are created empty and name none, such as utf8mb4_0900_ai_ci. Unset: text compares as bytes.',
+          'Default collation of tenants that are created empty and name none. null: text compares as bytes.',
       }),
     },
     'The SQLite engine.',
@@ -323,30 +300,10 @@ export const configSchema = z.strictObject({
       standbyLagTargetMs: whole(
         0,
         7_200_000,
-        0,
-        'If not 0, the lag target of an S3 archive while standbys at other sites confirm the log. It saves requests. ' +
+        60_000,
+        'If not 0, the lag target of an archive while standbys at other sites confirm the log. It saves requests. ' +
           'A destination with its own LAG_TARGET keeps that.',
       ),
-      inlineLog: z
-        .enum(['inherit', 'new', 'all'])
-        .default('inherit')
-        .register(notes, {
-          description:
-            'Which S3 locations this server converts, so that a small batch of log takes one request: none (inherit), ' +
-            'empty ones (new) or all. Every server then follows. This changes the stored format; see Upgrading.',
-        }),
-      batchInDirectories: z.boolean().default(false).register(notes, {
-        description:
-          'Apply standbyLagTargetMs and inlineLog to directory archives too. It saves CPU time and flushes.',
-      }),
-      pruneManifests: z
-        .enum(['inherit', 'new', 'all'])
-        .default('inherit')
-        .register(notes, {
-          description:
-            'Which locations this server converts, so that a purge also deletes old manifests: none (inherit), empty ones (new) or all. ' +
-            'It applies to tenants that begin to archive there afterwards. This changes the stored format; see Upgrading.',
-        }),
     },
     'Log archiving.',
   ),
@@ -362,13 +319,10 @@ export const configSchema = z.strictObject({
       retentionMs: whole(
         0,
         315_360_000_000,
-        0,
-        'If not 0, a daily job deletes the backups and log that no restore within this window needs. Use the same value on all servers.',
+        retentionMsDefault,
+        'If not 0, a daily job deletes the backups and log that no restore within this window needs. Use the same value on all servers. ' +
+          'A site that deleted nothing before an upgrade keeps everything until you set this key.',
       ),
-      restoreTests: z.boolean().default(false).register(notes, {
-        description:
-          'Restore every archived tenant into a scratch copy once a week, and check it. Unchanged tenants take turns.',
-      }),
       redisUrl: z
         .string()
         .refine(isRedisUrl, 'must be redis://[[user]:password@]host[:port][/database], or rediss://… for TLS')
@@ -385,14 +339,6 @@ export const configSchema = z.strictObject({
 
   role: section(
     {
-      restartFencing: z
-        .enum(['strict', 'off'])
-        .default('strict')
-        .register(notes, {
-          description:
-            'strict: a restarted primary accepts writes only after all its standbys, and its archive if it has ' +
-            'one, confirm that no standby was promoted. Where two of three decide, either is enough. off: it skips this check.',
-        }),
       drainMs: whole(
         10,
         600_000,
@@ -415,10 +361,6 @@ export const configSchema = z.strictObject({
           'or rolls back by itself. A promotion that failed after its decision is retried as often. 0 turns both off.',
       ),
       probeMs: whole(50, 60_000, 2000, 'How long a failover tries to reach the primary.', true),
-      inheritSettings: z.boolean().default(false).register(notes, {
-        description:
-          "Take over a paired site's job schedules with its tenants, and its API tokens with the last of them.",
-      }),
     },
     'Role changes.',
   ),
@@ -427,13 +369,23 @@ export const configSchema = z.strictObject({
 });
 
 export type ServerConfig = z.output<typeof configSchema> & {
-  /** What the file and the variables say about the level. `defaults` is the level that the values are for. */
-  readonly written?: {
-    readonly defaults: DefaultsLevel | null;
-    readonly levelKeys: readonly string[];
-    readonly isWarmMaxIgnored: boolean;
-  };
+  /** The paths of the keys that the file or a variable sets. */
+  readonly explicit?: ReadonlySet<string>;
 };
+
+/** Keys that no longer have an effect. A file or a variable may still set them, to any value. */
+export const retiredKeys: readonly string[] = [
+  'defaults',
+  'fallbackDefaults',
+  'archive.batchInDirectories',
+  'archive.inlineLog',
+  'archive.pruneManifests',
+  'jobs.restoreTests',
+  'log.keepAliveMs',
+  'log.quiesceAfterMs',
+  'role.inheritSettings',
+  'role.restartFencing',
+];
 
 /** Every key of the schema, sections before their keys, in the order of the file. */
 export const configKeys = (): ConfigKey[] => keysOf(configSchema.shape);

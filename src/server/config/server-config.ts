@@ -16,9 +16,8 @@ import {
   readSource,
   sampleText,
 } from './file.ts';
-import { isLevelKey, withConfiguredLevel } from './level-settings.ts';
 import { libsqlProblems } from './libsql-section.ts';
-import { configKeys, configSchema, type ServerConfig } from './schema.ts';
+import { configKeys, configSchema, retiredKeys, type ServerConfig } from './schema.ts';
 import { configPath, optionalPath, tlsProblems, withTlsPaths } from './values.ts';
 import { readValue } from './variables.ts';
 
@@ -30,7 +29,7 @@ export function parseConfig(
 ): ServerConfig {
   const config = parseSettings(
     source,
-    { program: 'server', schema: configSchema, complete: withConfiguredLevel, relations },
+    { program: 'server', schema: configSchema, retired: retiredKeys, complete, relations },
     environment,
   );
   return {
@@ -51,6 +50,12 @@ export function parseConfig(
       secretFile: optionalPath(baseDirectory, config.cluster.secretFile),
     },
   };
+}
+
+/** An explicit time for cooling applies to every tenant, unless a warm set is asked for too. */
+function complete(config: ServerConfig, explicit: ReadonlySet<string>): ServerConfig {
+  const coolsByTime = explicit.has('tenant.coolAfterMs') && !explicit.has('tenant.warmMax');
+  return { ...config, explicit, tenant: { ...config.tenant, ...(coolsByTime && { warmMax: 0 }) } };
 }
 
 /** With a null path, reads only the environment. Throws OBS_CONFIG_UNREADABLE or OBS_CONFIG_INVALID. */
@@ -162,4 +167,4 @@ function palfProblems(palf: ServerConfig['palf']): string[] {
 }
 
 /** The sample file: every key with its description, range and default. */
-export const sampleConfig = (): string => sampleText('obstandby server', configKeys(), isLevelKey);
+export const sampleConfig = (): string => sampleText('obstandby server', configKeys());

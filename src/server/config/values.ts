@@ -36,8 +36,6 @@ export function normalized(value: unknown, schema: z.core.$ZodType, key = ''): u
   }
   if (inner instanceof z.ZodArray && Array.isArray(value))
     return value.map(item => normalized(item, inner.element, key));
-  // YAML reads an unquoted level of defaults, such as 0.6, as a number.
-  if (inner instanceof z.ZodEnum && typeof value === 'number') return String(value);
   if (typeof value !== 'string' || inner instanceof z.ZodString) return value;
   const text = value.trim().toLowerCase();
   if (inner instanceof z.ZodEnum)

@@ -96,9 +96,9 @@ export function readValue(path: string): string {
   return text.replace(/[\r\n]+$/, '');
 }
 
-function valueOf({ type, byDefault }: ConfigKey, given: string): unknown {
+function valueOf({ type, isNullable }: ConfigKey, given: string): unknown {
   const text = given.trim();
-  if (byDefault === null && text === 'null') return null;
+  if (isNullable && text === 'null') return null;
   // `docker run --env-file` keeps quotes, which would become part of a host name or a path.
   if (/^(["']).*\1$/s.test(text)) throw new Error('remove the quotes around the value');
   if (type !== 'list' && type !== 'map') return text;

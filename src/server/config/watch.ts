@@ -17,8 +17,7 @@ const settleMs = 200;
 
 /**
  * Returns the function that stops watching. `onChange` gets the new values of reloadable keys, and
- * `onUnapplied` the reason why the file is not wholly in force, or null once it is. `effective` gives the
- * values that a restart would run with.
+ * `onUnapplied` the reason why the file is not wholly in force, or null once it is.
  */
 export function watchConfig(
   path: string | null,
@@ -26,13 +25,12 @@ export function watchConfig(
   logger: Logger,
   onChange: (config: ServerConfig) => void = () => {},
   onUnapplied: (why: string | null) => void = () => {},
-  effective: (config: ServerConfig) => ServerConfig = config => config,
 ): () => Promise<void> {
   let current = initial;
   const reload = (): void => {
     let next: ServerConfig;
     try {
-      next = effective(readConfig(path));
+      next = readConfig(path);
     } catch (error) {
       if (!isObError(error)) throw error;
       logger.error({ code: error.code, path }, `the changed configuration was not applied: ${error.message}`);

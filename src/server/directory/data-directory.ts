@@ -9,7 +9,6 @@ import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { z } from 'zod';
 import { must } from '../../base/assert.ts';
-import { type DefaultsLevel, isDefaultsLevel, newestDefaults } from '../../base/defaults-level.ts';
 import { ObError } from '../../base/errors.ts';
 import { type NodeId, nodeId } from '../../base/scalars.ts';
 import { SerialQueue } from '../../base/serial-queue.ts';
@@ -37,8 +36,6 @@ const siteSchema = z.object({
   /** Version 1 lacks this field. */
   nodeId: z.uuid().optional(),
   createdMs: z.number(),
-  /** Releases before 0.6.0 ignore this field. */
-  defaults: z.string().nullable().default(null),
 });
 
 export interface DataDirectory {
@@ -53,9 +50,6 @@ export interface DataDirectory {
   readonly httpToken: string;
   /** Encrypts the credentials that the sys tenant stores. It is the same on every server of a cluster. */
   readonly secretKey: Uint8Array;
-  /** The site's level of defaults. Null if the site was created without one, and never raised. */
-  readonly defaults: DefaultsLevel | null;
-  recordDefaults(level: DefaultsLevel | null): Promise<void>;
   /** Describes any data here besides the server's own identity, or returns null if there never was any. */
   contents(): Promise<string | null>;
   /** Joins a cluster by storing its key and then its file. The call is idempotent. */
@@ -86,7 +80,7 @@ const leftOfFirstStart: ReadonlySet<string> = new Set([
 
 /**
  * Opens (or makes) the data directory. Throws OBS_SERVER_DIRECTORY_UNWRITABLE, OBS_SERVER_DIRECTORY_FOREIGN,
- * OBS_SERVER_DIRECTORY_LOCKED, OBS_SERVER_FORMAT_NEWER, OBS_SERVER_DEFAULTS_NEWER, OBS_CLUSTER_*.
+ * OBS_SERVER_DIRECTORY_LOCKED, OBS_SERVER_FORMAT_NEWER, OBS_CLUSTER_*.
  * `held`: its lock, if the caller has taken it.
  */
 export async function openDataDirectory(
@@ -111,7 +105,7 @@ export async function openDataDirectory(
   attempt(path, () => makePrivate(path));
   const lock = held ?? lockDirectory(path);
   try {
-    let site = await readOrMakeSite(path, siteFile, disk, random, nowMs);
+    const site = await readOrMakeSite(path, siteFile, disk, random, nowMs);
     const clusterFile = join(path, 'cluster.json');
     let cluster = await readClusterFile(disk, clusterFile);
     /** Serializes the writes of each file, so that the newest is written last. */
@@ -148,15 +142,6 @@ export async function openDataDirectory(
       get secretKey() {
         return secretKey;
       },
-      get defaults() {
-        return site.defaults;
-      },
-      recordDefaults: defaults =>
-        writes.run(async () => {
-          if (defaults === site.defaults) return;
-          await writeSite(siteFile, disk, { ...site, defaults });
-          site = { ...site, defaults };
-        }),
       async contents() {
         const [tenant] = await disk.list(join(path, 'tenants'));
         return tenant === undefined ? null : `the files of tenant ${tenant}`;
@@ -200,18 +185,6 @@ export async function openDataDirectory(
   }
 }
 
-/**
- * Records the level unless the directory already belongs to a site. Until then every start records it again,
- * so a start that failed or only waited for a cluster decides nothing.
- */
-export async function recordFirstDefaults(
-  directory: DataDirectory,
-  level: DefaultsLevel | null,
-): Promise<void> {
-  if (directory.cluster === null && (await directory.contents()) === null)
-    await directory.recordDefaults(level);
-}
-
 function attempt<Result>(path: string, change: () => Result): Result {
   try {
     return change();
@@ -239,7 +212,6 @@ interface Site {
   readonly siteId: string;
   readonly nodeId: NodeId;
   readonly createdMs: number;
-  readonly defaults: DefaultsLevel | null;
 }
 
 function writeSite(file: string, disk: Disk, site: Site): Promise<void> {
@@ -256,11 +228,7 @@ async function readOrMakeSite(
 ): Promise<Site> {
   const bytes = await disk.readFile(file);
   const known = bytes === undefined ? undefined : readSite(path, file, bytes);
-  const defaults = known?.defaults ?? null;
-  if (defaults !== null && !isDefaultsLevel(defaults))
-    throw new ObError('OBS_SERVER_DEFAULTS_NEWER', { path, level: defaults, known: newestDefaults });
   const site = {
-    defaults,
     siteId: known?.siteId ?? random.uuid(),
     nodeId: nodeId(known?.nodeId ?? random.uuid()),
     createdMs: known?.createdMs ?? nowMs,

@@ -7,7 +7,7 @@ import { nodeDisk } from '../../platform/disk.ts';
 import { nodeRandom } from '../../platform/random.ts';
 import type { ServerConfig } from '../config/schema.ts';
 import { clusterIdentity } from './cluster-identity.ts';
-import { type DataDirectory, openDataDirectory, recordFirstDefaults } from './data-directory.ts';
+import { type DataDirectory, openDataDirectory } from './data-directory.ts';
 
 export function becomeCluster(
   directory: DataDirectory,
@@ -27,7 +27,6 @@ export async function createCluster(config: ServerConfig): Promise<void> {
   const directory = await openDataDirectory(config.dataDirectory, nodeDisk, nodeRandom, Date.now());
   try {
     const { address } = must(clusterIdentity(config, directory), 'a cluster secret');
-    await recordFirstDefaults(directory, config.defaults);
     if (directory.cluster === null) await becomeCluster(directory, address, config);
   } finally {
     directory.release();

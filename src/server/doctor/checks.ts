@@ -11,7 +11,6 @@ import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import type { TenantInfo } from '../../api/tenant-types.ts';
 import { openObjectStore } from '../../archive/store/open.ts';
-import { storeVariables } from '../../archive/store/variables.ts';
 import { publicLocation, type StoreAccess } from '../../archive/store/location.ts';
 import { addressText, parseAddress } from '../../base/address.ts';
 import { isObError, messageOf } from '../../base/errors.ts';
@@ -256,12 +255,12 @@ async function bindError(host: string, port: number): Promise<string | null> {
 }
 
 /** Never initializes a destination: an empty directory may be the mount point of an archive that is away. */
-async function checkArchive(location: string, { dataDirectory, defaults }: ServerConfig): Promise<Verdict> {
+async function checkArchive(location: string, { dataDirectory }: ServerConfig): Promise<Verdict> {
   const isEmpty = async (storeAccess: StoreAccess): Promise<boolean> => {
     const store = await openObjectStore(location, {
       clock: nodeClock,
       random: nodeRandom,
-      variables: storeVariables(process.env, defaults),
+      variables: process.env,
       dataDirectory,
       timing: { requestMs: checkMs / 4, operationMs: checkMs / 2 },
       access: storeAccess,

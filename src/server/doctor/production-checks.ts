@@ -17,7 +17,6 @@ import { type Check, namesText, ok, skipped, type Verdict, warning } from './gra
 import {
   gradeAutoFailover,
   gradeCertificates,
-  gradeFencing,
   gradeJobs,
   gradeServers,
   gradeSurvival,
@@ -49,7 +48,6 @@ export function productionChecks(
         gradeTls(config, secretFile !== null && readClusterSecret(secretFile).startsWith(tlsSecretPrefix)),
     ],
     ['certificates', () => checkCertificates(readCertificates(config))],
-    ['fencing', () => gradeFencing(config)],
   ];
   if (site === null || tenants === null)
     return [

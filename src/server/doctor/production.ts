@@ -59,14 +59,6 @@ export function gradeSysPassword(isSet: boolean | null | undefined): Verdict {
     : skipped('the server cannot read the sys tenant', 'See why with obstandby cluster status.');
 }
 
-export const gradeFencing = ({ role }: ServerConfig): Verdict =>
-  role.restartFencing === 'strict'
-    ? ok('a restarted primary checks that no standby was promoted')
-    : warning(
-        'a restarted primary may accept writes beside a promoted standby',
-        'Set role.restartFencing to strict.',
-      );
-
 export function gradeServers({ servers }: ClusterInfo): Verdict {
   const down = servers.filter(({ status }) => status === 'INACTIVE').map(({ address }) => address);
   if (down.length > 0) return warning(`down: ${namesText(down)}`, 'See obstandby cluster status.');
@@ -102,7 +94,7 @@ export function gradeAutoFailover(info: AutoFailoverInfo): Verdict {
 const wantedJobs: readonly (readonly [JobKind, string])[] = [
   ['backup', 'Run obstandby jobs schedule backup --default'],
   ['retention', 'Set jobs.retentionMs, or run obstandby jobs schedule retention --every 1d --keep 14d'],
-  ['restore-test', 'Set jobs.restoreTests, or run obstandby jobs schedule restore-test --every 7d'],
+  ['restore-test', 'Run obstandby jobs schedule restore-test --default'],
 ];
 
 /** `jobs` are the failed and overdue ones. */

@@ -11,7 +11,6 @@ import { stringify } from 'yaml';
 import { z } from 'zod';
 import { type SiteAccess, siteAccessSchema } from '../../api/proxy/proxy-access.ts';
 import { isLocalHost, isWildcardHost, parseAddress } from '../../base/address.ts';
-import { type DefaultsLevel, defaultsLevels, newestDefaults } from '../../base/defaults-level.ts';
 import { isObError, ObError } from '../../base/errors.ts';
 import { pinnedUrl } from '../../client/pinned-url.ts';
 import { describeSite } from '../../client/site-description.ts';
@@ -39,15 +38,10 @@ const clusterAccess = z.object({
   archiveKey: z.object({ file: z.string(), key: z.string() }).optional(),
   /** The settings that should be the same on all servers. */
   settings: z.object({
-    /** Absent if the inviting server's configuration lacks them. */
-    defaults: z.string().optional(),
-    fallbackDefaults: z.string().optional(),
     palf: section,
     role: section,
     archive: section,
     jobs: section,
-    /** Releases before 0.5.0 omit it. */
-    log: section.optional(),
     tenant: section,
   }),
 });
@@ -82,17 +76,12 @@ export class InvitedMachine {
   }
 
   /** Throws unless the invitation is open. `retentionMs` is 0 if the inviting site reports no window. */
-  async check(
-    config?: ServerConfig,
-  ): Promise<{ readonly retentionMs: number; readonly defaults: DefaultsLevel | null }> {
+  async check(): Promise<{ readonly retentionMs: number }> {
     const response = z.object({
       retentionMs: z.int().min(0).default(0),
       keyFile: z.string().optional(),
-      // A level of a later release includes the newest one of this release.
-      defaults: z.enum(defaultsLevels).nullable().default(null).catch(newestDefaults),
     });
-    const tls = config && readCertificates(config).peer?.client;
-    const site = await callInviter(this.#invitation, { kind: 'check' }, response, { net: this.#net, tls });
+    const site = await callInviter(this.#invitation, { kind: 'check' }, response, { net: this.#net });
     this.inviterKeyFile = site.keyFile;
     return site;
   }
@@ -116,14 +105,14 @@ export class InvitedMachine {
   }
 
   /** Whether no site has used the data directory yet. */
-  async isUnused({ dataDirectory: path }: ServerConfig): Promise<boolean> {
+  async #isUnused({ dataDirectory: path }: ServerConfig): Promise<boolean> {
     const hasCluster = (await readText(join(path, 'cluster.json'))) !== undefined;
     return !hasCluster && (await nodeDisk.list(join(path, 'tenants'))).length === 0;
   }
 
   /** False if the directory is empty. Throws if it holds a site of its own, or belongs to another cluster. */
   async isMember(config: ServerConfig): Promise<boolean> {
-    if (await this.isUnused(config)) return false;
+    if (await this.#isUnused(config)) return false;
     const { dataDirectory: path, clusterName, cluster } = config;
     const hasCluster = (await readText(join(path, 'cluster.json'))) !== undefined;
     const secretKey = Buffer.from((await readText(join(path, 'secret.key'))) ?? '', 'hex');

@@ -1,5 +1,4 @@
 /** Connects the keeper of the archive promises to the cluster's releases and to the archive. */
-import { hasDefaults } from '../../base/defaults-level.ts';
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
 import { allServersSupport } from '../../cluster/topology.ts';
 import { PromiseKeeper } from '../../ops/site/promise-keeper.ts';
@@ -16,10 +15,7 @@ export function leadPromises(
     ...host,
     table,
     onSharedAgain,
-    isEnabled: () =>
-      node.topology === null
-        ? null
-        : hasDefaults(host.settings.defaults, '0.6') && allServersSupport(node.topology, 'archivePromise'),
+    isEnabled: () => (node.topology === null ? null : allServersSupport(node.topology, 'archivePromise')),
     knownId: location => host.archiveIds.known(location),
     withStore: (location, access, use) => withHostStore(host, { location, access }, use),
     openStore: location => openHostStore(host, location, 'existing'),

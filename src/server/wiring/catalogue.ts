@@ -15,6 +15,7 @@ import { dropHoldMs, refreshCallMs } from '../../ops/catalogue/limits.ts';
 import type { CataloguePorts } from '../../ops/catalogue/ports.ts';
 import { serveFilesOrder, serveLeaderOrder } from '../../ops/catalogue/server-orders.ts';
 import { SiteCatalogue } from '../../ops/catalogue/site-catalogue.ts';
+import { keepsAllByDefault } from '../../ops/catalogue/site-window.ts';
 import { allConfigure } from '../../ops/server-conditions.ts';
 import type { SiteControl } from '../../ops/site/site-control.ts';
 import type { SiteStore } from '../../ops/site/site-store.ts';
@@ -108,10 +109,21 @@ export function serveCatalogue(
   });
 }
 
+/** The site's retention window in this term, or 0 if it keeps everything. */
+export async function retentionMsOf(
+  { host, box, config }: SiteComponentsOptions,
+  engine: TenantEngine,
+): Promise<number> {
+  const session = new SysSession(engine);
+  const keepsAll = await keepsAllByDefault(session, box, host.siteId).finally(() => session.close());
+  return keepsAll && config.explicit?.has('jobs.retentionMs') !== true ? 0 : config.jobs.retentionMs;
+}
+
 export function leadCatalogue(
   { host, box, node, calls, operations, tokens, config, settings, setSchedule }: SiteComponentsOptions,
   { engine, store: tables }: { readonly engine: TenantEngine; readonly store: SysTables },
   site: SiteStore,
+  retentionMs: number,
   askSite: CataloguePorts['askSite'],
 ): SiteCatalogue {
   const session = new SysSession(engine);
@@ -124,6 +136,7 @@ export function leadCatalogue(
       proxyTokens: () => site.state.proxies,
       site: () => site.state,
       config: () => settings.shared,
+      retentionMs,
       allConfigure: async (key, value) =>
         node.topology !== null &&
         allConfigure(
@@ -142,8 +155,7 @@ export function leadCatalogue(
     storeFailures: () => tables.failedStores.all,
     setSchedule,
     configuredArchive: config.archive.location,
-    retentionMs: () => config.jobs.retentionMs,
-    inheritsSettings: () => config.role.inheritSettings,
+    retentionMs,
     sysEnd: () => engine.state().appliedLsn,
     askSite,
     // The catalogue also writes to this store. It opens it for 'read' because it needs no conditional writes,

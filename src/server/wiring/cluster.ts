@@ -4,11 +4,9 @@
  */
 import { z } from 'zod';
 import { wakeStages } from '../../api/operation-row.ts';
-import type { ServerOperations } from '../../api/operations.ts';
 import type { LimitWarning } from '../../api/status/limit-warnings.ts';
 import type { AutoFailoverOperations } from '../../api/site/auto-failover-types.ts';
 import { must } from '../../base/assert.ts';
-import { hasDefaults } from '../../base/defaults-level.ts';
 import { ObError } from '../../base/errors.ts';
 import type { NodeId, TenantId } from '../../base/scalars.ts';
 import { ClusterNode, type ClusterNodeOptions } from '../../cluster/cluster-node.ts';
@@ -55,7 +53,6 @@ export interface ClusterComponentsOptions extends ClusterNodeOptions {
   readonly configuration: ServerConditionsOptions['configuration'];
   readonly site: () => SiteControl;
   readonly findings: RootHandlersOptions['findings'];
-  readonly raiseDefaults: ServerOperations['raiseDefaults'];
   readonly autoFailover: () => AutoFailoverOperations;
   readonly groups: () => GroupControl;
   readonly probes: WitnessProbes;
@@ -108,7 +105,6 @@ export class ClusterComponents implements Service {
     this.#conditions = new ServerConditions({ ...options, servers: () => this.node.topology?.servers ?? [] });
     this.operations = new Router({
       conditions: this.#conditions,
-      raiseDefaults: options.raiseDefaults,
       limits: () => this.limits?.() ?? [],
       node: this.node,
       self,
@@ -141,6 +137,7 @@ export class ClusterComponents implements Service {
     this.jobs = new JobService({
       ...options,
       settings: options.jobs,
+      retentionMs: () => options.site().catalogue.windows.siteMs,
       keepMs: (tenant, ownMs) => options.site().catalogue.windows.keepMs(tenant, ownMs),
       address: () => options.description().address,
       leaders: this.node.leaders,
@@ -194,8 +191,6 @@ export class ClusterComponents implements Service {
         if (joinKey === null) throw new ObError('OBS_CLUSTER_OF_ONE');
         return sealedJoinKey(joinKey.secret, clusterId, joinKey.key, random);
       },
-      siteDefaults: () => this.#options.configuration.levels?.site ?? null,
-      spreadsFirstLeaders: () => hasDefaults(this.#options.configuration.levels?.inEffect, '0.7'),
       seal: value => this.#seal(value),
       blockBytes: this.#options.blockBytes,
       reached: this.#options.reached,

@@ -12,7 +12,6 @@ export const siteOps = {
   proxy: 'admit-proxy',
   failover: 'auto-failover',
   cold: 'cold-tenants',
-  releases: 'list-releases',
   /** The request keeps this name on its way to the root service. */
   catalogue: 'catalogue.exchange',
 } as const;

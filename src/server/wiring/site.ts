@@ -13,7 +13,6 @@ import type { TenantInfo } from '../../api/tenant-types.ts';
 import { keyPartText, tenantsPrefix } from '../../archive/layout.ts';
 import { listAll } from '../../archive/store/listing.ts';
 import { addressText, netAddress, splitAddresses } from '../../base/address.ts';
-import { hasDefaults } from '../../base/defaults-level.ts';
 import { isSurvivable, ObError } from '../../base/errors.ts';
 import { rootCallMs, storePreflightMs, storePreflightRequestMs } from '../../base/limits.ts';
 import { type NodeId, roleEpoch, sysTenantId } from '../../base/scalars.ts';
@@ -35,7 +34,6 @@ import { demandPoll, PromotionDemand } from '../../ops/role-change/promotion-dem
 import { PromotionQueue } from '../../ops/role-change/promotion-queue.ts';
 import type { RemoteTenant } from '../../ops/site/reconcile-core.ts';
 import { SiteControl, type SitePorts } from '../../ops/site/site-control.ts';
-import { SiteDefaults } from '../../ops/site/site-defaults.ts';
 import { SiteStore } from '../../ops/site/site-store.ts';
 import { Periodic } from '../../platform/periodic.ts';
 import { onTick } from '../../platform/tick.ts';
@@ -60,7 +58,7 @@ import { sealForFleet } from '../security/fleet-keys.ts';
 import { callInviter, redeemOp } from '../joining/invitation-call.ts';
 import { readSharedKey, storeSecret } from '../joining/private-file.ts';
 import { leadPromises } from './archive-promises.ts';
-import { leadCatalogue, serveCatalogue } from './catalogue.ts';
+import { leadCatalogue, retentionMsOf, serveCatalogue } from './catalogue.ts';
 import { EncryptedCalls, type Send, toLeader, toServer } from './encrypted-calls.ts';
 import { KeyExchange } from './key-exchange.ts';
 import { pairedSiteClient, siteOps } from './paired-site.ts';
@@ -106,7 +104,6 @@ export class SiteComponents implements Service {
   /** The TLS keys that invitations pin. */
   readonly keys: KeyExchange;
   readonly demand: PromotionDemand;
-  readonly defaults: SiteDefaults;
   /** The composition root sets these before the peer port opens. */
   certificates: Pick<Certificates, 'sql' | 'http'> = { sql: null, http: null };
   readonly #options: SiteComponentsOptions;
@@ -122,12 +119,6 @@ export class SiteComponents implements Service {
     this.#moves = new Periodic(onTick(host.clock), movesMs, () => this.#publishMoves());
     this.keys = new KeyExchange({ ...options, stored: () => this.control().keyState });
     this.demand = new PromotionDemand(host.clock);
-    this.defaults = new SiteDefaults({
-      ...options,
-      pairings: () => this.control().pairings,
-      requestReleases: route =>
-        this.client().ask(route, { op: siteOps.releases, body: {}, timeoutMs: siteCallMs }),
-    });
     this.#encrypted = new EncryptedCalls(box);
   }
 
@@ -183,6 +174,7 @@ export class SiteComponents implements Service {
     const { engine, store: tables, replicasOpened, isRecovering } = term;
     // This service and the later ones act on what the replicas report, and would take unopened ones for lost.
     await replicasOpened();
+    const retentionMs = await retentionMsOf(this.#options, engine);
     const { host, box, operations } = this.#options;
     const store = new SiteStore(
       new SysSession(engine),
@@ -197,7 +189,7 @@ export class SiteComponents implements Service {
     const client = pairedSiteClient(host, route =>
       store.state.pairings.some(({ from, secret }) => from === route.from && secret === route.secret),
     );
-    const catalogue = leadCatalogue(this.#options, term, store, (from, secret, body) =>
+    const catalogue = leadCatalogue(this.#options, term, store, retentionMs, (from, secret, body) =>
       client.ask({ from, secret }, { op: siteOps.catalogue, body, timeoutMs: siteCallMs }),
     );
     const promises = leadPromises(this.#options, tables.cold.promises, () => catalogue.archives.auditSoon());
@@ -405,7 +397,6 @@ export class SiteComponents implements Service {
       control: (op, request, peer) => {
         const { user, site } = peer;
         if (op === siteOps.list) return this.#toRoot(listingCallMs)('site.listing', { user, site, request });
-        if (op === siteOps.releases && isSiteUser(user)) return this.defaults.releases();
         if (op === siteOps.cold) return this.#options.serveCold(request, peer);
         if (op === siteOps.catalogue) return this.#toRoot()(op, { user, request });
         if (op === siteOps.failover && isSiteUser(user))
@@ -443,13 +434,11 @@ export class SiteComponents implements Service {
       if (this.#control !== null) this.keys.use(this.#control.keyState);
       return this.keys.pin;
     };
-    const { sharedKeyFile, pruneManifests } = config.archive;
+    const { sharedKeyFile } = config.archive;
     return {
       name: host.clusterName,
       advertise: () => host.advertise(),
       retentionMs: config.jobs.retentionMs,
-      defaults: config.defaults,
-      prunesManifests: pruneManifests !== 'inherit',
       ...(sharedKeyFile !== null && {
         sharedKey: { file: sharedKeyFile, read: () => readSharedKey(sharedKeyFile) },
       }),
@@ -510,7 +499,6 @@ export class SiteComponents implements Service {
       },
       publishMoves: () => this.#publishMoves(),
       reports: {
-        isEnabled: () => hasDefaults(host.settings.defaults, '0.7'),
         // A report needs no conditional write, so the probes of an archiver are skipped.
         openArchive: location => openHostStore(host, location, 'read', timing),
         publishNames: names => this.tellServers(send => send('site.names', { names })),

@@ -86,7 +86,7 @@ export function createHost(
     store,
     pressure,
     archiveIds: new ArchiveIds({ ...options.host, store }),
-    failedStores: new FailedStores({ ...options.host, store, settings }),
+    failedStores: new FailedStores({ ...options.host, store }),
   };
 }
 

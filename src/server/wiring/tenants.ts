@@ -113,7 +113,7 @@ export class TenantComponents {
     const { config, directory, cluster } = options;
     const { nodeId: self, siteId } = directory;
     this.#options = options;
-    this.settings = new ServerSettings(config, directory);
+    this.settings = new ServerSettings(config);
     const sysPassword = firstSysPassword(config);
     this.box = new SecretBox(directory.secretKey, nodeRandom);
     this.proxyKey = proxyKeyOf(cluster?.identity.secret ?? directory.httpToken);
@@ -338,7 +338,6 @@ export class TenantComponents {
       configuration: this.settings,
       site: () => this.site.control(),
       findings: () => this.#services.findings(),
-      raiseDefaults: planOnly => this.site.defaults.raise(planOnly),
       autoFailover: () => this.failover.control(),
       groups: () => this.groups.control(),
       probes: new WitnessProbes(this.host),

@@ -24,8 +24,6 @@ type Script = (world: IdentitySites) => Promise<void>;
 const noticeMs = 6_000;
 
 class IdentitySites extends ColdSites {
-  /** The sites verify the archive for their promise, and so learn its id in a second way. */
-  readonly hasPromise: boolean;
   readonly #script: Script;
   readonly #fault: Fault;
   readonly #isBucket: boolean;
@@ -34,8 +32,6 @@ class IdentitySites extends ColdSites {
   constructor(seed: number, script: Script, fault: Fault, isBucket: boolean, trace?: (line: string) => void) {
     super([1, 1], new SimRandom(seed), trace);
     [this.#script, this.#fault, this.#isBucket] = [script, fault, isBucket];
-    this.hasPromise = seed <= promisedSeeds;
-    if (!this.hasPromise) this.atLevel(null);
   }
 
   protected override async play(): Promise<Record<string, number>> {
@@ -45,7 +41,6 @@ class IdentitySites extends ColdSites {
     if (this.#fault === 'foreign') await this.foundForeignArchive();
     await this.#script(this);
     this.count(`${this.#fault} ${this.#isBucket ? 'bucket' : 'directory'}`);
-    if (!this.hasPromise) this.count('sites without a promise');
     return {};
   }
 
@@ -160,7 +155,7 @@ const underThePrimary: Script = async world => {
 /** The standby's site has never written to the archive, and knows its id only from the pairing. */
 const atTheStandby: Script = async world => {
   const { a, b, scheduler } = world;
-  if (world.hasPromise) await world.mustNotExpectFailover();
+  await world.mustNotExpectFailover();
   for (const server of [...a.servers, ...b.servers]) server.kill();
   await world.exchange(b);
   await scheduler.sleep(15_000);
@@ -197,9 +192,7 @@ const replaced: Script = async world => {
 const scripts = [underThePrimary, atTheStandby, replaced];
 
 /** The seeds from 1 to this run each script with each store and each fault. */
-const promisedSeeds = 4 * scripts.length;
-/** Later seeds repeat them for sites without a level of defaults. */
-export const archiveIdSeeds = promisedSeeds + 2;
+export const archiveIdSeeds = 4 * scripts.length;
 
 export function runArchiveIds(
   seed: number,

@@ -4,7 +4,8 @@ import { DormantReplicas } from '../../../src/replica/lifecycle/dormant-replicas
 import { ColdTable } from '../../../src/sys/cold-table.ts';
 import { SysTables } from '../../../src/sys/sys-tables.ts';
 import type { Mutant } from '../mutation.ts';
-import { type Patch, wrap } from '../patch.ts';
+import { type Patch, together, wrap } from '../patch.ts';
+import { noPromise } from './no-promise.ts';
 
 const mutant = (mistake: string, caughtBy: RegExp, patch: Patch, seed = 1): Mutant => ({
   mistake,
@@ -54,19 +55,19 @@ export const coldMutants: readonly Mutant[] = [
     ),
   ),
   // Where two of three decide, the archive answers the needless restart check.
-  {
-    level: '0.5',
-    ...mutant(
-      'every leader of the sys tenant begins a new uptime period',
-      /^Z7/,
+  mutant(
+    'every leader of the sys tenant begins a new uptime period',
+    /^Z7/,
+    together(
+      noPromise,
       wrap(
         ColdTable.prototype,
         it => it.load,
         real => real(false),
       ),
-      4,
     ),
-  },
+    4,
+  ),
   mutant(
     'a restarted site continues its uptime period',
     /^W1/,

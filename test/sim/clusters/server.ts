@@ -6,7 +6,6 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import manifest from '../../../package.json' with { type: 'json' };
 import { must } from '../../../src/base/assert.ts';
-import { type DefaultsLevel, newestDefaults } from '../../../src/base/defaults-level.ts';
 import { isObError } from '../../../src/base/errors.ts';
 import type { ConfigServer } from '../../../src/ops/config-server/config-server.ts';
 import { nodeDisk } from '../../../src/platform/disk.ts';
@@ -21,7 +20,6 @@ import { createConfigServer, withRegistration } from '../../../src/server/wiring
 import { nodesOf, TenantComponents } from '../../../src/server/wiring/tenants.ts';
 import { configSchema, type ServerConfig } from '../../../src/server/config/schema.ts';
 import { openDataDirectory } from '../../../src/server/directory/data-directory.ts';
-import { levelKeys, withConfiguredLevel } from '../../../src/server/config/level-settings.ts';
 import { tenantSettings } from '../../../src/server/config/live-settings.ts';
 import { peerDirectory, sqlDirectory } from '../../../src/server/tenant-access.ts';
 import type { TenantDirectory } from '../../../src/sql/directory.ts';
@@ -153,15 +151,9 @@ export class Server {
       cluster: { host, secretFile },
       log: { blockBytes: 262_144 },
     });
-    this.useLevel(newestDefaults);
     this.peerAddress = `${host}:${this.config.peer.port}`;
     this.clusterAddress = `${host}:${this.config.cluster.port}`;
     mkdirSync(this.config.dataDirectory);
-  }
-
-  /** Call before the first start. It resets every key that a level decides. */
-  useLevel(defaults: DefaultsLevel | null): void {
-    Object.assign(this.config, withConfiguredLevel({ ...this.config, defaults }, new Set()));
   }
 
   /** As an explicit `tenant.coolAfterMs` in a file, which also turns the warm set off. */
@@ -244,13 +236,6 @@ export class Server {
     const lockedAt = clock.now();
     process.closeAtExit({ close: () => directory.release() });
     this.site.id = directory.siteId;
-    // Scripts may have changed the level's keys, so all count as explicit. The site has that level too.
-    if (config.defaults !== null) {
-      // An explicit time would turn the warm set off.
-      const explicit = levelKeys.filter(key => key !== 'tenant.coolAfterMs' || config.tenant.warmMax === 0);
-      Object.assign(config, { written: { defaults: config.defaults, levelKeys: explicit } });
-      await directory.recordDefaults(config.defaults);
-    }
     const platform = { net, clock, random, logger, onFatal };
     const identity = clusterIdentity(config, directory);
     const cluster = identity && {

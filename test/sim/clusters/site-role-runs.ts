@@ -9,10 +9,12 @@ import type { TenantInfo } from '../../../src/api/tenant-types.ts';
 import { watermarkRoundMs } from '../../../src/archive/limits.ts';
 import { type TenantPaths, tenantPaths } from '../../../src/replica/storage/tenant-paths.ts';
 import { SimRandom } from '../../support/sim/random.ts';
+import { applyPatches } from '../patch.ts';
 import { type Cost, totals } from './costs.ts';
 import { damagedPrimaries, damagedStandbys } from './damage-runs.ts';
 import { Violation } from './history.ts';
 import { repeatedSignUps, signUpsDuringSwitchover } from './name-runs.ts';
+import { noPromise } from './no-promise.ts';
 import { coldWithoutArchive, coldWithoutSite } from './outage-runs.ts';
 import { paceScratchWork } from './scratch-pace.ts';
 import { absentStandby } from './recycling-runs.ts';
@@ -489,7 +491,7 @@ const ownAddress: Script = async world => {
 const lateSignUps: Script = async world => void (await signUpsDuringSwitchover(world));
 
 /**
- * These run at the level 0.5. Where two of three decide, the standby's word opens the tenant, which is the
+ * These run without a promise. Where two of three decide, the standby's word opens the tenant, which is the
  * second case of two primaries in the guarantees.
  */
 const archiveOutages = [archiveOutage(false), archiveOutage(true)];
@@ -548,7 +550,7 @@ export function runSiteRoles(
     trace,
   };
   const sites = new SiteRoles(options, world => script(world, random));
-  if (archiveOutages.includes(script)) sites.atLevel('0.5');
+  const undo = applyPatches(archiveOutages.includes(script) ? [noPromise] : []);
   if (script === interruptedOrder && !hasArchive) sites.count('interrupted orders without an archive');
-  return sites.reversed(isReversed).run().finally(paceScratchWork(sites));
+  return sites.reversed(isReversed).run().finally(paceScratchWork(sites)).finally(undo);
 }

@@ -7,7 +7,6 @@ import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { DefaultsLevel } from '../../../src/base/defaults-level.ts';
 import type { SimRandom } from '../../support/sim/random.ts';
 import { reversedSituation } from '../direction.ts';
 import { Violation } from './history.ts';
@@ -62,16 +61,6 @@ export abstract class SimSites {
     };
     this.sites = [new Site('a', a, surroundings), new Site('b', b, surroundings)];
     this.#surroundings = surroundings;
-  }
-
-  /** Call before `run`. An explicit time for cooling stays, as it would in a configuration file. */
-  atLevel(level: DefaultsLevel | null): this {
-    for (const server of this.servers) {
-      const { coolAfterMs, warmMax } = server.config.tenant;
-      server.useLevel(level);
-      if (warmMax === 0) server.coolAfter(coolAfterMs);
-    }
-    return this;
   }
 
   /** Call before `run`. */

@@ -59,15 +59,13 @@ export abstract class DataSites extends ColdSites {
         dataDirectory: config.dataDirectory,
         sysPasswordFile: 'unused',
         archive: location,
-        isFirstSite: site === this.primary,
         keep: '14d',
         libsql: false,
         host,
         ports: portsFrom('2881'),
       });
-      const { defaults, archive, jobs, log, role, tenant } = parseConfig(text, this.directory);
+      const { archive, jobs, log, role, tenant } = parseConfig(text, this.directory);
       Object.assign(config, {
-        defaults,
         archive,
         jobs,
         log,

@@ -238,21 +238,6 @@ test('tokens move with the whole site, and a revocation reaches both', () =>
     expect(await tokensAt(b)).toEqual(['kept']);
   }));
 
-test('without a level of defaults, each site keeps its own tokens and schedules', () =>
-  new SiteRoles({ tenants: 2 }, async world => {
-    const { a, b, scheduler } = world;
-    await succeed(a, 'token create admin');
-    for (const job of ['backup t0', 'verify']) await succeed(a, `jobs schedule ${job} --every 3h`);
-    await scheduler.sleep(4_000);
-    await succeed(b, 'switchover --all');
-    await scheduler.sleep(4_000);
-    const { jobs } = await world.call<JobList>(b, 'jobs', { tenant: 't0' });
-    expect(jobs.map(({ schedule }) => schedule.when)).not.toContain('3h');
-    expect(await world.call(b, 'token-list')).toEqual([]);
-  })
-    .atLevel(null)
-    .run());
-
 test('after an automatic failover, status leads to a tenant that only the archive has', () =>
   play(async world => {
     const { a, b, scheduler, network } = world;

@@ -6,7 +6,6 @@ import { expect, onTestFinished, test } from 'vitest';
 import type { ClusterInfo } from '../../../src/api/cluster/cluster-types.ts';
 import { attention } from '../../../src/api/status/tenant-attention.ts';
 import { must } from '../../../src/base/assert.ts';
-import { newestDefaults } from '../../../src/base/defaults-level.ts';
 import { unlessFailed } from '../../../src/base/errors.ts';
 import { ServerWatch } from '../../../src/cluster/root/server-watch.ts';
 import { replicasBehind } from '../../../src/ops/caught-up.ts';
@@ -28,7 +27,6 @@ async function withCold(
   size: number,
   tenants: number,
   script: (sites: ColdSites) => Promise<void>,
-  level = newestDefaults,
 ): Promise<void> {
   class Scripted extends ColdSites {
     protected override async play(): Promise<Record<string, number>> {
@@ -41,9 +39,7 @@ async function withCold(
     [size, 1],
     new SimRandom(1),
     process.env['OBSTANDBY_SIM_TRACE'] ? console.log : undefined,
-  )
-    .atLevel(level)
-    .run();
+  ).run();
 }
 
 const first = (site: Site) => must(servingAt(site)[0], 'a server');
@@ -177,34 +173,29 @@ test(
     }),
 );
 
-test.for(['0.5', newestDefaults])(
-  'W1: a primary that keeps a probe waiting runs the whole restart check when it wakes, at the level %s',
+test(
+  'W1: a primary that keeps a probe waiting runs the whole restart check when it wakes',
   { tags: 'shard1' },
-  level =>
-    withCold(
-      1,
-      1,
-      async sites => {
-        const { a, b, scheduler } = sites;
-        const slow = wrap(
-          UserTenant,
-          it => it.open,
-          async (real, host, ...rest) => {
-            if (host.siteId === a.id) await scheduler.sleep(20_000);
-            return real(host, ...rest);
-          },
-        );
-        onTestFinished(applyPatches([slow]));
-        const failover = unlessFailed(sites.call(b, 'failover', { name: 't0' }));
-        await scheduler.sleep(14_000);
-        sites.network.partition(a.hosts, b.hosts);
-        // From the level 0.6 on, the archive may answer the check, because a failover must claim it.
-        const isOpen = (await sites.write(a, 't0', 20_000)) !== null;
-        await failover;
-        expect(isOpen).toBe(level !== '0.5' && (await sites.write(b, 't0')) === null);
-      },
-      level,
-    ),
+  () =>
+    withCold(1, 1, async sites => {
+      const { a, b, scheduler } = sites;
+      const slow = wrap(
+        UserTenant,
+        it => it.open,
+        async (real, host, ...rest) => {
+          if (host.siteId === a.id) await scheduler.sleep(20_000);
+          return real(host, ...rest);
+        },
+      );
+      onTestFinished(applyPatches([slow]));
+      const failover = unlessFailed(sites.call(b, 'failover', { name: 't0' }));
+      await scheduler.sleep(14_000);
+      sites.network.partition(a.hosts, b.hosts);
+      // The archive may answer the check, because a failover must claim it.
+      const isOpen = (await sites.write(a, 't0', 20_000)) !== null;
+      await failover;
+      expect(isOpen).toBe((await sites.write(b, 't0')) === null);
+    }),
 );
 
 test(

@@ -8,14 +8,12 @@ import { SiteRoles } from '../clusters/site-roles.ts';
 
 const code = 'OBS_ARCHIVE_NO_CONDITIONAL_WRITES';
 
-function play(script, { servers = 1, level = '0.7' } = {}) {
+function play(script, { servers = 1 } = {}) {
   const options = { tenants: 1, sizes: [servers, 1], hasArchive: false, isLone: true };
   return new SiteRoles(options, async world => {
     await world.scheduler.io(world.archive.useBucket());
     await script(world, world.archive.location);
-  })
-    .atLevel(level)
-    .run();
+  }).run();
 }
 
 /** The store loses the race for the Nth key that is tested from now on, and no other. */
@@ -52,34 +50,27 @@ test('a set-up finds a rare lost race, and every server refuses the store until 
     { servers: 3 },
   ));
 
-test.for(['0.6', '0.7'])('a failure of a store in use is reported after a restart, at the level %s', level =>
-  play(
-    async (world, location) => {
-      const { a, scheduler } = world;
-      await succeed(a, `archive default ${location}`);
-      await world.eventually('t0 is archived', () => isArchived(world, 't0'));
-      await scheduler.sleep(probeKeptMs);
-      loseRace(world, 1);
-      await succeed(a, 'tenant create new');
-      await world.eventually('status names it', () => isReported(world));
-      world.kill(a);
-      await world.start(a);
-      await scheduler.sleep(90_000);
-      await world.mustWrite(a, 't0');
-      const { exitCode, output } = await run(a, 'status');
-      expect(output).toContain(`archive accept ${location} --yes`);
-      expect(exitCode).toBe(4);
-      expect([await isArchived(world, 't0'), await isArchived(world, 'new')]).toEqual(
-        Array(2).fill(level === '0.6'),
-      );
-      await succeed(a, `archive accept ${location} --yes`);
-      expect(await isReported(world)).toBe(false);
-      for (const name of ['t0', 'new'])
-        await world.eventually('it is archived', () => isArchived(world, name));
-    },
-    { level },
-  ),
-);
+test('a failure of a store in use is reported after a restart', () =>
+  play(async (world, location) => {
+    const { a, scheduler } = world;
+    await succeed(a, `archive default ${location}`);
+    await world.eventually('t0 is archived', () => isArchived(world, 't0'));
+    await scheduler.sleep(probeKeptMs);
+    loseRace(world, 1);
+    await succeed(a, 'tenant create new');
+    await world.eventually('status names it', () => isReported(world));
+    world.kill(a);
+    await world.start(a);
+    await scheduler.sleep(90_000);
+    await world.mustWrite(a, 't0');
+    const { exitCode, output } = await run(a, 'status');
+    expect(output).toContain(`archive accept ${location} --yes`);
+    expect(exitCode).toBe(4);
+    expect([await isArchived(world, 't0'), await isArchived(world, 'new')]).toEqual([false, false]);
+    await succeed(a, `archive accept ${location} --yes`);
+    expect(await isReported(world)).toBe(false);
+    for (const name of ['t0', 'new']) await world.eventually('it is archived', () => isArchived(world, name));
+  }));
 
 test.for(['silent', 'read-only', 'full', 'denied'])('a store that is %s has failed no test', state =>
   play(async (world, location) => {

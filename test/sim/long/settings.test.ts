@@ -15,7 +15,6 @@ const dayMs = 86_400_000;
 function configure(site: Site, days: number): void {
   for (const { config } of site.servers) {
     Object.assign(config.jobs, { retentionMs: days * dayMs });
-    Object.assign(config.role, { inheritSettings: true });
   }
 }
 

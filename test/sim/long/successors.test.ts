@@ -130,41 +130,33 @@ test('N14 catches the mutant that holds first elections by name', { tags: 'shard
   await expect(withTenants(checkSpread).finally(undo)).rejects.toThrow('N14');
 });
 
-test.for(['0.6', '0.7'] as const)(
-  'N14: at the level %s, a cold tenant wakes at the server that was announced',
-  { tags: 'shard4' },
-  async level => {
-    const fleet = new SimFleet();
-    const { servers } = fleet.cluster;
-    const cold = names.slice(0, 24);
-    for (const server of servers) {
-      server.useLevel(level);
-      server.coolAfter(3_000);
-    }
-    await fleet.run(async () => {
-      await forEach(cold, 4, async name => void (await fleet.create(name, 'RANDOM')));
-      const { node } = fleet.serving[0].parts.control;
-      const idOf = (name: string) => must(node.tenantNamed(name), 'a tenant').tenantId;
-      await fleet.until(() =>
-        fleet.serving.every(({ parts }) =>
-          cold.every(name => parts.cold.local.standing(idOf(name)) !== null),
-        ),
-      );
-      const topology = must(node.topology, 'a topology');
-      const announced = fleet.serving.map(({ parts }) =>
-        cold.filter(name => speakerOf(topology, idOf(name)) === parts.host.self),
-      );
-      if (level === '0.7') checkShares('after a wake', announced);
-      else expect(announced).toContainEqual(cold);
-      for (const [index, server] of servers.entries())
-        for (const name of announced[index]) {
-          server.serving?.parts.registry.want(name, 'client');
-          await fleet.until(() => servers.some(each => ledBy(each, [name]).length > 0));
-          expect(ledBy(server, [name])).toEqual([name]);
-        }
-    });
-  },
-);
+test('N14: a cold tenant wakes at the server that was announced', { tags: 'shard4' }, async () => {
+  const fleet = new SimFleet();
+  const { servers } = fleet.cluster;
+  const cold = names.slice(0, 24);
+  for (const server of servers) {
+    server.coolAfter(3_000);
+  }
+  await fleet.run(async () => {
+    await forEach(cold, 4, async name => void (await fleet.create(name, 'RANDOM')));
+    const { node } = fleet.serving[0].parts.control;
+    const idOf = (name: string) => must(node.tenantNamed(name), 'a tenant').tenantId;
+    await fleet.until(() =>
+      fleet.serving.every(({ parts }) => cold.every(name => parts.cold.local.standing(idOf(name)) !== null)),
+    );
+    const topology = must(node.topology, 'a topology');
+    const announced = fleet.serving.map(({ parts }) =>
+      cold.filter(name => speakerOf(topology, idOf(name)) === parts.host.self),
+    );
+    checkShares('after a wake', announced);
+    for (const [index, server] of servers.entries())
+      for (const name of announced[index]) {
+        server.serving?.parts.registry.want(name, 'client');
+        await fleet.until(() => servers.some(each => ledBy(each, [name]).length > 0));
+        expect(ledBy(server, [name])).toEqual([name]);
+      }
+  });
+});
 
 /** Returns the time until the tenants of the server that leads `sys` have new leaders. */
 async function loseRoot(fleet: SimFleet, fault: 'kill' | 'cut'): Promise<number> {

@@ -40,22 +40,6 @@ async function switchOver(from, to): Promise<void> {
 const pairingsAt = async (world: SiteRoles, site) =>
   (await world.call<SiteInfo>(site, 'site-status')).pairings;
 
-test('at level 0.6, one standby follow repairs every sealed tenant, for good', { tags: 'shard2' }, () =>
-  apart(async (world, { names }) => {
-    const { a, b, archive } = world;
-    await switchOver(a, b);
-    await world.scheduler.sleep(15_000);
-    const line = `standby follow --archive ${archive.location}`;
-    expect((await show(world, a, 't0')).nextStep).toContain(line);
-    await succeed(a, line);
-    for (const name of names) await untilFollowed(world, b, a, name);
-    await switchOver(b, a);
-    for (const name of names) await untilFollowed(world, a, b, name);
-  })
-    .atLevel('0.6')
-    .run(),
-);
-
 test('a failover after a switchover and back does not look for its former source', { tags: 'shard2' }, () =>
   apart(async (world, { names }) => {
     const { a, b } = world;

@@ -211,14 +211,13 @@ export class Story extends ColdSites {
         dataDirectory: config.dataDirectory,
         sysPasswordFile: 'unused',
         archive: location,
-        isFirstSite: location !== null,
         keep: '14d',
         libsql: false,
         host,
         ports: portsFrom('2881'),
       });
-      const { defaults, archive, jobs, log, role, tenant } = parseConfig(text, this.directory);
-      Object.assign(config, { clusterName, defaults, archive, jobs, log, role, tenant });
+      const { archive, jobs, log, role, tenant } = parseConfig(text, this.directory);
+      Object.assign(config, { clusterName, archive, jobs, log, role, tenant });
     }
   }
 

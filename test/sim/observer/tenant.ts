@@ -103,7 +103,7 @@ export class Tenant {
       if (isLeaseNeeded) server.lease.require();
       const model = this.roles.site(name);
       Object.assign(model.settings, {
-        restartFencing: sim.chance(this.#world.uncheckedStarts) ? 'off' : 'strict',
+        wasJustServed: sim.chance(this.#world.uncheckedStarts),
       });
       this.leaders.set(name, new Leader(this.#world, this, model, server));
       sim.trace?.(`${server.process.machine.name} leads ${this.name}`);

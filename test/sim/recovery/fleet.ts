@@ -71,9 +71,13 @@ export class Fleet extends ColdSites {
       busy: numbered('busy', busy),
     };
     for (const server of this.servers) {
-      server.useLevel(server.config.defaults);
       const warmMax = busy + owing + warm;
-      Object.assign(server.config.tenant, { warmMax, closeAfterMs: 5_000, coolOthersAfterMs: 15_000 });
+      Object.assign(server.config.tenant, {
+        coolAfterMs: 36 * 3_600_000,
+        warmMax,
+        closeAfterMs: 5_000,
+        coolOthersAfterMs: 15_000,
+      });
       server.newProcessor = () =>
         must(this.#threads.set(server, new Threads(this.machine)).get(server), 'it');
       server.hostOf = process => ({

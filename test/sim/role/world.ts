@@ -137,7 +137,7 @@ export class World {
           catchUpMs: 10,
           fenceRetryMs: 5_000,
           recoverMs: options.recovers === true ? 5_000 : 0,
-          restartFencing: 'strict',
+          wasJustServed: false,
         },
         mode: index === 0 ? 'APPEND' : 'RAW_WRITE',
         restoreSource: index === 0 ? null : options.transport === 'archive' ? 'archive' : 'A:2882',
@@ -554,13 +554,16 @@ export class World {
         this.chain.claim(effect.parameters[1], effect.parameters[2]);
         return undefined;
       case 'archives.promisedBy':
+        return [];
       case 'archives.hasLatestStamps':
       case 'archives.hasFailoverNotice':
       case 'archives.mustAcceptClaim':
         throw new Error(`${effect.kind}: these sites make no archive promise`);
       case 'archives.reportLoss':
+        return undefined;
       case 'local.setArchiveSource':
-        throw new Error(`${effect.kind}: only the whole-site simulators turn talksThroughArchive on`);
+        site.restoreSource = 'archive';
+        return undefined;
 
       case 'life.begin':
         return this.channels.begin();

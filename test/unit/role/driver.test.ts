@@ -102,6 +102,7 @@ class SlowSite {
     },
     archives: {
       list: () => Promise.resolve([]),
+      promisedBy: () => Promise.resolve([]),
       inspect: () => Promise.reject(new ObError('OBS_BUG', { what: 'no archive' })),
       copyLog: () => Promise.reject(new ObError('OBS_BUG', { what: 'no archive' })),
       claim: () => Promise.reject(new ObError('OBS_BUG', { what: 'no archive' })),
@@ -116,7 +117,7 @@ class SlowSite {
     });
     const driver = await RoleDriver.start({
       ports: this.ports,
-      settings: { address: 'A:1', drainMs: 1, catchUpMs: 1, fenceRetryMs: 1, restartFencing: 'strict' },
+      settings: { address: 'A:1', drainMs: 1, catchUpMs: 1, fenceRetryMs: 1, wasJustServed: false },
       clock: { wall: () => wallMicros(2) },
       onChange: view => {
         if (until(view.row)) settle();
@@ -169,7 +170,7 @@ test('an opening that was under way when a newer epoch came is refused again the
   });
   const restarted = await RoleDriver.start({
     ports: site.ports,
-    settings: { address: 'A:1', drainMs: 1, catchUpMs: 1, fenceRetryMs: 1, restartFencing: 'strict' },
+    settings: { address: 'A:1', drainMs: 1, catchUpMs: 1, fenceRetryMs: 1, wasJustServed: false },
     clock: { wall: () => wallMicros(2) },
     onChange: view => {
       if (view.row.fenced !== null) fenced();

@@ -214,13 +214,14 @@ test('an opening that was interrupted waits for a silent site for as long as it 
     drainMs: 1,
     catchUpMs: 1,
     fenceRetryMs: 1_000,
-    restartFencing: 'strict',
+    wasJustServed: false,
   } as const;
   const core = new RoleCore({ row, settings, now: wallMicros(1) });
   const silence = new ObError('OBS_PEER_UNREACHABLE', { address: 'B:1', why: 'it is off' });
   const answers: Readonly<Record<string, unknown>> = {
     'store.load': row,
     'archive.configured': null,
+    'archives.promisedBy': [],
     'peers.followers': [{ site: 'B', address: 'B:1' }],
   };
   let outputs = core.step({ kind: 'boot' }, wallMicros(1));
@@ -248,11 +249,16 @@ test.for(['store.load', 'archive.configured', 'peers.followers'])(
       drainMs: 1,
       catchUpMs: 1,
       fenceRetryMs: 1_000,
-      restartFencing: 'strict',
+      wasJustServed: false,
     } as const;
     const core = new RoleCore({ row, settings, now: wallMicros(1) });
     const error = new ObError('OBS_CLUSTER_NO_LEADER');
-    const answers = { 'store.load': row, 'archive.configured': null, 'peers.followers': [] };
+    const answers = {
+      'store.load': row,
+      'archive.configured': null,
+      'archives.promisedBy': [],
+      'peers.followers': [],
+    };
     const asked = [];
     let failures = 3;
     const outputs = [...core.step({ kind: 'boot' }, wallMicros(1))];

@@ -67,8 +67,11 @@ test('nor the site that it was sealed for, and that has not got its answer', () 
 
 test('its archive has to answer for standbys that are known there alone', () => {
   const world = sealed(2, 'archive');
-  failOverUnseen(world, 'B');
+  world.crash('A');
+  command(world, 'B', 'activate');
+  world.cut.add('A>B').add('B>A');
   world.chain.up = false;
+  restart(world, 'A');
   expect(refusalOf(world, command(world, 'A', 'rollback'))).toBe('OBS_ROLE_SEAL_UNCONFIRMED');
   world.chain.up = true;
   expect(refusalOf(world, command(world, 'A', 'rollback'))).toBe('OBS_ROLE_CLAIM_LOST');
@@ -355,12 +358,24 @@ test('one that had decided does not open, and the sealed site fails over', () =>
   expectAllWritesAt(world, 'A');
 });
 
-test('an operator who has switched the restart check off gets the older log opened', () => {
-  const world = backWithOlderLog('A', sealA);
-  Object.assign(world.site('A').settings, { restartFencing: 'off' });
-  restart(world, 'A');
-  command(world, 'A', 'rollback');
-  expect(primaries(world)).toEqual(['A']);
+test.for([
+  ['A', sealA, 'B'],
+  ['B', targetAt('O4'), 'A'],
+] as const)('a forced failover opens an older log at %s if the other site is gone', ([site, step, other]) => {
+  const world = backWithOlderLog(site, step);
+  world.cut.add(`${site}>${other}`).add(`${other}>${site}`);
+  restart(world, site);
+  command(world, site, 'activate', true);
+  expect(primaries(world)).toEqual([site]);
+});
+
+test('tenant open opens the older log of a target that had decided', () => {
+  const world = backWithOlderLog('B', targetAt('O6'));
+  restart(world, 'B');
+  expect(primaries(world)).toEqual([]);
+  world.site('B').step({ kind: 'open-anyway' }, world.now);
+  command(world, 'B', 'resume');
+  expect(primaries(world)).toEqual(['B']);
 });
 
 /**

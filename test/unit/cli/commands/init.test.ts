@@ -37,8 +37,7 @@ test('the configuration has production settings, and the password is private and
     http: { port: 3886 },
     libsql: { host: '127.0.0.1', port: 3890 },
     archive: { location: `file://${parent}/night%20#1` },
-    jobs: { retentionMs: 14 * 86_400_000, restoreTests: true },
-    role: { inheritSettings: true },
+    jobs: { retentionMs: 14 * 86_400_000 },
     tenant: { collation: 'utf8mb4_0900_ai_ci', warmMax: 200 },
   });
   expect(existsSync(archive)).toBe(true);

@@ -36,6 +36,7 @@ async function siteOf(
     proxyTokens: () => [],
     site: () => ({ pairings: [pairing], defaultArchive: null }),
     config: () => config,
+    retentionMs: 0,
   });
   await store.update();
   const exchange = new SiteExchange({

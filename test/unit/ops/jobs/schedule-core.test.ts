@@ -103,7 +103,7 @@ class Site {
   }
 }
 
-test('by default nothing runs on the first day, no archive is purged, and a tenant without an archive is not backed up', () => {
+test('nothing runs on the first day, no archive is purged without a window, and a tenant without an archive is not backed up', () => {
   const site = new Site({ tenants: 2, builtIn: true });
   site.archived.delete(2);
   site.runFor(day - hour, hour);
@@ -113,6 +113,7 @@ test('by default nothing runs on the first day, no archive is purged, and a tena
   expect(Object.fromEntries(counts.map(([key, runs]) => [key, runs?.length]))).toEqual({
     't1 backup': 7,
     't1 expire-cells': 7,
+    't1 restore-test': 1,
     't2 expire-cells': 7,
     't1 archive-verify': 1,
     't1 verify': 1,
@@ -390,10 +391,10 @@ test('under any order of events, no occurrence runs twice, the limit holds, and 
   );
 });
 
-test('the configuration turns retention and restore tests on, and a stored schedule overrides it', () => {
-  const defaults = { retentionMs: 86_400_000, restoreTests: true };
+test('the configuration sets the window of retention, and a stored schedule overrides it', () => {
+  const retentionMs = 86_400_000;
   const now = wallMicros(start);
-  const core = new ScheduleCore({ rows: [], lastRunId: 0, concurrency: 1, calendarOf, defaults }, now);
+  const core = new ScheduleCore({ rows: [], lastRunId: 0, concurrency: 1, calendarOf, retentionMs }, now);
   const scheduleOf = (wanted: JobKind) => core.defaults().find(({ kind }) => kind === wanted)?.schedule;
   expect(scheduleOf('retention')).toMatchObject({ when: '1d', keepMs: 86_400_000 });
   expect(scheduleOf('restore-test')).toMatchObject({ when: '7d', keepMs: null });

@@ -63,13 +63,10 @@ test('of two racing uses one wins, and only the winner can repeat it, also after
   expect(await codeOf(a.redeem(invitation, asSite('1')))).toBe('OBS_INVITATION_UNKNOWN');
 });
 
-test.for([
-  ['0.6', false],
-  ['0.7', true],
-])('at the level %s, an invited site is paired in both directions: %s', async ([defaults, isMutual]) => {
-  const a = await site({ defaults });
+test('an invited site is paired in both directions', async () => {
+  const a = await site();
   await a.redeem(await a.invite(), asSite('1'));
-  expect(a.store.state.pairings).toMatchObject([{ isMutual }]);
+  expect(a.store.state.pairings).toMatchObject([{ isMutual: true }]);
 });
 
 test('the next leader knows a use whose response was lost', async () => {
@@ -121,24 +118,6 @@ test('a site that has lost its shared key leaves the invitation open', async () 
   expect(await codeOf(a.redeem(await a.invite(), asSite('1')))).toBe('OBS_ARCHIVE_KEY_FILE');
   expect(await a.root.invitations()).toMatchObject([{ state: 'open' }]);
   expect(a.store.state.pairings).toEqual([]);
-});
-
-test('a site that could not read the archive is refused, and can join after its upgrade', async () => {
-  const a = await site({ prunesManifests: true });
-  const invitation = await a.invite();
-  await expect(a.redeem(invitation, asSite('1'))).rejects.toThrow('archive.pruneManifests');
-  expect(a.store.state.pairings).toEqual([]);
-  expect(await codeOf(a.redeem(invitation, { ...asSite('1'), readsPruned: true }))).toBe('ok');
-});
-
-test.for([
-  ['prune-manifests', 'OBS_INVITATION_REFUSED'],
-  ['inline-log', 'ok'],
-])('without the setting, an archive with %s decides on an earlier release: %s', async ([stored, code]) => {
-  const archive = { get: async key => (key === stored ? new Uint8Array(1) : undefined), close() {} };
-  const a = await site({ openArchive: async () => archive });
-  await a.store.update(() => ({ defaultArchive: 'file:///archive' }));
-  expect(await codeOf(a.redeem(await a.invite(), asSite('1')))).toBe(code);
 });
 
 test('a proxy waits for a site that is invited', async () => {

@@ -3,7 +3,7 @@ import { dueAfterMs, dueToCool, placesFor, warmSetOf } from '../../../../src/rep
 import { parseConfig } from '../../../../src/server/config/server-config.ts';
 
 const policyOf = yaml => parseConfig(`dataDirectory: data\n${yaml}`, '/site').tenant;
-const pair = policyOf("defaults: '0.6'\ntenant: {warmMax: 2}");
+const pair = policyOf('tenant: {warmMax: 2}');
 const minute = 60_000;
 
 /** Each tenant has the minutes since its last client, and since its last guest if that came later. */
@@ -21,7 +21,7 @@ test('the most recently used tenants stay, and those in use take a place too', (
 });
 
 test('a tenant with a protection mode stays only in the most recent quarter', () => {
-  const eight = policyOf("defaults: '0.6'\ntenant: {warmMax: 8}");
+  const eight = policyOf('tenant: {warmMax: 8}');
   const tenants = { busy: [0], second: [10], third: [20], fourth: [30] };
   expect(due(eight, tenants, { withMode: ['second', 'third'] })).toEqual(['third']);
 });
@@ -66,11 +66,14 @@ test('a server that is short of memory gives up idle tenants', () => {
 });
 
 test.for([
-  ["defaults: '0.5'", ['b', 'c']],
-  ["defaults: '0.6'", []],
-  ["defaults: '0.6'\ntenant: {closeAfterMs: 30s, warmMax: 1}", ['b', 'c']],
-  ["defaults: '0.6'\ntenant: {coolAfterMs: 5m}", ['b', 'c']],
-  ["defaults: '0.6'\ntenant: {coolAfterMs: 1h, warmMax: 1}", ['c']],
-])('a released level and an explicit time keep their meaning: %j', ([yaml, names]) => {
-  expect(due(policyOf(yaml), { busy: [0], a: [4.5], b: [5], c: [60] })).toEqual(names);
-});
+  ['', []],
+  ['tenant: {closeAfterMs: 30s, warmMax: 1}', ['b', 'c']],
+  ['tenant: {coolAfterMs: 5m}', ['b', 'c']],
+  ['tenant: {coolAfterMs: 1h}', ['c']],
+  ['tenant: {coolAfterMs: 1h, warmMax: 1}', ['b', 'c']],
+])(
+  'a warm set applies by default, and beside an explicit time only if it is set too: %j',
+  ([yaml, names]) => {
+    expect(due(policyOf(yaml), { busy: [0], a: [4.5], b: [5], c: [60] })).toEqual(names);
+  },
+);

@@ -13,10 +13,15 @@ const problemsOf = (source: string): string => {
 };
 
 test('the sample file is itself a valid configuration with every default', () => {
-  expect(parseConfig(sampleConfig(), '/etc/obstandby')).toEqual({
-    ...parseConfig('dataDirectory: ./data', '/etc/obstandby'),
-    written: expect.anything(),
-  });
+  const minimal = parseConfig('dataDirectory: ./data', '/etc/obstandby');
+  expect(parseConfig(sampleConfig(), '/etc/obstandby')).toEqual(minimal);
+  expect([...minimal.explicit]).toEqual(['dataDirectory']);
+  const uncommented = parseConfig(
+    sampleConfig().replaceAll(/^( *)#([a-z]\w*: )/gm, '$1$2'),
+    '/etc/obstandby',
+  );
+  expect(uncommented).toEqual({ ...minimal, explicit: expect.anything() });
+  expect(uncommented.explicit).toContain('jobs.retentionMs');
 });
 
 test('relative paths are relative to the file', () => {

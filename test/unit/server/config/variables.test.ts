@@ -105,7 +105,7 @@ test.each([
   [{ OBSTANDBY_SQL_PORT: 'many' }, 'sql.port (OBSTANDBY_SQL_PORT): must be a whole number'],
   [{ OBSTANDBY_SQL_PORT: '2882' }, 'sql.port (OBSTANDBY_SQL_PORT), peer.port, http.port'],
   [{ OBSTANDBY_PALF_LEASE_MS: '4s' }, 'palf (OBSTANDBY_PALF_LEASE_MS): replacing'],
-  [{ OBSTANDBY_JOBS_RESTORE_TESTS: 'maybe' }, '(OBSTANDBY_JOBS_RESTORE_TESTS): must be true or false'],
+  [{ OBSTANDBY_SQL_CONTINUITY: 'maybe' }, '(OBSTANDBY_SQL_CONTINUITY): must be true or false'],
   [{ OBSTANDBY_JOBS_RETENTION_MS: '14' }, '(OBSTANDBY_JOBS_RETENTION_MS): must be 0 or at least 1h'],
   [{ OBSTANDBY_SQL_HOST: '"0.0.0.0"' }, 'OBSTANDBY_SQL_HOST: remove the quotes'],
   [{ OBSTANDBY_SQL_PROT: '1' }, 'OBSTANDBY_SQL_PROT: unknown variable; did you mean OBSTANDBY_SQL_PORT?'],

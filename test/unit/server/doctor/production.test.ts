@@ -3,7 +3,6 @@ import { parseConfig } from '../../../../src/server/config/server-config.ts';
 import {
   gradeAutoFailover,
   gradeCertificates,
-  gradeFencing,
   gradeJobs,
   gradeServers,
   gradeSurvival,
@@ -62,10 +61,7 @@ test('what is unknown is never ok', () => {
   expect(grades(gradeSurvival(undefined, 'it'))).toBe('skipped');
 });
 
-test('fencing must be strict, and servers must be up and alike', () => {
-  expect(grades(['', 'role: {restartFencing: off}'].map(text => gradeFencing(config(text))))).toBe(
-    'ok,warning',
-  );
+test('servers must be up and alike', () => {
   const server = { address: 'a:1', status: 'ACTIVE', version: '0.3.0', leaseMs: 1200 };
   const others = [{}, { status: 'INACTIVE' }, { version: '0.1.0' }, { leaseMs: 1500 }];
   expect(grades(others.map(other => gradeServers({ servers: [server, { ...server, ...other }] })))).toBe(
