@@ -10,7 +10,7 @@ export type Weights = (typeof allWeights)[number];
 
 /** The collations that SHOW COLLATION lists, with MySQL's ids. */
 export const listedCollations: readonly (readonly [name: string, id: number, pads: boolean])[] = [
-  ['utf8mb4_bin', 46, false],
+  ['utf8mb4_bin', 46, true],
   ['utf8mb4_general_ci', 45, true],
   ['utf8mb4_unicode_ci', 224, true],
   ['utf8mb4_unicode_520_ci', 246, true],
@@ -41,6 +41,9 @@ export function weightsOf(collation: string): Weights | undefined {
   if (!/_ci$/i.test(collation)) return undefined;
   return exactWeightsOf(collation) ?? (/_ai_ci$/i.test(collation) ? 'uca900' : 'uca900as');
 }
+
+/** Whether a collation that compares bytes ignores trailing spaces, as all before those of 9.0.0 do. */
+export const padsBytes = (collation: string): boolean => /(?<!_0900)_bin$/i.test(collation);
 
 /**
  * `key(text)` sorts as the text does. `tag(text)` does too, and `untag` gives the text back, for MIN and MAX.

@@ -148,6 +148,8 @@ export interface StoredColumn extends Declaration {
   readonly caseless: boolean;
   /** The column names a binary collation itself. */
   readonly bytewise: boolean;
+  /** SQLite ignores its trailing spaces. */
+  readonly pads: boolean;
 }
 
 export interface StoredTable extends Declaration {
@@ -272,6 +274,7 @@ export function storedTable(table: string, sql: string): StoredTable {
         stored: words.includes('STORED'),
         caseless,
         bytewise: words.some((word, at) => word === 'COLLATE' && words[at + 1] === 'BINARY'),
+        pads: words.some((word, at) => word === 'COLLATE' && words[at + 1] === 'RTRIM'),
       },
     ]);
   }

@@ -159,7 +159,7 @@ test('status, metrics, the dashboard and verify report the store and its unavail
   expect((await rome.call('verify', { name: tenant })).columnstores).toEqual([
     { server: rome.addressOf(column), state: 'equal', tables: 1 },
   ]);
-  await query(server, "UPDATE sales SET day = '0000-00-00' WHERE id = 4");
+  await query(server, "UPDATE IGNORE sales SET day = '0000-00-00' WHERE id = 4");
   await expect
     .poll(() => analyse(server, 'FROM sales').catch(String))
     .toMatch(/'sales' is unavailable.*"day"/);

@@ -68,11 +68,27 @@ export const sqlValueErrors = {
     hint: 'Round it to fewer digits with ROUND, or compute in integers of a smaller unit.',
     mysql: { number: 1265, sqlState: '01000' },
   },
-  OBS_SQL_UNGROUPED_COLUMN: {
+  OBS_SQL_DECIMAL_RESULT: {
     message:
-      "Column '{column}' is neither grouped nor aggregated, so it has the value of any row of its group",
-    hint: 'Add it to GROUP BY, or select ANY_VALUE of it.',
+      'A computed DECIMAL has more than 15 significant digits; ROUND its operands, or CAST them to DOUBLE',
+    hint: 'For exact results, compute in integers of a smaller unit.',
+    mysql: { number: 1264, sqlState: '22003' },
+  },
+  OBS_SQL_UNGROUPED_COLUMN: {
+    message: "Column '{column}' is neither grouped nor aggregated, which sql_mode=only_full_group_by forbids",
+    hint: 'Add it to GROUP BY, use ANY_VALUE of it, or remove ONLY_FULL_GROUP_BY from sql_mode.',
     mysql: { number: 1055, sqlState: '42000' },
+  },
+  OBS_SQL_UNAGGREGATED_COLUMN: {
+    message:
+      "Column '{column}' is selected beside an aggregate without GROUP BY, which sql_mode=only_full_group_by forbids",
+    hint: 'Use ANY_VALUE of it, or remove ONLY_FULL_GROUP_BY from sql_mode.',
+    mysql: { number: 1140, sqlState: '42000' },
+  },
+  OBS_SQL_DEFINITION_REFUSED: {
+    message: 'This definition is refused because, unlike in MySQL, {what}; {remedy}',
+    hint: 'A dump, which turns foreign_key_checks and unique_checks off, loads with a warning instead.',
+    mysql: { number: 1235, sqlState: '42000' },
   },
   OBS_SQL_KEY_REFERENCED: {
     message: "Cannot drop index '{index}': needed in a foreign key constraint of table '{child}'",

@@ -1,4 +1,4 @@
-/** Converts MATCH … AGAINST text to an FTS5 query. Like InnoDB, it ignores short words and stopwords. */
+/** Converts MATCH … AGAINST text to an FTS5 query. As in InnoDB, short words and stopwords match nothing. */
 import { ObError } from '../../base/errors.ts';
 import { searchTermsMax } from '../limits.ts';
 import { asText } from './arguments.ts';
@@ -13,16 +13,20 @@ const termPattern = /([-+~<>]*)(?:"([^"]*)"?(?:\s*@\d+)?|([\p{L}\p{N}\p{M}_]+)(\
 const isIndexed = (word: string): boolean =>
   Array.from(word).length >= 3 && !stopwords.has(word.toLowerCase());
 
-/** '' for a phrase without an indexed word. */
-function phrase(text: string): string {
-  const words = text.match(wordPattern) ?? [];
+/** The query of a term: '' if it matches nothing, and null if it has no words, as in `()`. */
+type Term = string | null;
+
+function phrase(text: string): Term {
+  const words = text.match(wordPattern);
+  if (words === null) return null;
   const first = words.findIndex(isIndexed);
   return first < 0 ? '' : `"${words.slice(first).join(' ')}"`;
 }
 
-/** Reads terms up to a closing parenthesis. '' matches nothing. */
-function group(terms: Iterator<RegExpExecArray, undefined>, isBoolean: boolean): string {
+/** Reads terms up to a closing parenthesis. */
+function group(terms: Iterator<RegExpExecArray, undefined>, isBoolean: boolean): Term {
   const [required, optional, excluded]: [string[], string[], string[]] = [[], [], []];
+  let hasWords = false;
   for (let next = terms.next().value; next !== undefined; next = terms.next().value) {
     const [whole, operator = '', quoted, word = '', star, opens, closes] = next;
     if (closes !== undefined && isBoolean) break;
@@ -31,10 +35,14 @@ function group(terms: Iterator<RegExpExecArray, undefined>, isBoolean: boolean):
     let term = phrase(quoted ?? word);
     if (isBoolean && star === '*') term = `"${word}"*`;
     if (isBoolean && opens !== undefined) term = group(terms, true);
+    if (term === null) continue;
+    hasWords = true;
     const kind = isBoolean ? operator.at(-1) : '';
-    if (term !== '') (kind === '+' ? required : kind === '-' ? excluded : optional).push(term);
+    if (kind === '+') required.push(term);
+    else if (term !== '') (kind === '-' ? excluded : optional).push(term);
   }
-  if (required.length + optional.length === 0) return '';
+  if (!hasWords) return null;
+  if (required.includes('') || required.length + optional.length === 0) return '';
   // Optional words raise the rank of a row that has the required ones.
   const any = `(${[...required.slice(0, 1), ...optional].join(' OR ')})`;
   const wanted = `(${[...required, ...(optional.length === 0 ? [] : [any])].join(' AND ')})`;

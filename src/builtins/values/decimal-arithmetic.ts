@@ -1,7 +1,7 @@
 /**
  * Exact arithmetic on DECIMAL values. SQLite holds one as an integer, or as the double whose shortest text is
  * the value. A result that no double holds is passed on as text where the next step is exact too; otherwise
- * it is rounded, with a warning.
+ * the statement fails.
  */
 import { must } from '../../base/assert.ts';
 import type { Cell } from '../../base/cell.ts';
@@ -14,6 +14,7 @@ import {
   rounded,
   withoutNoise,
 } from '../../base/decimal.ts';
+import { ObError } from '../../base/errors.ts';
 import { asText, leadingNumber, type Value } from '../functions/arguments.ts';
 import { type FunctionTable, functionPrefix, warn } from '../functions/definition.ts';
 
@@ -115,7 +116,7 @@ function cellOf(number: Decimal, scale: number, mayBeText: boolean): Cell {
   const text = formatDecimal(number);
   if (mayBeText) return text;
   if (fixedText(Number(text), scale, true) !== formatDecimal(rounded(number, scale)))
-    warn('OBS_SQL_DECIMAL_ROUNDED', {});
+    throw new ObError('OBS_SQL_DECIMAL_RESULT');
   return Number(text);
 }
 
@@ -123,7 +124,7 @@ function settle(value: Cell, given: Cell): Cell {
   if (typeof value !== 'number' || !Number.isFinite(value)) return value;
   const scale = Number(given);
   if (Math.abs(value) * 10 ** scale >= unitsMax && /e\+|(\d\.?){15}/.test(String(value)))
-    warn('OBS_SQL_DECIMAL_ROUNDED', {});
+    throw new ObError('OBS_SQL_DECIMAL_RESULT');
   return Number(formatDecimal(rounded(parseDecimal(withoutNoise(value, scale)) ?? zero, scale)));
 }
 

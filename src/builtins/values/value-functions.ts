@@ -36,8 +36,10 @@ export const textFunction = `${functionPrefix}text`;
  * if an unsigned result is negative.
  */
 export const integerFunction = `${functionPrefix}integer`;
-/** `(value)`: the same value, with a warning if it is negative where MySQL's is unsigned. */
+/** `(value, isConverted?)`: the same value. Fails from 2^63 on, where SQLite wraps or a conversion stops. */
 export const unsignedFunction = `${functionPrefix}unsigned`;
+/** `(value, refused, type, column)`: a stored date. Fails if it has the zeros that `refuseZeros` looks for. */
+export const nonzeroDateFunction = `${functionPrefix}nonzero_date`;
 /** `(value, digits)`: ROUND of a DOUBLE, which takes a half to the even neighbour. */
 export const roundEvenFunction = `${functionPrefix}round_even`;
 /** `(value, length)`: the value for a comparison with stored datetimes of that length. */
@@ -89,6 +91,16 @@ function roundEven(value: Cell, digits: Cell): Cell {
   const whole = nearest - Number(isOddHalf);
   if (Number(digits) < 0) return whole === 0 ? 0 : whole * 10 ** -Number(digits);
   return Number.isFinite(nearest) ? whole / unit : value;
+}
+
+/** The bits for NO_ZERO_DATE and NO_ZERO_IN_DATE. */
+export const zeros = { wholeDate: 1, monthOrDay: 2 } as const;
+
+/** Returns `stored`. Throws OBS_SQL_INCORRECT_TEMPORAL if it has zeros of a kind in `refused`. */
+export function refuseZeros(stored: Cell, refused: number, type: string, column: string): Cell {
+  if (typeof stored !== 'string' || !/^\d{4}-(00|\d\d-00)/.test(stored)) return stored;
+  if ((refused & (stored.startsWith('0000-00-00') ? zeros.wholeDate : zeros.monthOrDay)) === 0) return stored;
+  throw new ObError('OBS_SQL_INCORRECT_TEMPORAL', { type, value: stored, column });
 }
 
 export const valueFunctions: FunctionTable = {
@@ -162,10 +174,17 @@ export const valueFunctions: FunctionTable = {
     },
   },
   unsigned: {
-    scalar: value => {
-      if (Number(value) < 0) warn('OBS_SQL_DIFFERS', { what: 'an unsigned result from 2^63 on is negative' });
+    scalar: (value, isConverted) => {
+      if (Number(value) < 0 || (isConverted === 1n && value === 2n ** 63n - 1n))
+        throw new ObError('OBS_SQL_NOT_SUPPORTED', {
+          what: 'unsigned values from 2^63 on; use fewer bits, such as 15 hexadecimal digits of a hash',
+        });
       return value;
     },
+  },
+  nonzero_date: {
+    scalar: (value, refused, type, column) =>
+      refuseZeros(value, Number(refused), String(type), String(column)),
   },
   round_even: { scalar: roundEven },
   local: { scalar: (value, zone) => (typeof value === 'string' ? toLocal(value, String(zone)) : value) },

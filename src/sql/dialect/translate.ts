@@ -37,7 +37,7 @@ import type { Dialect, DialectContext, LexicalMode, Plan, PlanParameter, ResultT
 import { bytesOf } from '../session-settings.ts';
 import { mentionedViews } from '../views/view-names.ts';
 import { planAlterTable } from './schema/alter-table.ts';
-import { warnOfNamedCollations } from './schema/collation-warnings.ts';
+import { checkNamedCollations } from './schema/collation-warnings.ts';
 import { planCreateTableAs } from './schema/create-table-as.ts';
 import { planDatabase, rewriteDdl } from './schema/ddl.ts';
 import {
@@ -55,7 +55,7 @@ import { definitionAt } from './schema/native-definitions.ts';
 import { hasQuery, reading } from './schema/reading.ts';
 import { checkDatabases } from './session/other-databases.ts';
 import { plainPlan } from './fast/plain-statement.ts';
-import { warnOfApproximations, warnOfDroppedOptions } from './schema/schema-warnings.ts';
+import { warnOfApproximations, checkDroppedOptions } from './schema/schema-warnings.ts';
 import { planSessionQuery } from './session/session-queries.ts';
 import { sessionValue } from './session/session-values.ts';
 import { planShow } from './session/show.ts';
@@ -336,11 +336,14 @@ function planOther(statement: StatementText, shapeOf: ShapeLookup, context: Dial
   if (admin !== null) return adminPlan(admin);
   const show = planShow(statement, shapeOf, context);
   if (show !== null) return show;
-  warnOfNamedCollations(statement);
-  warnOfDroppedOptions(statement);
+  const checksForeignKeys = !isOff(context, 'foreign_key_checks');
+  // Dumps begin by turning both checks off. Migrations turn off the first alone.
+  const isDump = !checksForeignKeys && isOff(context, 'unique_checks');
+  statement.isNewDefinition = !isDump;
+  checkNamedCollations(statement);
+  checkDroppedOptions(statement);
   const database = planDatabase(statement);
   if (database !== null) return [database];
-  const checksForeignKeys = !isOff(context, 'foreign_key_checks');
   const copy = planCreateTableAs(statement, shapeOf, context);
   if (copy !== null) return [copy];
   warnOfApproximations(statement);
@@ -349,8 +352,6 @@ function planOther(statement: StatementText, shapeOf: ShapeLookup, context: Dial
     planCreateView(statement, shapeOf) ??
     planTrigger(statement, shapeOf);
   if (alter !== null) return [alter];
-  // Dumps begin by turning both checks off. Migrations turn off the first alone.
-  const isDump = !checksForeignKeys && isOff(context, 'unique_checks');
   const ddl = rewriteDdl(statement, shapeOf, { checksForeignKeys, isDump }, context.defaultCollation);
   if (ddl === null) throw refused(statement);
   if (ddl.length === 0) return [{ kind: 'ok' }];

@@ -37,8 +37,8 @@ test('bytes that are not UTF-8 are refused for a text column', async () => {
 
 test('a setting without effect gives a warning', async () => {
   const client = await connect();
-  await client.query('SET auto_increment_increment = 2, sql_safe_updates = 0, autocommit = 1');
-  const warning = ['Warning', 1235, "Setting 'auto_increment_increment' has no effect on this server"];
+  await client.query('SET sort_buffer_size = 2, sql_safe_updates = 0, autocommit = 1');
+  const warning = ['Warning', 1235, "Setting 'sort_buffer_size' has no effect on this server"];
   expect(await rowsOf(client, 'SHOW WARNINGS')).toEqual([warning]);
   for (const dialect of ['duckdb', 'sqlite'])
     expect((await client.query(`SET ob_sql_dialect = '${dialect}'`))[0]).toMatchObject({ warningStatus: 0 });

@@ -82,7 +82,7 @@ test("the tenant's default is reported, and reaches new tables unless they are b
   expect(await rows(reported)).toEqual([Array(3).fill('utf8mb4_unicode_ci')]);
   expect(await firsts('SELECT collation_name FROM information_schema.columns ORDER BY table_name')).toEqual([
     'utf8mb4_unicode_ci',
-    'utf8mb4_bin',
+    'utf8mb4_0900_bin',
   ]);
   await rows('ALTER DATABASE COLLATE utf8mb4_bin');
 });
@@ -175,12 +175,12 @@ test('CREATE TABLE … AS keeps the collation of a computed text, and of a colum
   expect(await firsts("SELECT v FROM copy WHERE v = 'zoe' AND loud = 'zoe!'")).toEqual(['Zoë']);
 });
 
-test('a column that declares the binary collation of its table keeps it in a rebuild, a copy and a dump', async () => {
+test('a binary collation, declared or inherited, is kept in a rebuild, a copy and a dump', async () => {
   await rows(`CREATE TABLE t (n INT, own VARCHAR(9) COLLATE utf8mb4_bin, plain VARCHAR(9)); INSERT INTO t VALUES (1, 'A', 'A');
     ALTER TABLE t MODIFY n BIGINT; CREATE TABLE copy LIKE t; INSERT INTO copy SELECT * FROM t`);
   const [[, definition] = []] = await rows('SHOW CREATE TABLE copy');
   await rows(`DROP TABLE t; ${String(definition).replace('copy', 't')}; INSERT INTO t SELECT * FROM copy`);
-  expect(await rows("SELECT own LIKE 'a', plain LIKE 'a' FROM t")).toEqual([[0, 1]]);
+  expect(await rows("SELECT own LIKE 'a', plain LIKE 'a' FROM t")).toEqual([[0, 0]]);
 });
 
 test('information_schema gives the character set of every collation that a table names', async () => {

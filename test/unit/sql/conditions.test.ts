@@ -251,14 +251,12 @@ test.each([
 });
 
 test.each([
-  ["SET sql_mode = 'NO_ZERO_DATE'", /NO_ZERO_DATE/],
   ['SELECT id FROM t WHERE n - 10 < 0', /below zero/],
   ["SELECT id FROM t WHERE dt > '2024-01'", /Incorrect datetime/],
   [
     'WITH RECURSIVE r (x) AS (SELECT 1 UNION ALL SELECT x + 0.6 FROM r WHERE x < 3) SELECT x FROM r',
     /does not round/,
   ],
-  ['CREATE TABLE prefixed (s TEXT, PRIMARY KEY (s(5)))', /whole value/],
   ['CREATE TABLE floats (f FLOAT); SELECT f FROM floats WHERE f = 0.1', /FLOAT/],
   [
     'CREATE TABLE child (id INT REFERENCES t (id) ON DELETE CASCADE); CREATE TRIGGER a AFTER DELETE ON child FOR EACH ROW BEGIN END',
@@ -308,8 +306,6 @@ test.each([
 });
 
 test.each<[string, RegExp, ...unknown[]]>([
-  ['CREATE TABLE w1 (v TEXT) COLLATE utf8mb4_bin', /trailing spaces, and LIKE ignores case/],
-  ['CREATE TABLE w2 (v TEXT COLLATE ascii_bin)', /trailing spaces$/],
   ['CREATE TABLE w3 (v TEXT) COLLATE utf8mb4_0900_bin', /^$/],
   ['SELECT id FROM t WHERE s = 9007199254740993', /2\^53/],
   ['SELECT id FROM t WHERE ci = ?', /2\^53/, LONGLONG(2n ** 53n)],

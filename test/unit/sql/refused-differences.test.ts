@@ -15,7 +15,7 @@ const schema = `SET ob_sql_dialect = 'sqlite'; CREATE TABLE native (n INTEGER, v
     p DECIMAL(9, 2), j JSON, e ENUM('a', 'b'), exact VARCHAR(9) COLLATE utf8mb4_0900_bin, padded VARCHAR(9) COLLATE utf8mb4_bin,
     dt TIMESTAMP DEFAULT CURRENT_TIMESTAMP ON UPDATE CURRENT_TIMESTAMP, FULLTEXT (exact), UNIQUE (exact(3)));
   CREATE TABLE inherits (s TEXT) COLLATE utf8mb4_bin;
-  CREATE TABLE attribute (s VARCHAR(9) BINARY);
+  CREATE TABLE attribute (s VARCHAR(9) COLLATE utf8mb4_0900_as_cs);
   CREATE TABLE prefixed (s VARCHAR(9), PRIMARY KEY (s(2)));
   CREATE TABLE checked (a DECIMAL(5, 2), CHECK (a + a > 0));
   CREATE TABLE computed (s TEXT, y INT AS (YEAR(s)));
@@ -31,6 +31,8 @@ const schema = `SET ob_sql_dialect = 'sqlite'; CREATE TABLE native (n INTEGER, v
 
 beforeAll(async () => {
   const admin = await connect();
+  // As in a dump, definitions that differ are accepted.
+  await admin.query('SET foreign_key_checks = 0, unique_checks = 0');
   for (const sql of schema.split(';')) await admin.query(sql);
 });
 
@@ -52,11 +54,7 @@ test.each<[string, string, ...unknown[]]>([
     'recursive',
   ],
   ["SELECT id FROM t WHERE MATCH (exact) AGAINST ('word')", 'full-text'],
-  ['DELETE FROM t WHERE padded = ?', 'trailing spaces', 'a'],
-  ['SELECT DISTINCT padded FROM t', 'trailing spaces'],
-  ["SELECT id FROM t WHERE s COLLATE utf8mb4_bin = 'a'", 'trailing spaces'],
-  ["SELECT s FROM attribute WHERE s = 'a'", 'utf8mb4_bin'],
-  ["SELECT s FROM inherits WHERE s LIKE 'a%'", 'inherited'],
+  ["SELECT s FROM attribute WHERE s < 'a'", 'sorts as bytes'],
   ["SELECT id FROM plain WHERE padded = 'a'", 'does not record'],
   ['SELECT DISTINCT padded FROM plain', 'does not record'],
   ['SELECT id FROM bare WHERE s = ?', 'no collation', 'a'],
@@ -68,8 +66,6 @@ test.each<[string, string, ...unknown[]]>([
   ["SELECT n FROM native WHERE v LIKE '%a'", "'v' has no MySQL type"],
   ['INSERT INTO native (n) VALUES (?)', "'n' has no MySQL type", 2.5],
   ["INSERT INTO prefixed VALUES ('abc')", 'prefix'],
-  ['CREATE TABLE IF NOT EXISTS p (s VARCHAR(9), PRIMARY KEY (s(2)))', 'prefix'],
-  ['ALTER TABLE prefixed DROP PRIMARY KEY, ADD PRIMARY KEY (s(3))', 'prefix'],
   ['DELETE FROM c0 WHERE id = 1', "trigger of 'c6'"],
   ['REPLACE INTO c6 SELECT id FROM c5', 'no DELETE trigger'],
   ['UPDATE c6 SET id = 1', 'half'],
@@ -115,6 +111,7 @@ test.each<[string, ...unknown[]]>([
   ['UPDATE t SET i = CAST(i / ? AS DOUBLE)', 0.4],
   ['ALTER TABLE native MODIFY n INT'],
   ['SELECT * FROM native'],
+  ["SELECT DISTINCT padded FROM t, inherits WHERE inherits.s LIKE 'a%'"],
   ['DELETE FROM c6'],
   ['CREATE TABLE fresh (id INT PRIMARY KEY, s VARCHAR(9) UNIQUE)'],
   ['ALTER TABLE inherits CONVERT TO CHARACTER SET utf8mb4 COLLATE utf8mb4_0900_bin'],
@@ -130,7 +127,7 @@ test.each<[string, ...unknown[]]>([
 test('a refused statement has no effect and leaves its transaction open, also if it is large', async () => {
   for (const sql of [turnOn, 'BEGIN', "INSERT INTO attribute VALUES ('x')"]) await client.query(sql);
   const large = `DELETE FROM attribute WHERE s <> '${'y'.repeat(largeTextMin)}'`;
-  for (const sql of [large, 'CREATE TABLE b (s TEXT COLLATE ascii_bin)'])
+  for (const sql of [large, 'CREATE TABLE b (s TEXT COLLATE latin1_german2_ci)'])
     await expect(client.query(sql)).rejects.toThrow('; use COLLATE');
   expect(await rowsOf(client, 'SELECT s FROM attribute')).toEqual([['x']]);
   await client.query('ROLLBACK');

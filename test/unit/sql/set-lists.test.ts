@@ -1,5 +1,6 @@
 /** The forms of SET that drivers, frameworks and scripts send. */
 import { expect, test } from 'vitest';
+import { defaultSqlMode } from '../../../src/sql/dialect/session/variables.ts';
 import { useSqlClient } from '../../support/sql-client.ts';
 
 const { rows, failure } = useSqlClient();
@@ -9,7 +10,7 @@ test('NAMES and CHARACTER SET may stand anywhere in a list', async () => {
     "SET NAMES utf8mb4 COLLATE utf8mb4_unicode_ci, @@SESSION.sql_mode = CONCAT(@@sql_mode, ',ANSI_QUOTES'), @@SESSION.wait_timeout = 100",
   );
   expect(await rows('SELECT @@collation_connection, @@wait_timeout, @@sql_mode')).toEqual([
-    ['utf8mb4_unicode_ci', 100, 'STRICT_TRANS_TABLES,NO_ENGINE_SUBSTITUTION,ANSI_QUOTES'],
+    ['utf8mb4_unicode_ci', 100, `${defaultSqlMode},ANSI_QUOTES`],
   ]);
   await rows('SET @a := 1, SESSION sql_mode = DEFAULT, CHARACTER SET latin1, LOCAL wait_timeout = 200');
   expect(await rows('SELECT @a, @@character_set_client, @@wait_timeout')).toEqual([[1, 'latin1', 200]]);

@@ -184,6 +184,7 @@ test('a tenant chooses the collation of new tables, and is warned of its limits'
   const warning = async (): Promise<unknown> => (await rowsOf(client, 'SHOW WARNINGS'))[0]?.[2];
   await client.query('CREATE TABLE exact (s VARCHAR(9) UNIQUE)');
   expect(await warning()).toContain('case-sensitively');
+  await client.query('SET foreign_key_checks = 0, unique_checks = 0');
   await client.query('ALTER DATABASE COLLATE utf8mb4_swedish_ci');
   expect(await warning()).toContain('compares as utf8mb4_0900_as_ci');
   await (await connect()).query('CREATE TABLE caseless (s VARCHAR(9) UNIQUE)');

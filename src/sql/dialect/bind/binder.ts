@@ -33,6 +33,7 @@ import {
 import type { Cell } from '../../../base/cell.ts';
 import type { ParameterKind } from '../../parameter-kinds.ts';
 import { checkCall } from '../differences/values.ts';
+import { defaultSqlMode } from '../session/variables.ts';
 
 export interface BindOptions {
   /** Without it, no name has a type. */
@@ -78,6 +79,12 @@ export class Binder {
   constructor(statement: StatementText, options: BindOptions) {
     this.statement = statement;
     this.options = options;
+  }
+
+  /** Whether the session's sql_mode has one of these modes. A stored definition has no session. */
+  hasMode(modes: RegExp): boolean {
+    const { setting } = this.options;
+    return setting !== undefined && modes.test(String(setting('sql_mode') ?? defaultSqlMode).toUpperCase());
   }
 
   /** Bounds the recursion of this stage and the next. */
@@ -177,9 +184,7 @@ export class Binder {
     if (this.statement.refusesDifferences)
       checkCall(call.name, args, inferred, this.options.shapeOf?.portable === true);
     const isSigned =
-      call.name === '-' &&
-      inferred.unsigned === true &&
-      /no_unsigned_subtraction/i.test(String(this.options.setting?.('sql_mode')));
+      call.name === '-' && inferred.unsigned === true && this.hasMode(/NO_UNSIGNED_SUBTRACTION/);
     const type = isSigned ? { ...inferred, unsigned: false, length: inferred.length + 1 } : inferred;
     // Whatever is computed from a TIMESTAMP is in the session's zone already.
     const isLocal = type.kind === 'timestamp' && this.options.zone !== undefined;

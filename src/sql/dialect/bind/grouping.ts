@@ -1,14 +1,16 @@
 /**
- * Finds a selected column that MySQL's ONLY_FULL_GROUP_BY would refuse: one that is neither grouped nor
+ * Finds a selected or sorted column that ONLY_FULL_GROUP_BY refuses: one that is neither grouped nor
  * aggregated, and that no unique key or equality ties to the grouped ones. When in doubt it finds none.
  */
 import type { Scope } from './scope.ts';
 import {
   childrenOf,
+  contains,
   type Field,
   type From,
   isAggregate,
   isCall,
+  type Query,
   type Select,
   type Source,
   type Value,
@@ -26,7 +28,9 @@ const conditionsOf = (from: From | null): Value[] =>
     : [];
 
 const equalitiesIn = (condition: Value): (readonly Value[])[] =>
-  isCall(condition, '=') ? [condition.args] : childrenOf(condition).flatMap(equalitiesIn);
+  isCall(condition, '=') || (isCall(condition, 'in') && condition.args.length === 2)
+    ? [condition.args]
+    : childrenOf(condition).flatMap(equalitiesIn);
 
 /** The names of the columns of each unique key. Any column of a view or a derived table may be one. */
 function uniqueKeys({ shape, outputs }: Source): (readonly (string | null)[])[] {
@@ -35,7 +39,11 @@ function uniqueKeys({ shape, outputs }: Source): (readonly (string | null)[])[] 
   return [shape.primaryKey, ...unique].filter(key => key.length > 0);
 }
 
-export function ungroupedColumn(select: Select, { sources, merged = [] }: Scope): string | undefined {
+export function ungroupedColumn(
+  select: Select,
+  order: Query['order'],
+  { sources, merged = [] }: Scope,
+): string | undefined {
   const idOf = (source: Source, name: string | null): string =>
     `${sources.indexOf(source)} ${name?.toLowerCase()}`;
   const idsIn = (value: Value): string[] =>
@@ -45,11 +53,19 @@ export function ungroupedColumn(select: Select, { sources, merged = [] }: Scope)
   // A grouped expression counts for its columns, since the select list may repeat it inside a larger one.
   const fixed = new Set(select.group.flatMap(idsIn));
   const isLoose = ({ source, output }: Field): boolean =>
-    source.shape !== null && sources.includes(source) && !fixed.has(idOf(source, output.name));
-  const loose = select.items.flatMap(item =>
-    item.kind === 'value' ? fieldsIn(item.value).filter(isLoose) : [],
-  );
-  if (loose.length === 0 || merged.length > 0) return undefined;
+    source.shape !== null &&
+    sources.includes(source) &&
+    output.origin?.typed.column.generated !== true &&
+    !fixed.has(idOf(source, output.name));
+  const used = [
+    ...select.items.flatMap(item => (item.kind === 'value' ? item.value : item.values)),
+    // Without GROUP BY there is one row, and MySQL ignores its order.
+    ...(select.group.length === 0 ? [] : order.map(({ value }) => value)),
+  ];
+  const loose = used.flatMap(fieldsIn).filter(isLoose);
+  const isUnresolved = (value: Value): boolean => value.kind === 'column' && value.field === undefined;
+  if (loose.length === 0 || merged.length > 0 || select.group.some(key => contains(key, isUnresolved)))
+    return undefined;
 
   const conditions = [...conditionsOf(select.from), ...(select.where === null ? [] : [select.where])];
   const equal = conditions.flatMap(equalitiesIn).map(sides => sides.map(idsIn));

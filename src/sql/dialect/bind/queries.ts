@@ -1,4 +1,5 @@
 /** Binds queries, and infers the name and type of each result column. */
+import { ObError } from '../../../base/errors.ts';
 import { resultColumnsMax } from '../../limits.ts';
 import type * as syntax from '../parse/tree.ts';
 import type { Expression, Limit, Name } from '../parse/tree.ts';
@@ -320,7 +321,10 @@ function bindSelect(
     windows: select.windows.map(({ name, window }) => ({ name, window: binder.window(window, scope) })),
     isGrouped,
   };
-  const column = isGrouped ? ungroupedColumn(body, scope) : undefined;
-  if (column !== undefined) binder.statement.warnOnce('OBS_SQL_UNGROUPED_COLUMN', { column });
+  const column = isGrouped ? ungroupedColumn(body, order, scope) : undefined;
+  if (column !== undefined && binder.hasMode(/ONLY_FULL_GROUP_BY|\bANSI\b/))
+    throw new ObError(group.length > 0 ? 'OBS_SQL_UNGROUPED_COLUMN' : 'OBS_SQL_UNAGGREGATED_COLUMN', {
+      column,
+    });
   return { body, order: order.length > 0 || isGrouped || select.distinct ? order : byRelevance(where) };
 }

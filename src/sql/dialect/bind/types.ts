@@ -31,6 +31,8 @@ export interface Collation {
   readonly origin: 'clause' | 'column' | 'connection';
   /** MySQL's name, if it is the collation of a text column or of a COLLATE clause. */
   readonly declared?: string;
+  /** A `binary` collation that ignores trailing spaces: SQLite's `RTRIM`. */
+  readonly pads?: boolean;
 }
 
 export interface SqlType {
@@ -300,7 +302,10 @@ function declaredType(type: ValueType, declaration: string): SqlType {
 }
 
 /** An earlier release's column may hold anything, unless it is an ENUM. A view does not record collations. */
-export function columnType({ column, type, typeText, strict }: TypedColumn, isOfView: boolean): SqlType {
+export function columnType(
+  { column, type, typeText, strict, pads }: TypedColumn,
+  isOfView: boolean,
+): SqlType {
   const declared = strict || type.kind === 'enum' ? declaredType(type, typeText) : unknown;
   const name =
     column.weights ?? (column.caseless === true ? 'nocase' : column.bytewise === true ? 'binary' : 'default');
@@ -309,7 +314,7 @@ export function columnType({ column, type, typeText, strict }: TypedColumn, isOf
   return {
     ...declared,
     nullable: !column.notNull && !column.autoIncrement,
-    collation: hasCollation ? { name, origin: 'column', ...named } : undefined,
+    collation: hasCollation ? { name, origin: 'column', ...named, ...(pads && { pads }) } : undefined,
     ...(declared === unknown &&
       !strict &&
       column.declaredType !== '' && { sentAs: column.declaredType.toUpperCase() }),

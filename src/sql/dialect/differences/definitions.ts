@@ -21,7 +21,7 @@ import { warnOfApproximations } from '../schema/schema-warnings.ts';
 import { TriggerBody } from '../schema/trigger-body.ts';
 import { planCreateView } from '../schema/views.ts';
 import { declaredTable } from '../session/show-create.ts';
-import { prefixRefusal, refusal, remedies, type TableUse } from './refusal.ts';
+import { prefixDifference, refusal, remedies, type TableUse } from './refusal.ts';
 import { printed } from '../bind/typed-tree.ts';
 import { typedColumns } from '../print/column-values.ts';
 import { checkRounding } from './values.ts';
@@ -53,7 +53,7 @@ function checkTable(shape: TableShape, shapeOf: ShapeLookup): void {
   if (acceptedTables.has(shape)) return;
   const primary = partsOf(shape.sql).parts.find(({ words }) => words[0] === 'PRIMARY');
   if (partsOf(primary?.text ?? '').parts.some(({ declaration }) => declaration.prefix !== undefined))
-    throw prefixRefusal();
+    throw refusal(...prefixDifference);
   const table = checkedText(declaredTable(shape, false));
   const generated = [...typedColumns(shape).values()].filter(({ column }) => column.generated);
   for (let at = 0; at < table.tokens.length; at++) {

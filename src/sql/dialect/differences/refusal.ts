@@ -7,13 +7,15 @@ export const refusal = (what: string, remedy: string): ObError =>
 
 export const remedies = {
   cascade: 'drop the trigger or the cascade',
-  collation: 'use COLLATE utf8mb4_0900_ai_ci or utf8mb4_0900_bin',
+  collation: 'use COLLATE utf8mb4_0900_ai_ci or utf8mb4_0900_bin, with the character set utf8mb4',
   prefix: 'use a UNIQUE key on the prefix',
   stored: 'move the expression from the definition into your statements',
 } as const;
 
-export const prefixRefusal = (): ObError =>
-  refusal('a primary key on a prefix compares the whole value', remedies.prefix);
+export const prefixDifference = [
+  'a primary key on a prefix compares the whole value',
+  remedies.prefix,
+] as const;
 
 export interface TableUse {
   readonly table: string;

@@ -2,6 +2,7 @@
  * The rules of `ob_refuse_differences` for expressions. They judge by types, so a statement is refused before
  * it runs. Call them only if the setting is on. Each throws OBS_SQL_DIFFERENCE_REFUSED.
  */
+import { padsBytes } from '../../../base/collations.ts';
 import { exactComparison } from '../../../builtins/values/condition-functions.ts';
 import type { TableShape } from '../../plan.ts';
 import { outputsOfTable } from '../bind/scope.ts';
@@ -20,10 +21,12 @@ export function checkCollation(collation: Collation | undefined): void {
   if (collation?.declared === undefined) return;
   const what =
     collation.name === 'default'
-      ? 'a column with no collation, or an inherited utf8mb4_bin, compares as bytes but ignores case in patterns'
+      ? 'a column with no collation compares as bytes but ignores case in patterns'
       : collation.name === 'nocase'
         ? 'this collation ignores the case of ASCII letters only'
-        : differenceOf(collation.declared);
+        : padsBytes(collation.declared) && collation.pads !== true
+          ? `${collation.declared} heeds trailing spaces until the table is rebuilt`
+          : differenceOf(collation.declared);
   if (what !== undefined) throw refusal(what, remedies.collation);
 }
 

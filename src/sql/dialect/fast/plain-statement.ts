@@ -194,6 +194,8 @@ function assignedValue(shape: TableShape, column: string, value: string, operand
   if (typed === undefined) return hasSpellings(String(given)) ? null : value;
   try {
     const stored = storedValue(given, typed.type, typed.column.name);
+    // The translation knows whether sql_mode allows zeros in a date.
+    if ('digits' in typed.type && String(stored).includes('-00')) return null;
     return stored === given ? value : quoteCell(stored);
   } catch (error) {
     // An invalid value is an error only if a row matches.

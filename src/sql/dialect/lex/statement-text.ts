@@ -53,6 +53,8 @@ export class StatementText {
   readonly refusesDifferences: boolean;
   /** The tables that the translation has met, if it refuses differences. */
   readonly uses: TableUse[] = [];
+  /** True if a client declares something new. A dump and the text of a stored definition must keep loading. */
+  isNewDefinition = false;
 
   /** Throws OBS_SQL_PARSE for text that cannot be read, several statements, or brackets that do not pair. */
   constructor(text: string, mode: LexicalMode) {
@@ -85,6 +87,12 @@ export class StatementText {
   differs(what: string, remedy: string): void {
     if (this.refusesDifferences) throw refusal(what, remedy);
     this.warnOnce('OBS_SQL_DIFFERS', { what });
+  }
+
+  /** Refuses a declaration that would give other results than in MySQL, unless it exists already. */
+  declaresDifference(what: string, remedy: string): void {
+    if (this.isNewDefinition) throw new ObError('OBS_SQL_DEFINITION_REFUSED', { what, remedy });
+    this.differs(what, remedy);
   }
 
   #pair(): number {

@@ -170,7 +170,11 @@ const bitOperators = ['|', '&', '^', '<<', '>>', '~'] as const;
 
 /** MySQL uses 64 unsigned bits and SQLite signed ones. They match, so only the final result is checked. */
 function bits(printer: Printer, value: Value): Fragment {
-  if (!isCall(value, ...bitOperators)) return asInteger(printer, value);
+  if (!isCall(value, ...bitOperators)) {
+    const given = asInteger(printer, value);
+    const isText = value.type.kind === 'text' && value.kind !== 'string';
+    return isText ? unsigned(printer, value, given) : given;
+  }
   const [name, [left = [], right = []]] = [value.syntax.name, value.args.map(arg => bits(printer, arg))];
   if (name === '~') return grouped(rank.sign, sql`~${left}`);
   if (name === '^') return sql`((${left} | ${right}) & ~(${left} & ${right}))`;
@@ -184,9 +188,14 @@ function isNeverNegative(value: Value): boolean {
   return isCall(value, '>>') || (value.kind === 'column' && value.type.unsigned === true);
 }
 
-/** `sql`, which is the text of `value`, with a warning if it is negative. */
+/** Whether the value may be beyond SQLite's integers, so that converting it stops at the largest. */
+const mayBeLarger = ({ type }: Value): boolean => type.kind !== 'integer' && type.kind !== 'null';
+
+/** `sql`, which is the text of `value` as an integer. It fails from 2^63 on. */
 export const unsigned = (printer: Printer, value: Value, sql: Fragment): Fragment =>
-  printer.isPortable || isNeverNegative(value) ? sql : called(unsignedFunction, sql);
+  printer.isPortable || isNeverNegative(value)
+    ? sql
+    : called(unsignedFunction, sql, ...(mayBeLarger(value) ? ['1'] : []));
 
 const bitOperator = (count: number): Operation =>
   custom(count, count, strictly(unsignedBigint), (call, printer) =>

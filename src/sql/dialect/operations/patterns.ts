@@ -21,7 +21,7 @@ import { matchSql } from '../schema/full-text-keys.ts';
 import { custom, define, many, maybe, type Operations, server, strictly, typesOf } from './operation.ts';
 import { notSupported } from '../lex/statement-text.ts';
 
-/** A match is case-sensitive only for a binary string, BINARY, or a column with its own binary collation. */
+/** A match is case-sensitive only for a binary string, BINARY, or a binary collation. */
 const heedsCase = (values: readonly Value[]): boolean =>
   values.some(({ type }) => type.kind === 'binary') ||
   commonCollation(typesOf(values.filter(({ type }) => type.kind !== 'enum')))?.name === 'binary';
@@ -94,8 +94,12 @@ function like({ args: [value, pattern, escape], isCondition }: Call, printer: Pr
     const [prefix = ''] = globOf(wordOf(pattern), escape.text).split(/[*?[\0]/);
     if (whole === subject || prefix === '' || pattern.kind !== 'string' || value.kind !== 'column')
       return match;
-    // The prefix keeps the column's index in use.
-    return infix(infix(subject, 'GLOB', [quoteText(`${prefix}*`)], rank.equality), 'AND', match, rank.and);
+    // The prefix keeps the column's index in use. GLOB uses only one that heeds trailing spaces.
+    const narrowed =
+      value.type.collation?.pads === true
+        ? sql`${subject} BETWEEN ${quoteText(prefix)} AND ${quoteText(prefix + '\u{10ffff}'.repeat(2))}`
+        : infix(subject, 'GLOB', [quoteText(`${prefix}*`)], rank.equality);
+    return infix(narrowed, 'AND', match, rank.and);
   }
   const weights = weightsIn(printer, commonCollation([value.type, pattern.type]));
   if (weights !== undefined) {

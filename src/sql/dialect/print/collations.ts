@@ -3,22 +3,25 @@
  * collation with weights is the server's: its texts are compared by their keys, of which the column's keys
  * have indexes.
  */
-import { collated, tenantCollations, type Weights, weightsOf } from '../../../base/collations.ts';
+import { collated, padsBytes, tenantCollations, type Weights, weightsOf } from '../../../base/collations.ts';
 import type { Value } from '../bind/typed-tree.ts';
 import { type Collation, ignoresCase, type SqlType } from '../bind/types.ts';
 import { bare, called, type Fragment, grouped, rank, sql } from './fragment.ts';
 import type { Printer } from './printer.ts';
 import { checkCollation } from '../differences/values.ts';
 
-/** Maps a MySQL collation to SQLite's: `_bin` compares bytes, and the others ignore ASCII case. */
-export const collationOf = (name: string): 'BINARY' | 'NOCASE' =>
-  /_ci$/i.test(name) || /^nocase$/i.test(name) ? 'NOCASE' : 'BINARY';
+type SqliteCollation = 'BINARY' | 'NOCASE' | 'RTRIM';
+
+/** Maps a MySQL collation to SQLite's: `_bin` compares bytes, and `_ci` ignores ASCII case. */
+export const collationOf = (name: string): SqliteCollation =>
+  /_ci$|^nocase$/i.test(name) ? 'NOCASE' : padsBytes(name) ? 'RTRIM' : 'BINARY';
 
 /** The collation that `COLLATE name` chooses. */
 export const chosenCollation = (name: string): Collation => ({
   name: weightsOf(name) ?? (collationOf(name) === 'NOCASE' ? 'nocase' : 'binary'),
   origin: 'clause',
   declared: name.toLowerCase(),
+  pads: padsBytes(name),
 });
 
 /** MySQL's name of the collation that really compares values of the type. */
@@ -36,7 +39,7 @@ export function weightsIn({ binder }: Printer, collation: Collation | undefined)
   return isSqlites || binder.options.shapeOf === undefined ? undefined : name;
 }
 
-export const collating = (value: Fragment, name: 'BINARY' | 'NOCASE'): Fragment =>
+export const collating = (value: Fragment, name: SqliteCollation): Fragment =>
   grouped(rank.collation, sql`${bare(value, rank.collation - 1)} COLLATE ${name}`);
 
 /** SQLite knows the collation of a column and of a COLLATE clause, but passes none through a function. */
@@ -44,13 +47,12 @@ const carriesCollation = (value: Value): boolean =>
   value.kind === 'column' || (value.kind === 'call' && value.syntax.name === 'collate');
 
 /** `sql`, which is the text of `value`, with its collation as far as SQLite has it. */
-export const withCollation = (sql: Fragment, value: Value): Fragment =>
-  ignoresCase(value.type.collation) &&
-  value.type.collation?.origin !== 'connection' &&
-  value.type.kind === 'text' &&
-  !carriesCollation(value)
-    ? collating(sql, 'NOCASE')
-    : sql;
+export function withCollation(sql: Fragment, value: Value): Fragment {
+  const { kind, collation } = value.type;
+  if (kind !== 'text' || collation?.origin === 'connection' || carriesCollation(value)) return sql;
+  if (collation?.pads === true) return collating(sql, 'RTRIM');
+  return ignoresCase(collation) ? collating(sql, 'NOCASE') : sql;
+}
 
 /** What the text of `value` is sorted and grouped by. */
 export function collationKey(printer: Printer, sql: Fragment, value: Value): Fragment {
@@ -69,6 +71,10 @@ export function comparableTexts(
   if (weights !== undefined) return texts.map(text => called(collated('key', weights), text));
   const [first] = values;
   if (first === undefined || collation === undefined || collation.origin === 'clause') return texts;
+  if (collation.pads === true)
+    return first.kind === 'column' && first.type.collation?.pads === true
+      ? texts
+      : texts.with(0, collating(texts[0] ?? [], 'RTRIM'));
   const isCaseless = ignoresCase(collation);
   const isKnown = isCaseless
     ? first.kind === 'column' && ignoresCase(first.type.collation)

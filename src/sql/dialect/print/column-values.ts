@@ -4,6 +4,7 @@
  * computed it.
  */
 import { ObError } from '../../../base/errors.ts';
+import { storedTable } from '../../../base/stored-schema.ts';
 import { storedValue } from '../../../builtins/values/coercion.ts';
 import { adjustFunction, storeFunction, zonedFunction } from '../../../builtins/values/value-functions.ts';
 import { type ValueType, valueType } from '../../../builtins/values/value-type.ts';
@@ -34,6 +35,8 @@ export interface TypedColumn {
   /** All stored values have the canonical form of `type`. An earlier release's column may hold anything. */
   readonly strict: boolean;
   readonly portable: boolean;
+  /** SQLite ignores the column's trailing spaces. Releases up to 0.7.0 created no such columns. */
+  readonly pads: boolean;
   /** Under IGNORE, an invalid value is replaced by the nearest valid one, with a warning. */
   readonly adjusts?: boolean;
   /** The session's time zone, for a column whose values depend on it. */
@@ -45,13 +48,21 @@ const typedByShape = new WeakMap<TableShape, ReadonlyMap<string, TypedColumn>>()
 export function typedColumns(shape: TableShape): ReadonlyMap<string, TypedColumn> {
   const known = typedByShape.get(shape);
   if (known !== undefined) return known;
+  const stored = shape.sql.includes('RTRIM') ? storedTable(shape.name, shape.sql).columns : {};
   const columns = new Map(
     shape.columns.map(column => {
       const strict = column.mysqlType !== undefined;
       const text = column.mysqlType ?? earlierType(shape, column);
       return [
         column.name.toLowerCase(),
-        { column, type: valueType(text), typeText: text, strict, portable: shape.portable === true },
+        {
+          column,
+          type: valueType(text),
+          typeText: text,
+          strict,
+          portable: shape.portable === true,
+          pads: stored[column.name]?.pads === true,
+        },
       ];
     }),
   );

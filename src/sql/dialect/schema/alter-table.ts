@@ -14,7 +14,7 @@ import {
   isGenerated,
 } from './column-definition.ts';
 import {
-  caselessOf,
+  collatedOf,
   lastGivenId,
   newSequenceSql,
   nextIdOption,
@@ -49,7 +49,7 @@ import { TokenCursor } from '../lex/token-cursor.ts';
 import { markStamps, retranslateTriggers } from './triggers.ts';
 import { retranslateViews } from './views.ts';
 import { constraintsSql } from './generated-names.ts';
-import { prefixRefusal } from '../differences/refusal.ts';
+import { prefixDifference } from '../differences/refusal.ts';
 
 /** Returns the table's shape, which must be loaded and exist. Throws TableNeeded, OBS_SQL_NO_SUCH_TABLE. */
 export function shapeOrThrow(shapeOf: ShapeLookup, table: string): TableShape {
@@ -209,8 +209,13 @@ class Alteration {
   async #options(cursor: TokenCursor, converts: boolean): Promise<void> {
     if (!converts && !options.test(cursor.word())) throw cursor.error();
     const given = tableOptions(cursor);
-    if (converts && given.collation !== undefined) convertTexts(this.#draft, given.collation);
-    else if (Object.keys(given).length > 0) this.#draft.options = { ...this.#draft.options, ...given };
+    if (converts) {
+      // Without COLLATE, a table that is utf8mb4 already keeps its collation.
+      const { collation = 'utf8mb4_bin' } =
+        this.#pending?.options ?? storedTable(this.#shape.name, this.#shape.sql);
+      const target = given.collation ?? (collation.startsWith('utf8mb4_') ? undefined : 'utf8mb4_0900_ai_ci');
+      if (target !== undefined) convertTexts(this.#draft, target);
+    } else if (Object.keys(given).length > 0) this.#draft.options = { ...this.#draft.options, ...given };
     const last = nextIdOption(cursor);
     if (last !== undefined) await this.#nextId(last);
     cursor.at = cursor.end;
@@ -227,8 +232,8 @@ class Alteration {
     if (cursor.word() === 'partition') throw notSupported('ALTER TABLE … ADD PARTITION');
     const item = tableConstraint(cursor);
     if (item?.kind === 'key') return this.#inPlace(shape => addKeySql(shape, item.key));
-    if (item?.kind === 'primary' && cursor.statement.refusesDifferences && hasPrefix(item.key))
-      throw prefixRefusal();
+    if (item?.kind === 'primary' && hasPrefix(item.key))
+      cursor.statement.declaresDifference(...prefixDifference);
     if (item?.kind === 'primary') return addPrimaryKey(this.#draft, item.key);
     if (item !== null) return addConstraint(this.#draft, item.constraint);
     cursor.take('column');
@@ -426,7 +431,7 @@ function appendColumn(shape: TableShape, written: ColumnDefinition): readonly st
   return [
     `ALTER TABLE ${quoteName(shape.name)} ADD COLUMN ${columnSql(filled, false, false)}`,
     ...(column.unique
-      ? addKeySql(shape, uniqueKeyOn([column.name]), { caseless: caselessOf([column]) })
+      ? addKeySql(shape, uniqueKeyOn([column.name]), { collations: collatedOf([column]) })
       : []),
     ...stampsAnew(shape, names, column.declared.onUpdate === undefined ? [] : [column]),
   ];

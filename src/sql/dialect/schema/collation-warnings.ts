@@ -1,4 +1,4 @@
-/** Warns where a table's text will compare differently than in MySQL. */
+/** Refuses or warns where a table's text would compare differently than in MySQL. */
 import { exactWeightsOf, weightsOf } from '../../../base/collations.ts';
 import { ObError } from '../../../base/errors.ts';
 import type { TableDefinition } from './create-table.ts';
@@ -6,23 +6,42 @@ import type { StatementText } from '../lex/statement-text.ts';
 import { refusal, remedies } from '../differences/refusal.ts';
 
 export function differenceOf(collation: string): string | undefined {
-  if (collation === 'utf8mb4_bin')
-    return 'utf8mb4_bin heeds trailing spaces, and LIKE ignores case in a column that only inherits it';
-  if (/_(bin|cs)$/.test(collation) && !collation.includes('_0900_'))
-    return `${collation} heeds trailing spaces`;
+  if (/_(cs|ks)$/.test(collation)) return `${collation} compares and sorts as bytes`;
   if (!collation.endsWith('_ci') || exactWeightsOf(collation) !== undefined) return undefined;
   const nearest = weightsOf(collation) === 'uca900' ? 'utf8mb4_0900_ai_ci' : 'utf8mb4_0900_as_ci';
   return `${collation} compares as ${nearest} does`;
 }
 
-export function warnOfNamedCollations(statement: StatementText): void {
+function checkDeclared(statement: StatementText, collation: string): void {
+  const what = differenceOf(collation);
+  if (what !== undefined) statement.declaresDifference(what, remedies.collation);
+}
+
+export function checkNamedCollations(statement: StatementText): void {
   const { tokens } = statement;
-  const differences = tokens.flatMap((token, at) => {
+  for (const [at, token] of tokens.entries()) {
     const name =
       token.lower === 'collate' ? tokens[tokens[at + 1]?.text === '=' ? at + 2 : at + 1] : undefined;
-    return (name && differenceOf(name.text.toLowerCase())) ?? [];
-  });
-  for (const what of differences) statement.differs(what, remedies.collation);
+    if (name !== undefined) checkDeclared(statement, name.text.toLowerCase());
+  }
+}
+
+const defaultCollations: ReadonlyMap<string, string> = new Map([
+  ['binary', 'utf8mb4_0900_bin'],
+  ['latin1', 'latin1_swedish_ci'],
+  ['utf8', 'utf8mb3_general_ci'],
+]);
+
+/** The collation of a character set that is named without one. `utf8mb4` keeps the tenant's or the table's. */
+export function collationOfCharacterSet(
+  statement: StatementText,
+  written: string | undefined,
+): string | undefined {
+  const name = written?.toLowerCase();
+  if (name === undefined || name === 'utf8mb4' || name === 'default' || !/^\w+$/.test(name)) return undefined;
+  const collation = defaultCollations.get(name) ?? `${name}_general_ci`;
+  checkDeclared(statement, collation);
+  return collation;
 }
 
 /** MySQL's default collation ignores case, so a text column without any collation differs from it. */

@@ -17,8 +17,9 @@ import { mysqlString, portableText } from '../lex/portable-text.ts';
 import { translateExpression } from '../data-statements.ts';
 import { collationOf } from '../print/collations.ts';
 import type { Token } from '../lex/lexer.ts';
-import type { TokenCursor } from '../lex/token-cursor.ts';
+import { TokenCursor } from '../lex/token-cursor.ts';
 import { typeConstraints } from '../print/type-checks.ts';
+import { collationOfCharacterSet } from './collation-warnings.ts';
 import { notSupported } from '../lex/statement-text.ts';
 
 export interface ColumnDefinition {
@@ -292,8 +293,9 @@ export function columnDefinition(cursor: TokenCursor): ColumnDefinition {
   let defaultSql: string | null = null;
   const declared: { -readonly [Key in keyof Declaration]: Declaration[Key] } = { type: type.reported };
   // An example is VARCHAR(9) BINARY.
-  const isBinary = cursor.statement.find(typeAt + 1, cursor.at, 'binary') < cursor.at;
-  let collation: string | null = isBinary ? 'BINARY' : null;
+  const binaryAt = cursor.statement.find(typeAt + 1, cursor.at, 'binary');
+  if (binaryAt < cursor.at && !/^(set|charset)$/.test(cursor.statement.word(binaryAt - 1)))
+    declared.collation = 'utf8mb4_bin';
   while (!cursor.done && cursor.symbol() !== ',') {
     if (cursor.take('not', 'null')) notNull = true;
     else if (cursor.take('null')) notNull = false;
@@ -312,7 +314,6 @@ export function columnDefinition(cursor: TokenCursor): ColumnDefinition {
       if (cursor.symbol() === '(') cursor.brackets();
     } else if (cursor.take('collate')) {
       declared.collation = collationName(cursor.nameOrString());
-      collation = collationOf(declared.collation);
     } else if (cursor.take('sqlite_type')) {
       type = { ...type, text: cursor.string() };
       if (!/^[\w ]*(\([\d\s,+-]*\))?$/.test(type.text)) throw cursor.statement.errorAt(cursor.at - 1);
@@ -324,6 +325,7 @@ export function columnDefinition(cursor: TokenCursor): ColumnDefinition {
     } else if (cursor.word() === 'references') clauses.push(referenceClause(cursor));
     else if (!columnOption(cursor, clauses, type.reported ?? '')) throw cursor.error();
   }
+  declared.collation ??= collationOfCharacterSet(cursor.statement, characterSetIn(cursor, typeAt));
   if (primaryKey && !autoIncrement && type.text === 'INTEGER') declared.fillsKey = true;
   return {
     name,
@@ -335,10 +337,26 @@ export function columnDefinition(cursor: TokenCursor): ColumnDefinition {
     notNull,
     defaultSql,
     declared,
-    collation,
+    collation: sqliteCollationOf(declared),
     checks,
     clauses,
   };
+}
+
+/** The character set that a column definition names, from `from` up to the cursor. */
+function characterSetIn({ statement, at: end }: TokenCursor, from: number): string | undefined {
+  for (let at = from + 1; at < end; at++) {
+    const cursor = new TokenCursor(statement, at, end);
+    if (cursor.symbol() === '(') at = statement.partner(at);
+    else if (cursor.take('character', 'set') || cursor.take('charset')) return cursor.nameOrString();
+  }
+  return undefined;
+}
+
+/** A column without a MySQL type keeps comparing as it did in SQLite. */
+function sqliteCollationOf({ type, collation }: Declaration): string | null {
+  const own = collation === undefined ? null : collationOf(collation);
+  return own === 'RTRIM' && !/^\w*(char|text)\b/.test(type ?? '') ? 'BINARY' : own;
 }
 
 export function defaultClause(cursor: TokenCursor): {
@@ -361,14 +379,16 @@ function currentTime(cursor: TokenCursor): string | undefined {
 /** A collation name that is safe to print unquoted in SHOW CREATE TABLE. */
 export function collationName(written: string): string {
   if (/^\w+_(ci|cs|ks|bin)$/i.test(written)) return written.toLowerCase();
-  return collationOf(written) === 'NOCASE' ? 'utf8mb4_general_ci' : 'utf8mb4_bin';
+  return collationOf(written) === 'NOCASE' ? 'utf8mb4_general_ci' : 'utf8mb4_0900_bin';
 }
 
 /** Parses GENERATED and the options that have no effect. False for any other word. */
 function columnOption(cursor: TokenCursor, clauses: string[], type: string): boolean {
   if (cursor.take('character', 'set') || cursor.take('charset')) {
     cursor.nameOrString();
-  } else if (cursor.takeOne('visible', 'invisible', 'virtual') !== undefined) {
+  } else if (cursor.take('invisible')) {
+    throw notSupported('INVISIBLE columns; use a view without the column');
+  } else if (cursor.takeOne('visible', 'virtual') !== undefined) {
     return true;
   } else if (cursor.takeOne('column_format', 'storage') !== undefined) {
     cursor.name();

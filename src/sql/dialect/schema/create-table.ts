@@ -4,12 +4,12 @@
  * CURRENT_TIMESTAMP is implemented with triggers. Table options other than COLLATE, COMMENT and
  * AUTO_INCREMENT are ignored.
  */
-import { weightsOf } from '../../../base/collations.ts';
+import { padsBytes, weightsOf } from '../../../base/collations.ts';
 import { type Declaration, declarationComment } from '../../../base/stored-schema.ts';
 import { valueType } from '../../../builtins/values/value-type.ts';
 import type { TableShape } from '../../plan.ts';
 import { shapeOrThrow } from './alter-table.ts';
-import { warnOfBinaryDefault } from './collation-warnings.ts';
+import { collationOfCharacterSet, warnOfBinaryDefault } from './collation-warnings.ts';
 import {
   type ColumnDefinition,
   collationName,
@@ -23,7 +23,7 @@ import {
 import { quoteName, quoteText } from '../print/fragment.ts';
 import {
   beginsWith,
-  type CaselessColumns,
+  type CollatedColumns,
   createKeySql,
   hasPrefix,
   indexName,
@@ -36,7 +36,7 @@ import { notSupported, type StatementText } from '../lex/statement-text.ts';
 import { draftOf } from './table-rebuild.ts';
 import { TokenCursor } from '../lex/token-cursor.ts';
 import { constraintsSql, freeKeyName } from './generated-names.ts';
-import { remedies } from '../differences/refusal.ts';
+import { prefixDifference } from '../differences/refusal.ts';
 
 export interface TableDefinition {
   options: Declaration;
@@ -166,8 +166,9 @@ export function tableOptions(cursor: TokenCursor): Declaration {
     option.takeSymbol('=');
     return option.nameOrString();
   };
-  const isBinary = /^binary$/i.test(valueOf('charset') ?? valueOf('set') ?? '');
-  const [collation, comment] = [valueOf('collate') ?? (isBinary ? 'binary' : undefined), valueOf('comment')];
+  const collation =
+    valueOf('collate') ?? collationOfCharacterSet(cursor.statement, valueOf('charset') ?? valueOf('set'));
+  const comment = valueOf('comment');
   return {
     ...(collation === undefined ? {} : { collation: collationName(collation) }),
     ...(comment === undefined ? {} : { comment }),
@@ -214,13 +215,16 @@ export function withCollation(column: ColumnDefinition, inherited: string | unde
   const weights = weightsOf(collation);
   const hasWeights = /^\w*(char|text)\b/.test(column.declared.type ?? '');
   const declared = { ...column.declared, collation, weights: hasWeights ? weights : undefined };
-  return { ...column, declared, collation: column.collation ?? (weights === undefined ? null : 'NOCASE') };
+  const ofBytes = hasWeights && padsBytes(collation) ? 'RTRIM' : null;
+  return { ...column, declared, collation: column.collation ?? (weights === undefined ? ofBytes : 'NOCASE') };
 }
 
-export const caselessOf = (columns: readonly ColumnDefinition[]): CaselessColumns =>
+export const collatedOf = (columns: readonly ColumnDefinition[]): CollatedColumns =>
   new Map(
     columns.flatMap(({ name, collation, declared }) =>
-      collation === 'NOCASE' ? [[name.toLowerCase(), declared.weights] as const] : [],
+      collation === 'NOCASE' || collation === 'RTRIM'
+        ? [[name.toLowerCase(), declared.weights ?? collation] as const]
+        : [],
     ),
   );
 
@@ -253,10 +257,9 @@ export function tableDefinition(
 ): TableDefinition {
   const { statement } = outer;
   const [from, to] = outer.brackets();
-  const options = {
-    ...(defaultCollation === null ? {} : { collation: defaultCollation }),
-    ...tableOptions(outer),
-  };
+  const { collation = defaultCollation, ...others } = tableOptions(outer);
+  const options: Declaration =
+    collation === null || outer.has('no_collation') ? others : { collation, ...others };
   const definition: TableDefinition = { options, columns: [], keys: [], primaryKey: null, constraints: [] };
   for (const cursor of outer.parts(from, to)) {
     if (cursor.done) throw cursor.error();
@@ -275,7 +278,7 @@ export function tableDefinition(
     cursor.expectEnd();
   }
   if (definition.primaryKey !== null && hasPrefix(definition.primaryKey))
-    statement.differs('a primary key on a prefix compares the whole value', remedies.prefix);
+    statement.declaresDifference(...prefixDifference);
   if (definition.columns.length === 0) throw statement.errorAt(to);
   return definition;
 }
@@ -330,7 +333,9 @@ export function keyRest(cursor: TokenCursor, unique: boolean, constraint: string
       cursor.at++;
     } else if (cursor.take('comment')) {
       cursor.string();
-    } else if (cursor.takeOne('visible', 'invisible', 'local', 'global') === undefined) {
+    } else if (cursor.take('invisible')) {
+      cursor.statement.warnOnce('OBS_SQL_NOT_KEPT', { what: 'INVISIBLE' });
+    } else if (cursor.takeOne('visible', 'local', 'global') === undefined) {
       throw cursor.error();
     }
   }
@@ -388,12 +393,14 @@ export function tableStatements(
   const taken = new Set<string>();
   const ordered = new Set([...allKeys.filter(({ name }) => name !== null), ...inlineKeys, ...allKeys]);
   const names = new Map([...ordered].map(key => [key, freeKeyName(key, taken, columns)]));
-  const caseless = caselessOf(columns);
+  const collations = collatedOf(columns);
   // SQLite makes the first index of a primary key itself.
   if (rowId === undefined)
-    statements.push(...createKeySql(table, 'PRIMARY', uniqueKeyOn(primary), caseless, ifNotExists).slice(1));
+    statements.push(
+      ...createKeySql(table, 'PRIMARY', uniqueKeyOn(primary), collations, ifNotExists).slice(1),
+    );
   for (const key of allKeys)
-    statements.push(...createKeySql(table, names.get(key) ?? '', key, caseless, ifNotExists));
+    statements.push(...createKeySql(table, names.get(key) ?? '', key, collations, ifNotExists));
   const stamped = columns
     .filter(({ declared }) => declared.onUpdate !== undefined)
     .map(column => column.name);

@@ -4,7 +4,7 @@
  * unique, a second, hidden index on the prefix enforces that. A key with `_ci` columns has a hidden index on
  * their sort keys too, which queries use and an export removes.
  */
-import { collated, type Weights } from '../../../base/collations.ts';
+import { allWeights, collated, type Weights } from '../../../base/collations.ts';
 import { ObError } from '../../../base/errors.ts';
 import { declarationComment, partsOf, storedTable } from '../../../base/stored-schema.ts';
 import type { TableKey, TableShape } from '../../plan.ts';
@@ -50,14 +50,14 @@ export const implicitKeys = ({ keys, attached }: TableShape): readonly TableKey[
     attached.some(({ name, sql }) => name === index && partsOf(sql).declaration.implicit === true),
   );
 
-/** The case-insensitive columns, by lower-case name. Those without weights use only SQLite's `NOCASE`. */
-export type CaselessColumns = ReadonlyMap<string, Weights | undefined>;
+/** The columns that do not compare as bytes, by lower-case name: their weights, or SQLite's collation. */
+export type CollatedColumns = ReadonlyMap<string, Weights | 'NOCASE' | 'RTRIM'>;
 
 export function createKeySql(
   table: string,
   name: string,
   key: KeyDefinition,
-  caseless: CaselessColumns,
+  collations: CollatedColumns,
   ifNotExists = false,
 ): readonly string[] {
   const condition = ifNotExists ? 'IF NOT EXISTS ' : '';
@@ -70,19 +70,19 @@ export function createKeySql(
     );
   const create = (suffix: string, parts: readonly string[]): string =>
     `CREATE ${key.unique ? 'UNIQUE ' : ''}INDEX ${condition}${quoteName(indexName(table, name) + suffix)} ON ${quoteName(table)} (${key.isImplicit === true ? implicitMark : ''}${parts.join(', ')})`;
+  const weightsOf = (column: string): Weights | undefined =>
+    allWeights.find(weights => weights === collations.get(column.toLowerCase()));
   const parts = (cutsPrefixes: boolean): readonly string[] =>
     key.columns.map(({ name: column, sql }) => {
-      const [length, weights] = [
-        cutsPrefixes ? prefixOf(sql) : undefined,
-        caseless.get(column.toLowerCase()),
-      ];
+      const [length, weights] = [cutsPrefixes ? prefixOf(sql) : undefined, weightsOf(column)];
       const value = length === undefined ? quoteName(column) : `substr(${quoteName(column)}, 1, ${length})`;
       if (weights !== undefined)
         return `${collated('key', weights)}(${value})${sql.endsWith(' DESC') ? ' DESC' : ''}`;
       if (length === undefined) return sql;
-      return caseless.has(column.toLowerCase()) ? `${value} COLLATE NOCASE` : value;
+      const collation = collations.get(column.toLowerCase());
+      return collation === undefined ? value : `${value} COLLATE ${collation}`;
     });
-  const hasWeights = key.columns.some(column => caseless.get(column.name.toLowerCase()) !== undefined);
+  const hasWeights = key.columns.some(column => weightsOf(column.name) !== undefined);
   const hasUniquePrefix = key.unique && hasPrefix(key);
   return [
     create(
@@ -98,7 +98,7 @@ export function createKeySql(
 export function addKeySql(
   shape: TableShape,
   key: KeyDefinition,
-  { caseless = caselessColumns(shape), ifNotExists = false } = {},
+  { collations = collatedColumns(shape), ifNotExists = false } = {},
 ): readonly string[] {
   const isSkipped = ifNotExists && findKey(shape, key.name ?? '') !== undefined;
   const replaced = isSkipped ? [] : implicitKeys(shape).filter(other => beginsWith(key, other));
@@ -109,16 +109,16 @@ export function addKeySql(
       shape.name,
       key.name ?? freeKeyName(key, new Set(taken), shape.columns),
       key,
-      caseless,
+      collations,
       ifNotExists,
     ),
   ];
 }
 
-const caselessColumns = ({ name, sql }: TableShape): CaselessColumns =>
+const collatedColumns = ({ name, sql }: TableShape): CollatedColumns =>
   new Map(
-    Object.entries(storedTable(name, sql).columns).flatMap(([column, { caseless, weights }]) =>
-      caseless ? [[column.toLowerCase(), weights] as const] : [],
+    Object.entries(storedTable(name, sql).columns).flatMap(([column, { caseless, pads, weights }]) =>
+      caseless || pads ? [[column.toLowerCase(), pads ? 'RTRIM' : (weights ?? 'NOCASE')] as const] : [],
     ),
   );
 

@@ -14,7 +14,11 @@ import { TokenCursor } from '../lex/token-cursor.ts';
 export function isNativeTable({ sql }: TableShape): boolean {
   const { parts, tail } = partsOf(sql);
   return (
-    /WITHOUT/i.test(tail) || parts.some(({ words }) => words.includes('CONFLICT') || words.includes('RTRIM'))
+    /WITHOUT/i.test(tail) ||
+    parts.some(
+      ({ words, declaration }) =>
+        words.includes('CONFLICT') || (words.includes('RTRIM') && declaration.type === undefined),
+    )
   );
 }
 

@@ -1,12 +1,10 @@
-/** Warns of the parts of a definition that are not kept, or that other programs cannot evaluate. */
+/** Refuses or warns of the parts of a definition that are not kept, or that other programs cannot evaluate. */
 import { withoutCollated } from '../../../base/collations.ts';
 import { ObError } from '../../../base/errors.ts';
 import { functionPrefix } from '../../../builtins/functions/definition.ts';
 import type { StatementText } from '../lex/statement-text.ts';
 import { remedies } from '../differences/refusal.ts';
 
-/** INVISIBLE is not reserved: after these, it is a name. */
-const nameIntroducers = /^(add|column|modify|change|drop|after|to|key|index|table|on|references|exists)$/;
 const keyWord = /^(key|index|unique)$/;
 
 function isKeyComment(statement: StatementText, at: number): boolean {
@@ -16,28 +14,15 @@ function isKeyComment(statement: StatementText, at: number): boolean {
   return keyWord.test(statement.word(open - 1)) || keyWord.test(statement.word(open - 2));
 }
 
-function droppedAt(statement: StatementText, at: number): string | undefined {
-  switch (statement.word(at)) {
-    case 'zerofill':
-      return 'The padding of ZEROFILL';
-    case 'invisible': {
-      const isName = nameIntroducers.test(statement.word(at - 1)) || /[^)]/.test(statement.symbol(at - 1));
-      return isName ? undefined : 'INVISIBLE';
-    }
-    case 'comment':
-      return statement.tokens[at + 1]?.kind === 'string' && isKeyComment(statement, at)
-        ? 'The comment of a key'
-        : undefined;
-    default:
-      return undefined;
-  }
-}
-
 /** Reads tokens, because ALTER TABLE is parsed only while it runs. */
-export function warnOfDroppedOptions(statement: StatementText): void {
+export function checkDroppedOptions(statement: StatementText): void {
   if (!/^(table|index|unique)$/.test(statement.word(1))) return;
-  for (const what of new Set(statement.tokens.flatMap((_, at) => droppedAt(statement, at) ?? [])))
-    statement.warnings.push(new ObError('OBS_SQL_NOT_KEPT', { what }));
+  for (const [at, { lower }] of statement.tokens.entries()) {
+    if (lower === 'zerofill')
+      statement.declaresDifference('ZEROFILL does not pad', 'declare the column UNSIGNED, and use LPAD');
+    if (lower === 'comment' && statement.tokens[at + 1]?.kind === 'string' && isKeyComment(statement, at))
+      statement.warnOnce('OBS_SQL_NOT_KEPT', { what: 'The comment of a key' });
+  }
 }
 
 const caseDifference = 'changes ASCII letters only';

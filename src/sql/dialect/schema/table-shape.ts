@@ -89,17 +89,16 @@ export async function loadTableShape(query: SchemaQuery, name: string): Promise<
         bytewise = false,
         caseless = false,
         weights,
-        collation = 'utf8mb4_bin',
+        collation,
       } = stored.columns[column.name] ?? {};
       if (mysqlType === undefined || isDeclared !== true) return column;
       return {
         ...column,
         mysqlType,
         fillsKey,
-        // A rebuild or dump gives utf8mb4_bin to a table with no collation, so it is not an explicit choice.
-        bytewise: bytewise || (!caseless && collation !== 'utf8mb4_bin'),
+        bytewise: bytewise || (!caseless && collation !== undefined),
         caseless,
-        ...(collation === 'utf8mb4_bin' ? {} : { collation }),
+        ...(collation === undefined ? {} : { collation }),
         ...(weights === undefined ? {} : { weights }),
         defaultSql: noDefault === true ? null : column.defaultSql,
       };

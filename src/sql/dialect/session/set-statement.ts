@@ -9,7 +9,7 @@ import { replacedPieceBytes, searchStepsPerByte } from '../../limits.ts';
 import type { Assignment, DialectContext, Plan, UserStatement } from '../../plan.ts';
 import { bytesOf } from '../../session-settings.ts';
 import { systemValue } from './session-values.ts';
-import type { StatementText } from '../lex/statement-text.ts';
+import { notSupported, type StatementText } from '../lex/statement-text.ts';
 import { TokenCursor } from '../lex/token-cursor.ts';
 import { userName } from './user-grammar.ts';
 import { VariableRoom } from './variable-room.ts';
@@ -18,7 +18,8 @@ import { effectiveVariables, readOnlyVariables, splitVariable, systemVariables }
 
 /**
  * The plan of one SET statement, and the expressions that its assignments with a `column` need. Throws
- * OBS_SQL_PARSE, OBS_SQL_UNKNOWN_VARIABLE, OBS_SQL_READ_ONLY_VARIABLE, OBS_SQL_VARIABLE_BYTES.
+ * OBS_SQL_PARSE, OBS_SQL_UNKNOWN_VARIABLE, OBS_SQL_READ_ONLY_VARIABLE, OBS_SQL_VARIABLE_BYTES,
+ * OBS_SQL_NOT_SUPPORTED.
  */
 export function planSet(
   statement: StatementText,
@@ -26,20 +27,38 @@ export function planSet(
 ): { plan: Plan; expressions: readonly string[] } {
   const expressions: string[] = [];
   const plan = parseSet(statement, context, expressions);
-  const ignored = plan.kind === 'set' ? plan.assignments.flatMap(ignoredNames) : [];
-  const warnings = ignored.map(name => new ObError('OBS_SQL_SETTING_IGNORED', { name }));
+  const assignments = plan.kind === 'set' ? plan.assignments : [];
+  for (const each of assignments) refuseIfResultsWouldDiffer(each);
+  const warnings = assignments
+    .filter(isIgnored)
+    .map(({ name }) => new ObError('OBS_SQL_SETTING_IGNORED', { name }));
   return { plan: warnings.length === 0 ? plan : { ...plan, warnings }, expressions };
 }
 
-const ignoredModes =
-  /\b(ALLOW_INVALID_DATES|HIGH_NOT_PRECEDENCE|NO_ZERO_(IN_)?DATE|PAD_CHAR_TO_FULL_LENGTH|TIME_TRUNCATE_FRACTIONAL)\b/g;
+/** These variables and modes change MySQL's results, and are not implemented. Each has its way round. */
+const refusedSettings: ReadonlyMap<string, string> = new Map([
+  ['auto_increment_increment', 'supply the ids in INSERT'],
+  ['auto_increment_offset', 'use ALTER TABLE … AUTO_INCREMENT'],
+  ['completion_type', 'use COMMIT AND CHAIN'],
+  ['div_precision_increment', 'CAST the dividend to a DECIMAL with more digits'],
+  ['explicit_defaults_for_timestamp', 'declare DEFAULT and ON UPDATE'],
+  ['insert_id', 'supply the id in INSERT'],
+  ['lc_time_names', 'format dates in the application'],
+  ['sql_auto_is_null', 'use LAST_INSERT_ID()'],
+  ['sql_generate_invisible_primary_key', 'declare a primary key'],
+  ['timestamp', 'pass the time as a value'],
+  ['HIGH_NOT_PRECEDENCE', 'use parentheses'],
+  ['PAD_CHAR_TO_FULL_LENGTH', 'use RPAD'],
+  ['TIME_TRUNCATE_FRACTIONAL', 'cut the fraction in the application'],
+]);
 
-function ignoredNames(assignment: Assignment): readonly string[] {
+function refuseIfResultsWouldDiffer(assignment: Assignment): void {
   const { scope, name, value } = assignment;
-  if (isIgnored(assignment)) return [name];
-  return scope === 'session' && name === 'sql_mode'
-    ? [...new Set(String(value).toUpperCase().match(ignoredModes))]
-    : [];
+  const modes = scope !== 'user' && name === 'sql_mode' ? String(value).toUpperCase().split(/\W+/) : [];
+  for (const setting of isIgnored(assignment) ? [name, ...modes] : modes) {
+    const remedy = refusedSettings.get(setting);
+    if (remedy !== undefined) throw notSupported(`setting ${setting}; ${remedy}`);
+  }
 }
 
 /** Restoring a variable's default asks for nothing. */

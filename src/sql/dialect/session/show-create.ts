@@ -35,14 +35,17 @@ function columnType({ autoIncrement, declaredType }: TableColumn): string {
 function columnLine(
   column: TableColumn,
   stored: StoredColumn | undefined,
-  { primary, stamped, tableCollation }: { primary: boolean; stamped: boolean; tableCollation: string },
+  {
+    primary,
+    stamped,
+    tableCollation,
+  }: { primary: boolean; stamped: boolean; tableCollation: string | undefined },
 ): string {
   const parts = [name(column.name), stored?.type ?? columnType(column)];
-  const collation =
-    stored?.collation ?? (stored?.caseless === true ? 'utf8mb4_general_ci' : defaultCollation);
-  // LIKE heeds case only if the column names its binary collation itself.
-  const isOwn = collation !== tableCollation || column.bytewise === true;
-  if (isOwn && (isText(column.declaredType) || stored?.caseless === true)) parts.push(`COLLATE ${collation}`);
+  const collation = stored?.collation ?? (stored?.caseless === true ? 'utf8mb4_general_ci' : undefined);
+  const isOwn = collation !== tableCollation || stored?.bytewise === true;
+  if (isOwn && (isText(column.declaredType) || stored?.caseless === true))
+    parts.push(`COLLATE ${collation ?? defaultCollation}`);
   if (stored?.generated !== undefined)
     parts.push(
       `GENERATED ALWAYS AS ${inParentheses(stored.generated)} ${stored.stored ? 'STORED' : 'VIRTUAL'}`,
@@ -80,7 +83,7 @@ export function copiedColumnLine(
   return columnLine(copy, stored && { ...stored, generated: undefined }, {
     primary: false,
     stamped: false,
-    tableCollation: defaultCollation,
+    tableCollation: undefined,
   });
 }
 
@@ -160,15 +163,23 @@ function tableText(shape: TableShape): string {
   return `${quoteText(`${definition(shape)} ENGINE=InnoDB `)} || ${next} || ${quoteText(options(shape) + nativeTableClause(shape))}`;
 }
 
-function options(shape: TableShape): string {
-  const { collation = defaultCollation, comment = '' } = storedTable(shape.name, shape.sql);
+/** MySQL has no name for the lack of a collation. `marksNone` adds one that only this server reads. */
+function options(shape: TableShape, marksNone = hasTextWithoutCollation(shape)): string {
+  const { collation, comment = '' } = storedTable(shape.name, shape.sql);
+  const shown = collation ?? defaultCollation;
+  const mark = collation === undefined && marksNone ? ` /*!${ownVersion} NO_COLLATION */` : '';
   const commented = comment === '' ? '' : ` COMMENT=${mysqlString(comment)}`;
-  return `DEFAULT CHARSET=${collation.split('_')[0]} COLLATE=${collation}${commented}`;
+  return `DEFAULT CHARSET=${shown.split('_')[0]} COLLATE=${shown}${mark}${commented}`;
 }
+
+const hasTextWithoutCollation = ({ columns }: TableShape): boolean =>
+  columns.some(
+    ({ mysqlType = '', collation }) => /^\w*(char|text)\b/.test(mysqlType) && collation === undefined,
+  );
 
 /** CREATE TABLE without the next id, and without foreign keys if it is for a copy. */
 export const declaredTable = (shape: TableShape, withForeignKeys = true): string =>
-  `${definition(withForeignKeys ? shape : { ...shape, foreignKeys: [] })} ${options(shape)}`;
+  `${definition(withForeignKeys ? shape : { ...shape, foreignKeys: [] })} ${options(shape, true)}`;
 
 function definition(shape: TableShape): string {
   const stored = storedTable(shape.name, shape.sql);
@@ -181,7 +192,7 @@ function definition(shape: TableShape): string {
     columnLine(column, stored.columns[column.name], {
       primary: primary.includes(column.name) || column.autoIncrement,
       stamped: stamped.has(column.name),
-      tableCollation: stored.collation ?? defaultCollation,
+      tableCollation: stored.collation,
     }),
   );
   if (primary.length > 0) lines.push(`PRIMARY KEY (${primary.map(name).join(',')})`);

@@ -8,6 +8,9 @@ import { serverVersion } from '../../../mysql/wire-constants.ts';
 const charset = 'utf8mb4';
 const collation = 'utf8mb4_bin';
 
+export const defaultSqlMode =
+  'ONLY_FULL_GROUP_BY,STRICT_TRANS_TABLES,NO_ZERO_IN_DATE,NO_ZERO_DATE,ERROR_FOR_DIVISION_BY_ZERO,NO_ENGINE_SUBSTITUTION';
+
 export const systemVariables: ReadonlyMap<string, Cell> = new Map<string, Cell>([
   ['auto_generate_certs', 'OFF'],
   ['auto_increment_increment', 1],
@@ -134,7 +137,7 @@ export const systemVariables: ReadonlyMap<string, Cell> = new Map<string, Cell>(
   ['sql_buffer_result', 0],
   ['sql_generate_invisible_primary_key', 0],
   ['sql_log_bin', 1],
-  ['sql_mode', 'STRICT_TRANS_TABLES,NO_ENGINE_SUBSTITUTION'],
+  ['sql_mode', defaultSqlMode],
   ['sql_notes', 1],
   ['sql_quote_show_create', 1],
   ['sql_require_primary_key', 0],

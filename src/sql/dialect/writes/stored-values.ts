@@ -1,6 +1,7 @@
 /** Interprets INSERT and UPDATE values for a column: DEFAULT, an id-generating zero and type conversion. */
 import type { Cell } from '../../../base/cell.ts';
 import { storedValue } from '../../../builtins/values/coercion.ts';
+import { nonzeroDateFunction, refuseZeros, zeros } from '../../../builtins/values/value-functions.ts';
 import { isString, type ValueType } from '../../../builtins/values/value-type.ts';
 import type { TableColumn, TableShape } from '../../plan.ts';
 import type { Scope } from '../bind/scope.ts';
@@ -16,7 +17,7 @@ import {
   typedColumns,
 } from '../print/column-values.ts';
 import { asDocument, asExact, asNative, asNumber, asText, unquoted } from '../print/conversions.ts';
-import { called, type Fragment, quoteCell, quoteName } from '../print/fragment.ts';
+import { called, type Fragment, quoteCell, quoteName, quoteText } from '../print/fragment.ts';
 import { lenientValue } from '../print/lenient-columns.ts';
 import type { Printer } from '../print/printer.ts';
 import { implicitDefault } from '../schema/column-definition.ts';
@@ -74,13 +75,41 @@ export function writtenValue(
   if (literal === undefined || typed === undefined)
     return convertedValue(printer, printer.binder.value(written, scope), destination);
   try {
-    return [quoteCell(storedValue(literal, typed.type, typed.column.name))];
+    const {
+      type,
+      column: { name },
+    } = typed;
+    return [
+      quoteCell(refuseZeros(storedValue(literal, type, name), refusedZeros(printer, typed), type.kind, name)),
+    ];
   } catch (error) {
     // An assignment fails only if it reaches a row.
     if (typed.adjusts === true || (scope.assigned !== undefined && !printer.isPortable))
-      return storing([quoteCell(literal)], typed);
+      return withoutZeroDate(printer, storing([quoteCell(literal)], typed), typed);
     throw error;
   }
+}
+
+/** The `zeros` that the session's sql_mode keeps out of the column. */
+function refusedZeros({ binder }: Printer, { type, adjusts }: TypedColumn): number {
+  if (!/^(date|datetime|timestamp)$/.test(type.kind) || adjusts === true || binder.options.isLenient === true)
+    return 0;
+  return (
+    (binder.hasMode(/NO_ZERO_DATE|TRADITIONAL/) ? zeros.wholeDate : 0) |
+    (binder.hasMode(/NO_ZERO_IN_DATE|TRADITIONAL/) ? zeros.monthOrDay : 0)
+  );
+}
+
+function withoutZeroDate(printer: Printer, stored: Fragment, typed: TypedColumn): Fragment {
+  const refused = refusedZeros(printer, typed);
+  if (refused === 0) return stored;
+  return called(
+    nonzeroDateFunction,
+    stored,
+    String(refused),
+    quoteText(typed.type.kind),
+    quoteText(typed.column.name),
+  );
 }
 
 export function convertedValue(printer: Printer, value: Value, { typed, column }: Destination): Fragment {
@@ -90,12 +119,15 @@ export function convertedValue(printer: Printer, value: Value, { typed, column }
   }
   if (printer.binder.statement.refusesDifferences && typed.type.kind === 'integer')
     checkRounding(value, printer.isPortable);
-  return storing(
+  const stored = storing(
     printer.with({ checksOperands: !printer.isPortable }, () => forType(printer, value, typed.type)),
     typed,
     // A bound DECIMAL arrives as text.
     value.kind === 'parameter' || isDouble(value),
   );
+  // As in MySQL, `SET d = d` keeps whatever the column has.
+  const isOwnValue = value.kind === 'column' && value.field?.output.origin?.typed.column === typed.column;
+  return isOwnValue ? stored : withoutZeroDate(printer, stored, typed);
 }
 
 /** A text is left to the store function, which says what is wrong with it. */

@@ -3,7 +3,6 @@
  * MySQL.
  */
 import { beforeAll, expect, test } from 'vitest';
-import { takeWarnings } from '../../../../src/builtins/functions/definition.ts';
 import { DialectSession } from '../../../support/dialect-session.ts';
 
 const session = new DialectSession();
@@ -55,7 +54,7 @@ test.each([
   ["TIMEDIFF(spent, '1:00:00')", '99:00:01'],
   ['TIMEDIFF(seen, NULL)', null],
   ["DATE('2024-02-30')", null],
-  ["MAX(DATE(seen)) = '2024-1-31' AND (DATE(seen), id) > ('2024-1-31', 0)", 1],
+  ["MAX(DATE(seen)) = '2024-1-31' AND (ANY_VALUE(DATE(seen)), MAX(id)) > ('2024-1-31', 0)", 1],
   // JSON
   ['doc', '{"l": [1, 2], "s": "x", "no": null, "ok": true, "big": 9007199254740993}'],
   ["CONCAT(JSON_EXTRACT(doc, '$.s'), doc->>'$.ok', doc->>'$.no')", '"x"truenull'],
@@ -79,10 +78,9 @@ test('an extracted number is compared with a parameter as a number', async () =>
 });
 
 test.each(['wide + 10000000000000000', 'id + 9007199254740992.5', 'SUM(price * 9000000000000001)'])(
-  '%s warns that it is rounded',
+  '%s is refused and not rounded',
   async expression => {
-    await valueOf(expression);
-    expect(JSON.stringify(takeWarnings())).toContain('OBS_SQL_DECIMAL_ROUNDED');
+    await expect(valueOf(expression)).rejects.toMatchObject({ code: 'OBS_SQL_DECIMAL_RESULT' });
   },
 );
 
@@ -101,9 +99,7 @@ test.each([
   ['SELECT name, COUNT(*) OVER () FROM t', false],
 ])('%s has an ungrouped column: %s', async (query, isUngrouped) => {
   const [plan] = await session.plans(query);
-  expect(plan?.warnings?.map(({ code }) => code) ?? []).toEqual(
-    isUngrouped ? ['OBS_SQL_UNGROUPED_COLUMN'] : [],
-  );
+  expect(plan?.kind === 'error' && plan.error.message.includes('only_full_group_by')).toBe(isUngrouped);
 });
 
 test.each(['LOWER(name)', "doc->>'$.s'", 'DATE(name)'])('an index of %s stays in use', async expression => {

@@ -23,7 +23,7 @@ test('CREATE TABLE becomes a table and its indexes, in one unit', async () => {
   const statements = await session.translated(orders);
   expect(statements.map(sql => sql.replaceAll(/\/\*mysql .*?\*\/ /g, ''))).toEqual([
     'CREATE TABLE "orders" ("id" INTEGER PRIMARY KEY AUTOINCREMENT, ' +
-      `"code" VARCHAR(20) NOT NULL DEFAULT 'it''s' COLLATE BINARY, ` +
+      `"code" VARCHAR(20) NOT NULL DEFAULT 'it''s' COLLATE RTRIM, ` +
       `"state" VARCHAR(4) DEFAULT 'new' COLLATE NOCASE CHECK ("state" COLLATE BINARY IN ('new', 'paid')), ` +
       `"total" DECIMAL(10,2) NOT NULL DEFAULT '0.00', "raw" BLOB DEFAULT NULL, "doc" JSON TEXT DEFAULT NULL, ` +
       `"flag" TINYINT(1) NOT NULL DEFAULT '1', ` +

@@ -148,8 +148,10 @@ test('a BIT equals the binary literal that was stored', async () => {
   expect(await rowAfter([...oneRow('b BIT'), ...changes])).toEqual([1]);
 });
 
-test('ZEROFILL implies UNSIGNED', async () => {
-  await expect(rowAfter([...oneRow('n INT ZEROFILL'), 'UPDATE t SET n = -1'])).rejects.toThrow(
+test('the ZEROFILL of a dump implies UNSIGNED', async () => {
+  const session = new DialectSession();
+  session.variables.set('foreign_key_checks', 0).set('unique_checks', 0);
+  await expect(rowAfter([...oneRow('n INT ZEROFILL'), 'UPDATE t SET n = -1'], session)).rejects.toThrow(
     /Out of range/,
   );
 });
@@ -160,8 +162,6 @@ test('a DATE column equals a DATETIME column at midnight', async () => {
 });
 
 test.each([
-  ['CREATE TABLE u (n INT ZEROFILL)', ['OBS_SQL_NOT_KEPT']],
-  ['ALTER TABLE t ADD h INT INVISIBLE', ['OBS_SQL_NOT_KEPT']],
   ["CREATE INDEX i ON t (n) COMMENT 'why'", ['OBS_SQL_NOT_KEPT']],
   ["ALTER TABLE t ADD invisible INT COMMENT 'kept'", []],
   ['CREATE VIEW v AS SELECT MD5(n) FROM t', ['OBS_SQL_SERVER_FUNCTION']],

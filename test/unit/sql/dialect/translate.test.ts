@@ -1,5 +1,6 @@
 /** What MySQL statements are translated to: texts, plans and refusals. */
 import { expect, test } from 'vitest';
+import { defaultSqlMode } from '../../../../src/sql/dialect/session/variables.ts';
 import { sessionVariableBytesMax } from '../../../../src/sql/limits.ts';
 import { DialectSession } from '../../../support/dialect-session.ts';
 import { prepared, preparedLenient } from '../../../support/dialect-tables.ts';
@@ -64,8 +65,8 @@ test.each([
     "SELECT group_concat(b, '; ' ORDER BY a DESC) AS g FROM t",
   ],
   [
-    'SELECT IFNULL(a, 0) AS x, IF(a, 1, 2) AS y, count(*) FROM t',
-    'SELECT ifnull(a, 0) AS x, iif(a, 1, 2) AS y, count(*) AS "count(*)" FROM t',
+    'SELECT IFNULL(a, 0) AS x, IF(a, 1, 2) AS y, count(*) FROM t GROUP BY a',
+    'SELECT ifnull(a, 0) AS x, iif(a, 1, 2) AS y, count(*) AS "count(*)" FROM t GROUP BY a',
   ],
   [
     "SELECT TRIM(LEADING '0' FROM b) AS x, SUBSTRING(b FROM 2) AS y FROM t",
@@ -182,7 +183,7 @@ test.each([
 test('a column of a rewritten item is named as MySQL names it', async () => {
   const session = await prepared();
   const { columns } = await session.run(
-    "SELECT VERSION(), @@version_comment, NOW(), 'lit', `a`+1, t.b, IF(1, 2, 3) AS i, COUNT( * ) FROM t",
+    "SELECT VERSION(), @@version_comment, NOW(), 'lit', `a`+1, t.b, IF(1, 2, 3) AS i, COUNT( * ) FROM t GROUP BY a, b",
   );
   expect(columns).toEqual(
     ['VERSION()', '@@version_comment', 'NOW()', 'lit', '`a`+1', 'b', 'i', 'COUNT( * )'].map(name =>
@@ -291,7 +292,7 @@ test.each([
       {
         scope: 'session',
         name: 'sql_mode',
-        value: 'STRICT_TRANS_TABLES,NO_ENGINE_SUBSTITUTION,STRICT_ALL_TABLES',
+        value: `${defaultSqlMode},STRICT_ALL_TABLES`,
       },
     ],
   ],

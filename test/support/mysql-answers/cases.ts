@@ -1,0 +1,4 @@
+/** All cases, by title. */
+import { valueCases } from './values.ts';
+
+export const mysqlAnswers = Object.entries({ ...valueCases });
