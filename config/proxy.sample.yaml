@@ -49,6 +49,8 @@ sql:
   #tlsCertFile: null
   # PEM private key of the certificate.
   #tlsKeyFile: null
+  # Allow a host other than loopback without tlsCertFile. Anyone on the network can then read and change the traffic. (true | false)
+  #allowPlaintext: false
   # Refuse clients that do not use TLS. (true | false)
   #tlsRequired: false
 
@@ -62,6 +64,8 @@ libsql:
   #tlsCertFile: null
   # PEM private key of the certificate.
   #tlsKeyFile: null
+  # Allow a host other than loopback without tlsCertFile. Anyone on the network can then read and change the traffic. (true | false)
+  #allowPlaintext: false
   # Maximum size of a request. Parsing a very large batch delays all other clients. (1024 … 67108864)
   #bodyBytesMax: 4194304
   # Maximum size of the results of one request. (1024 … 67108864)

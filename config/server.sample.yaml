@@ -23,7 +23,9 @@ sql:
   #tlsCertFile: null
   # PEM private key of the certificate.
   #tlsKeyFile: null
-  # Refuse proxies that present no API token of this site, such as those that were not given this site. The proxy key of a deleted proxy is then useless. (true | false)
+  # Allow a host other than loopback without tlsCertFile. Anyone on the network can then read and change the traffic. (true | false)
+  #allowPlaintext: false
+  # Refuse proxies that present no API token of this site, such as those that were not given this site. A site that has admitted an invited proxy always does. (true | false)
   #proxyTokenRequired: false
   # Let proxies hide a lost server: they find out whether a write has committed, and replay an open transaction. Each write through a proxy then also stores its result in a hidden table. (true | false)
   #continuity: true
@@ -48,6 +50,8 @@ libsql:
   #tlsCertFile: null
   # PEM private key of the certificate.
   #tlsKeyFile: null
+  # Allow a host other than loopback without tlsCertFile. Anyone on the network can then read and change the traffic. (true | false)
+  #allowPlaintext: false
   # Maximum size of a request. Parsing a very large batch delays all other clients. (1024 … 67108864)
   #bodyBytesMax: 4194304
   # Maximum size of the results of one request. (1024 … 67108864)
@@ -65,7 +69,7 @@ peer:
   #advertise: null
   # host:port of another site. If this machine no longer has the IP address in host, the server listens on the address that leads there instead.
   #routeTo: null
-  # PEM certificate. If set, all connections between sites use TLS.
+  # PEM certificate for connections between sites. Without one, they use TLS with derived keys.
   #tlsCertFile: null
   # PEM private key of the certificate.
   #tlsKeyFile: null
@@ -82,7 +86,7 @@ cluster:
   #advertise: null
   # File (mode 0600) with the secret that authenticates cluster members. Generate it with obstandby cluster secret. If not set, the server runs standalone.
   #secretFile: null
-  # PEM certificate. If set, all connections between cluster members use TLS.
+  # PEM certificate for connections between cluster members. Without one, they use TLS with a key from the secret.
   #tlsCertFile: null
   # PEM private key of the certificate.
   #tlsKeyFile: null
@@ -114,6 +118,8 @@ http:
   #tlsKeyFile: null
   # PEM CA certificates with which local commands verify this server. Not needed for a public CA or a self-signed certificate.
   #tlsCaFile: null
+  # Allow a host other than loopback without tlsCertFile. Anyone on the network can then read and change the traffic. (true | false)
+  #allowPlaintext: false
   # Only http.token may drop, erase, purge, or change retention, pairings, servers and other settings. Named tokens may not. (true | false)
   #restrictTokens: false
 

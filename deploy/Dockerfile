@@ -21,10 +21,8 @@ USER 1000:1000
 WORKDIR /var/lib/obstandby
 VOLUME /var/lib/obstandby
 ENV OBSTANDBY_DATA_DIRECTORY=/var/lib/obstandby/data
-ENV OBSTANDBY_SQL_HOST=0.0.0.0
-ENV OBSTANDBY_HTTP_HOST=0.0.0.0
+# Every port is on the container's loopback until its host is set, with a certificate or allowPlaintext.
 ENV OBSTANDBY_HTTP_ADVERTISE=127.0.0.1:2886
-ENV OBSTANDBY_PROXY_SQL_HOST=0.0.0.0
 EXPOSE 2881 2882 2883 2885 2886
 HEALTHCHECK --interval=10s --timeout=5s --start-period=5m \
   CMD ["node", "-e", "fetch('http://127.0.0.1:2886/ready').then(response => process.exit(response.ok ? 0 : 1))"]

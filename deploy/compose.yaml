@@ -14,6 +14,9 @@ x-image: &image
 
 x-site: &site
   OBSTANDBY_PEER_HOST: 0.0.0.0
+  # The client ports have no TLS, so they are published only on this machine's loopback.
+  OBSTANDBY_HTTP_HOST: 0.0.0.0
+  OBSTANDBY_HTTP_ALLOW_PLAINTEXT: "true"
   OBSTANDBY_SYS_PASSWORD_FILE: /run/secrets/sys-password
   OBSTANDBY_ARCHIVE_LOCATION: s3://obstandby/archive?create=true
   AWS_ENDPOINT_URL_S3: http://minio:9000
@@ -95,6 +98,8 @@ services:
     command: [join, --wait, 2m]
     environment:
       OBSTANDBY_INVITATION_FILE: /invitations/proxy
+      OBSTANDBY_PROXY_SQL_HOST: 0.0.0.0
+      OBSTANDBY_PROXY_SQL_ALLOW_PLAINTEXT: "true"
       OBSTANDBY_PROXY_WORKERS: "2"
     healthcheck:
       test: [CMD, node, -e, "fetch('http://127.0.0.1:2884/health').then(response => process.exit(response.ok ? 0 : 1))"]

@@ -42,8 +42,10 @@ server:
 proxy:
   replicas: 2
   serviceType: ClusterIP
-  # A Secret of the type kubernetes.io/tls, for the proxies' clients.
+  # One of these two is required. A Secret of the type kubernetes.io/tls, for the proxies' clients.
   tlsSecret: ""
+  # Serves clients without TLS. Anyone on the network can then read and change their traffic.
+  allowPlaintext: false
   resources:
     requests: { cpu: 100m, memory: 256Mi }
   env:

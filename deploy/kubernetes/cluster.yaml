@@ -99,6 +99,12 @@ spec:
             - { name: OBSTANDBY_CLUSTER_ADVERTISE, value: "$(POD).obstandby.$(NAMESPACE).svc:2885" }
             - { name: OBSTANDBY_CLUSTER_SECRET_FILE, value: /run/obstandby/cluster-secret }
             - { name: OBSTANDBY_PEER_HOST, value: 0.0.0.0 }
+            - { name: OBSTANDBY_SQL_HOST, value: 0.0.0.0 }
+            - { name: OBSTANDBY_SQL_TLS_CERT_FILE, value: /etc/obstandby/tls.crt }
+            - { name: OBSTANDBY_SQL_TLS_KEY_FILE, value: /etc/obstandby/tls.key }
+            - { name: OBSTANDBY_HTTP_HOST, value: 0.0.0.0 }
+            - { name: OBSTANDBY_HTTP_TLS_CERT_FILE, value: /etc/obstandby/tls.crt }
+            - { name: OBSTANDBY_HTTP_TLS_KEY_FILE, value: /etc/obstandby/tls.key }
             - { name: OBSTANDBY_SYS_PASSWORD_FILE, value: /etc/obstandby/sys-password }
           envFrom:
             # kustomization.yaml makes it from production.env. A variable in env overrides it.
@@ -112,18 +118,18 @@ spec:
             - { name: http, containerPort: 2886 }
           # The HTTP port opens after recovery, which may take long.
           startupProbe:
-            httpGet: { path: /health, port: http }
+            httpGet: { scheme: HTTPS, path: /health, port: http }
             periodSeconds: 2
             timeoutSeconds: 5
             failureThreshold: 900
           livenessProbe:
-            httpGet: { path: /health, port: http }
+            httpGet: { scheme: HTTPS, path: /health, port: http }
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
           # Ready means that this server's replicas vote and have caught up, so that another server may stop.
           readinessProbe:
-            httpGet: { path: /caught-up, port: http }
+            httpGet: { scheme: HTTPS, path: /caught-up, port: http }
             periodSeconds: 10
             timeoutSeconds: 10
             failureThreshold: 1

@@ -36,6 +36,9 @@ export const isWildcardHost = (host: string): boolean => /^((::ffff:)?0\.0\.0\.0
 export const isLocalHost = (host: string): boolean =>
   isWildcardHost(host) || /^(localhost|(::ffff:)?127\.[\d.]+|::1)$/i.test(host);
 
+/** Other machines can reach a listener on such a host. */
+export const isOpenHost = (host: string): boolean => isWildcardHost(host) || !isLocalHost(host);
+
 /** For the IP address of a socket, as Node reports it. */
 export const isLoopback = (address: string | undefined): boolean =>
   address !== undefined && (address === '::1' || /^(::ffff:)?127\./.test(address));

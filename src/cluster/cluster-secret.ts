@@ -14,8 +14,8 @@ import { clusterSecretBytesMax, clusterSecretBytesMin } from './limits.ts';
 const drawnBytes = 36;
 
 /** A new secret, as one line of text. */
-export const drawClusterSecret = (random: Random, hasTls = false): string =>
-  (hasTls ? tlsSecretPrefix : '') + Buffer.from(random.bytes(drawnBytes)).toString('base64');
+export const drawClusterSecret = (random: Random): string =>
+  tlsSecretPrefix + Buffer.from(random.bytes(drawnBytes)).toString('base64');
 
 /** Throws OBS_CLUSTER_SECRET_FILE. */
 export function readClusterSecret(path: string): string {

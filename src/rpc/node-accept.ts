@@ -82,7 +82,7 @@ export function acceptNode(
           refuse(new ObError('OBS_NODE_SECRET', { address }));
           return;
         }
-        // Until 0.9. It follows the proof, so that a wrong secret, which also breaks TLS, is reported as such.
+        // Until 0.9: this follows the proof, so that a wrong secret, which also breaks TLS, is named.
         if (hello.isFallback === true) {
           const why = 'the TLS connection failed, and plain text is refused';
           refuse(new ObError('OBS_NODE_UNREACHABLE', { node: listener.self, address, why }));

@@ -13,7 +13,7 @@ export { restoreSourceItem } from '../standby/restore-source.ts';
 export { readConfig, sampleConfig } from './config/server-config.ts';
 
 /** A secret for `cluster.secretFile`. */
-export const clusterSecret = (hasTls = false): string => drawClusterSecret(nodeRandom, hasTls);
+export const clusterSecret = (): string => drawClusterSecret(nodeRandom);
 
 // Imported lazily: `obstandby status` must not wait for SQLite and the S3 client.
 

@@ -30,7 +30,7 @@ writeFileSync(`${shared}/archive.env`, bucket.join(''));
 // Two sites must fit on a small machine.
 writeFileSync(
   `${shared}/site.yaml`,
-  `${values}\nserver: { resources: { requests: { cpu: 500m } } }\nproxy: { replicas: 1 }\n`,
+  `${values.replace(/^proxy:.*$/m, '')}\nserver: { resources: { requests: { cpu: 500m } } }\nproxy: { replicas: 1, allowPlaintext: true }\n`,
 );
 const run = (script: string) => control.run(`cd /srv; ${script}`);
 async function follow(heading: string): Promise<void> {

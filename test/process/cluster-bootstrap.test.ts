@@ -56,7 +56,7 @@ const at = (members: readonly Waiting[], index: number): Waiting => {
 test('a server whose API listens on IPv6, or everywhere, is found by the commands of its machine', async () => {
   const { site: waits } = await member(temporaryDirectory(), 1, { settings: { http: { host: '::1' } } });
   await waits.start();
-  const [one, other] = [waits, await startSite({ settings: { http: { host: '::' } } })];
+  const [one, other] = [waits, await startSite({ settings: { http: { host: '::', allowPlaintext: true } } })];
   // Both are asked by POST, of which nobody knows what came when the connection is lost.
   for (const site of [one, other])
     expect(await obstandby(site, 'tenant', 'list')).toEqual({ exitCode: 0, body: [] });

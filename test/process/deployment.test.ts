@@ -1,6 +1,7 @@
 /** The files in `deploy`, read by the real tools and run as plain processes. */
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { get } from 'node:https';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createConnection } from 'mysql2/promise';
@@ -87,7 +88,8 @@ test.runIf(has('docker-compose', 'minio'))(
       };
       const host = service.network_mode?.replace('service:', '') ?? name;
       // The listeners that the files leave on 127.0.0.1 move to the container's address too.
-      const own = name === 'proxy' ? { OBSTANDBY_PROXY_HTTP_HOST: '127.0.0.1' } : {};
+      const own =
+        name === 'proxy' ? { OBSTANDBY_PROXY_HTTP_HOST: '127.0.0.1' } : { OBSTANDBY_SQL_HOST: '127.0.0.1' };
       const environment = { ...image.environment, ...own, ...service.environment };
       return containers.run({ host, mounts, environment }, words);
     };
@@ -147,7 +149,7 @@ test.runIf(has('docker-compose', 'minio'))(
   },
 );
 
-test.runIf(has('kustomize'))(
+test.runIf(has('kustomize', 'openssl'))(
   'Kubernetes: three pods become ready after the documented bootstrap',
   { tags: 'shard3' },
   async () => {
@@ -192,7 +194,12 @@ test.runIf(has('kustomize'))(
         ]);
       return containers.run({ host: hostOf(name), mounts: Object.fromEntries(mounts), environment }, words);
     };
-    const secret = await succeeds(run(names[0], server, ['obstandby', 'cluster', 'secret', '--tls']));
+    const secret = await succeeds(run(names[0], server, ['obstandby', 'cluster', 'secret']));
+    // The containers' addresses take the place of the README's 127.0.0.1.
+    const addresses = names.map(name => `IP:${containers.addressOf(hostOf(name))}`).join();
+    const certify = /^openssl req .*$/m.exec(steps)[0].replace('IP:127.0.0.1', addresses);
+    execFileSync('sh', ['-c', certify], { cwd: containers.volume('secrets'), stdio: 'ignore' });
+    const ca = readFileSync(join(containers.volume('secrets'), 'tls.crt'));
     for (const [name, text] of Object.entries({ 'cluster-secret': secret, 'sys-password': 'sys-secret' }))
       writeFileSync(join(containers.volume('secrets'), name), text, {
         mode: pod.volumes.find(each => each.secret).secret.defaultMode,
@@ -204,9 +211,10 @@ test.runIf(has('kustomize'))(
     const probe = ({ httpGet: { path, port } }) => {
       const { containerPort } = server.ports.find(({ name }) => name === port);
       const ask = (name, index) =>
-        fetch(`http://${containers.addressOf(hostOf(name))}:${containerPort}${path}`).then(
-          ({ status }) => status,
-          () => running[index].output(),
+        new Promise(resolve =>
+          get({ host: containers.addressOf(hostOf(name)), port: containerPort, path, ca }, response =>
+            resolve(response.resume().statusCode),
+          ).on('error', () => resolve(running[index].output())),
         );
       return Promise.all(names.map(ask));
     };

@@ -1,5 +1,6 @@
 /** Invitations on real servers, through the command line. The tests share the sites and run in order. */
 // @module-tag shard4
+import { once } from 'node:events';
 import {
   existsSync,
   mkdirSync,
@@ -22,6 +23,8 @@ import { freePort } from '../../src/lab/free-port.ts';
 import { LocalProcess } from '../../src/lab/local-process.ts';
 import { LocalSite } from '../../src/lab/local-site.ts';
 import { untilFollowing } from '../../src/lab/paired-sites.ts';
+import { PacketWriter } from '../../src/mysql/packet-writer.ts';
+import { decodeGreeting, encodeProxyLogin, signClaim } from '../../src/mysql/proxy-login.ts';
 import { invitationText, parseInvitation } from '../../src/ops/site/invitation-text.ts';
 import { connectService } from '../../src/platform/pinned-tls.ts';
 import { clusterSecret } from '../../src/server/entry.ts';
@@ -119,7 +122,7 @@ const untilWritable = user =>
 
 beforeAll(async () => {
   mkdirSync(a.home);
-  writeFileSync(join(a.home, 'secret'), clusterSecret(true), { mode: 0o600 });
+  writeFileSync(join(a.home, 'secret'), clusterSecret(), { mode: 0o600 });
   writeFileSync(join(a.home, 'key'), archiveKey);
   const port = await freePort();
   const cluster = { port, secretFile: 'secret' };
@@ -181,6 +184,25 @@ test('a proxy uses the peer port, which opens SQL and HTTP to nothing else', asy
     connectService(netAddress(addresses), pin, 'obstandby-sql', resolve),
   );
   await expect(createConnection({ stream, user: 'root@shop' })).rejects.toThrow('only a proxy');
+});
+
+test("after a proxy's invitation, the site's proxy key opens nothing without a token", async () => {
+  const { pin, addresses } = parseInvitation(ofProxy);
+  const [{ key }] = parse(readFileSync(join(proxy.home, 'proxy.yaml'), 'utf8')).sites;
+  const logIn = async (): Promise<string> => {
+    const stream = await new Promise(resolve =>
+      connectService(netAddress(addresses), pin, 'obstandby-sql', resolve),
+    );
+    const { challenge } = decodeGreeting((await once(stream, 'data'))[0].subarray(4));
+    const claim = signClaim(key, challenge, { purpose: 'probe', identity: '', signedWith: 'site-key' });
+    const writer = new PacketWriter();
+    encodeProxyLogin(writer.start(1), { name: '', schema: null, capabilities: 0 }, claim);
+    stream.write(writer.take());
+    const [response] = await once(stream, 'data');
+    stream.destroy();
+    return response.toString();
+  };
+  await until('the login is refused', logIn, response => response.includes('presents no token'));
 });
 
 test('an empty machine becomes the standby site, and a second cannot use its invitation', async () => {

@@ -2,12 +2,18 @@
 {{- $name := printf "%s-proxy" .Release.Name }}
 {{- $labels := include "obstandby.labels" (list . "proxy") }}
 {{- $proxy := .Values.proxy }}
-{{- $env := dict "OBSTANDBY_PROXY_LIBSQL_HOST" "0.0.0.0" }}
+{{- $env := dict "OBSTANDBY_PROXY_SQL_HOST" "0.0.0.0" "OBSTANDBY_PROXY_LIBSQL_HOST" "0.0.0.0" }}
 {{- if $proxy.tlsSecret }}
   {{- range list "SQL" "LIBSQL" }}
     {{- $_ := set $env (printf "OBSTANDBY_PROXY_%s_TLS_CERT_FILE" .) "/etc/obstandby/tls.crt" }}
     {{- $_ := set $env (printf "OBSTANDBY_PROXY_%s_TLS_KEY_FILE" .) "/etc/obstandby/tls.key" }}
   {{- end }}
+{{- else if $proxy.allowPlaintext }}
+  {{- range list "SQL" "LIBSQL" }}
+    {{- $_ := set $env (printf "OBSTANDBY_PROXY_%s_ALLOW_PLAINTEXT" .) "true" }}
+  {{- end }}
+{{- else }}
+  {{- fail "set proxy.tlsSecret, or proxy.allowPlaintext=true to serve clients without TLS" }}
 {{- end }}
 apiVersion: v1
 kind: Service

@@ -12,6 +12,7 @@
   "OBSTANDBY_CLUSTER_SECRET_FILE" "/run/obstandby/cluster-secret"
   "OBSTANDBY_PEER_HOST" "0.0.0.0"
   "OBSTANDBY_SQL_HOST" "127.0.0.1"
+  "OBSTANDBY_HTTP_HOST" "0.0.0.0"
   "OBSTANDBY_HTTP_TLS_CERT_FILE" "/etc/obstandby/tls.crt"
   "OBSTANDBY_HTTP_TLS_KEY_FILE" "/etc/obstandby/tls.key"
   "OBSTANDBY_SYS_PASSWORD_FILE" "/etc/obstandby/sys-password" }}

@@ -39,7 +39,7 @@ export const rootErrors = {
   OBS_CLUSTER_OF_ONE: {
     retry: ['unsettled', 'resume'],
     message: 'this server is a standalone server: cluster.secretFile is not set',
-    hint: 'Run (umask 077; obstandby cluster secret --tls > cluster.secret), set cluster.secretFile to that file and cluster.host to an address that other servers can reach, and restart the server.',
+    hint: 'Run (umask 077; obstandby cluster secret > cluster.secret), set cluster.secretFile to that file and cluster.host to an address that other servers can reach, and restart the server.',
   },
   OBS_CLUSTER_BOOTSTRAPPED: {
     retry: ['unsettled', 'resume'],

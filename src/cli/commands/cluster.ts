@@ -24,13 +24,13 @@ export function addCluster(program: CliCommand): void {
 
   cluster
     .command('secret')
-    .option('--tls', 'make the servers and the arbiter use TLS, with a key that is derived from the secret')
+    .option('--tls', 'has no effect: every secret makes the servers and the arbiter use TLS')
     .option('--json', 'print the result as one line of JSON')
     .description('Generate a cluster secret for the cluster.secretFile of every server')
-    .addHelpText('after', '\nExample:\n  (umask 077; obstandby cluster secret --tls > cluster.secret)')
-    .run(async (output, options: { tls?: boolean }) => {
+    .addHelpText('after', '\nExample:\n  (umask 077; obstandby cluster secret > cluster.secret)')
+    .run(async output => {
       makeOutputPrivate();
-      const secret = clusterSecret(options.tls);
+      const secret = clusterSecret();
       output.result({ ok: true, secret }, secret);
     });
 

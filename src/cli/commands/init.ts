@@ -109,7 +109,7 @@ export function writeFirstFiles(
     throw usageError('the archive and the data directory must not contain each other');
   const [config, password] = [join(directory, defaultFiles.server), join(directory, passwordFile)];
   const secrets = new Map<string, string>();
-  if (cluster) secrets.set(join(directory, clusterSecretFile), `${clusterSecret(true)}\n`);
+  if (cluster) secrets.set(join(directory, clusterSecretFile), `${clusterSecret()}\n`);
   if (encrypt) secrets.set(join(directory, archiveKeyFile), `${randomBytes(keyBytes).toString('hex')}\n`);
   createAll(
     [directory, ...(store?.kind === 'file' ? [store.directory] : [])],

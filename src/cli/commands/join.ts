@@ -12,6 +12,7 @@ import { durationText } from '../../base/duration.ts';
 import { isObError, ObError } from '../../base/errors.ts';
 import { countText } from '../../base/quantities.ts';
 import type { ServerConfig } from '../../server/config/schema.ts';
+import { checkPlaintext, clientPorts } from '../../server/config/plaintext.ts';
 import { checkedArchive } from '../../server/config/server-config.ts';
 import { createCluster, readConfig } from '../../server/entry.ts';
 import type * as invited from '../../server/joining/invited.ts';
@@ -251,7 +252,7 @@ async function joinAsProxy(joining: Joining): Promise<undefined> {
   const { output, options, invitation, steps, machine, path, newFile } = joining;
   if (newFile !== null) {
     const { host = '127.0.0.1', port = '2883', libsql } = options;
-    const settings = localSettings({ host, port: portsFrom(port).sql, libsql });
+    const settings = localSettings(output, { host, port: portsFrom(port).sql, libsql });
     const caFile =
       options.caFile ?? (process.env['OBSTANDBY_PROXY_SERVERS_TLS_CA_FILE'] || caFileOf({}) || undefined);
     if (caFile !== undefined) trustAuthorities({ caFile });
@@ -353,6 +354,7 @@ async function checkedConfig(
   try {
     const config = readConfig(path, processEnvironment);
     checkedArchive(config);
+    checkPlaintext(clientPorts(config));
     if (written.length > 0) {
       await steps.checkPorts(config);
       if (invitation.kind === 'site' && options.cluster === true) await createCluster(config);

@@ -5,6 +5,7 @@ import { chmodSync, chownSync, existsSync, rmSync, writeFileSync } from 'node:fs
 import { resolve } from 'node:path';
 import { InvalidArgumentError } from 'commander';
 import { fleetJoinPath, joinResponseSchema } from '../../api/proxy/fleet-protocol.ts';
+import { isOpenHost } from '../../base/address.ts';
 import type { ApiClient } from '../../client/api-client.ts';
 import { askConfigServer } from '../../client/route-request.ts';
 import { describeSite } from '../../client/site-description.ts';
@@ -132,6 +133,7 @@ export async function runProxyCommand(output: Output, options: ProgramOptions): 
 }
 
 export function localSettings(
+  output: Output,
   options: Omit<FileOptions, 'out'>,
 ): Omit<Parameters<typeof proxyConfigText>[0], 'sites'> {
   const { host, port, libsql = false, caFile, versionsDir } = options;
@@ -139,6 +141,10 @@ export function localSettings(
   if (port !== 0 && port === httpPort) throw usageError('--port and --http-port must differ');
   const libsqlPort = port === 0 ? 0 : port + libsqlDistance;
   if (libsql && libsqlPort > 65_535) throw usageError('--port is too high for --libsql');
+  if (isOpenHost(host))
+    output.note(
+      `To listen on ${host}, the proxy needs sql.tlsCertFile and sql.tlsKeyFile in its configuration, or sql.allowPlaintext: true.`,
+    );
   return {
     sql: { host, port },
     // Tokens must not cross a network without TLS, so --host does not open this port.
@@ -151,7 +157,7 @@ export function localSettings(
 
 async function join(output: Output, options: JoinOptions): Promise<undefined> {
   const { out, server, tokenFile, caFile } = options;
-  const settings = localSettings(options);
+  const settings = localSettings(output, options);
   const { url } = connectTarget({ server, tokenFile, caFile });
   const body = { joinToken: passwordFrom({ passwordFile: tokenFile })?.trim() };
   // The token works once, so the file must be known to be writable first.
@@ -174,7 +180,7 @@ async function join(output: Output, options: JoinOptions): Promise<undefined> {
 
 async function init(output: Output, options: InitOptions): Promise<undefined> {
   const { out, caFile } = options;
-  const settings = localSettings(options);
+  const settings = localSettings(output, options);
   const tokenFiles = [...(options.tokenFile ?? [])];
   const tokenName = `proxy-${randomBytes(4).toString('hex')}`;
   const sites = new Map<string, ProxySite>();

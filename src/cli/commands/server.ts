@@ -1,5 +1,6 @@
 /** `obstandby server`: runs one server in the foreground until a signal or a fatal error. */
 import type { RunningServer, StartOptions } from '../../server/compose.ts';
+import { checkPlaintext, clientPorts } from '../../server/config/plaintext.ts';
 import { checkedArchive, firstSysPassword } from '../../server/config/server-config.ts';
 import { readConfig, sampleConfig, startServer } from '../../server/entry.ts';
 import type { CliCommand } from '../cli-command.ts';
@@ -24,6 +25,7 @@ export function addServer(program: CliCommand): void {
         const config = readConfig(path, environment);
         firstSysPassword(config);
         checkedArchive(config);
+        checkPlaintext(clientPorts(config));
         return { configPath: path, config };
       });
       if (found === undefined) return 0;

@@ -54,11 +54,7 @@ export interface InvitationPorts extends ProxyAdmissionPorts {
   /** `archive.sharedKeyFile`, which a new server or site copies. */
   readonly sharedKey?: { readonly file: string; readonly read: () => Promise<string> };
   /** What a new server needs; null on a standalone server. */
-  readonly cluster: {
-    readonly secret: string;
-    readonly settings: object;
-    readonly isEncrypted: boolean;
-  } | null;
+  readonly cluster: { readonly secret: string; readonly settings: object } | null;
   /** Throws while a server of this cluster runs a release without invitations, or without this kind. */
   readonly mustBeUpgraded: (kind?: InvitationRequest['kind']) => void;
   readonly record: AuditOptions['record'];
@@ -121,13 +117,12 @@ export class Invitations implements InvitationOperations {
       const others = kept.length < invitationsMax ? kept : kept.filter(each => each !== spare);
       return { invitations: [...others, { ...info, storedKey, serverKey, claim: null }] };
     });
-    const warnings = [
-      addresses.split(';').every(each => isLocalHost(parseAddress(each)?.host ?? '')) &&
-        `It works only on this machine, because the site listens at ${addresses}. For another machine, set peer.host, restart the server and invite again.`,
-      kind === 'server' &&
-        ports.cluster?.isEncrypted === false &&
-        'The servers of this cluster do not encrypt their connections, and neither will the new one. See obstandby cluster secret --tls.',
-    ].filter(warning => warning !== false);
+    const isLocal = addresses.split(';').every(each => isLocalHost(parseAddress(each)?.host ?? ''));
+    const warnings = isLocal
+      ? [
+          `It works only on this machine, because the site listens at ${addresses}. For another machine, set peer.host, restart the server and invite again.`,
+        ]
+      : [];
     const invitation = invitationText({ ...info, secret, pin: ports.pin, site: ports.name, addresses });
     return { ...info, state: 'open', invitation, warnings };
   }

@@ -1,6 +1,7 @@
 /** The `libsql` section, which the server's and the proxy's configuration share. */
 import { z } from 'zod';
 import { filePath, host, notes, section, whole } from './keys.ts';
+import { allowPlaintext } from './plaintext.ts';
 import { tlsProblems } from './values.ts';
 
 export const libsqlSection = (usualPort: number) =>
@@ -18,6 +19,7 @@ export const libsqlSection = (usualPort: number) =>
         }),
       tlsCertFile: filePath('PEM certificate. If set, the listener accepts only HTTPS.'),
       tlsKeyFile: filePath('PEM private key of the certificate.'),
+      allowPlaintext: allowPlaintext(),
       bodyBytesMax: whole(
         1024,
         67_108_864,

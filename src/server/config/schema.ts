@@ -24,6 +24,7 @@ import {
   whole,
 } from './keys.ts';
 import { libsqlSection } from './libsql-section.ts';
+import { allowPlaintext } from './plaintext.ts';
 
 /** The Redis client throws on a malformed percent escape, and takes query parameters for options. */
 const isRedisUrl = (text: string): boolean =>
@@ -60,13 +61,14 @@ export const configSchema = z.strictObject({
       port: port(2881, 'Port for MySQL clients; 0 selects a free port.'),
       tlsCertFile: filePath('PEM certificate. If set, clients may use TLS.'),
       tlsKeyFile: filePath('PEM private key of the certificate.'),
+      allowPlaintext: allowPlaintext(),
       proxyTokenRequired: z
         .boolean()
         .default(false)
         .register(notes, {
           description:
             'Refuse proxies that present no API token of this site, such as those that were not given this site. ' +
-            'The proxy key of a deleted proxy is then useless.',
+            'A site that has admitted an invited proxy always does.',
         }),
       continuity: z.boolean().default(true).register(notes, {
         description:
@@ -120,7 +122,9 @@ export const configSchema = z.strictObject({
         'host:port of another site. If this machine no longer has the IP address in host, the server ' +
           'listens on the address that leads there instead.',
       ),
-      tlsCertFile: filePath('PEM certificate. If set, all connections between sites use TLS.'),
+      tlsCertFile: filePath(
+        'PEM certificate for connections between sites. Without one, they use TLS with derived keys.',
+      ),
       tlsKeyFile: filePath('PEM private key of the certificate.'),
       tlsCaFile: filePath(
         'PEM CA certificates used to verify remote sites, on both incoming and outgoing connections.',
@@ -140,7 +144,9 @@ export const configSchema = z.strictObject({
         'File (mode 0600) with the secret that authenticates cluster members. Generate it with ' +
           'obstandby cluster secret. If not set, the server runs standalone.',
       ),
-      tlsCertFile: filePath('PEM certificate. If set, all connections between cluster members use TLS.'),
+      tlsCertFile: filePath(
+        'PEM certificate for connections between cluster members. Without one, they use TLS with a key from the secret.',
+      ),
       tlsKeyFile: filePath('PEM private key of the certificate.'),
       tlsCaFile: filePath(
         'PEM CA certificates used to verify cluster members, on both incoming and outgoing connections.',
@@ -181,6 +187,7 @@ export const configSchema = z.strictObject({
       tlsCaFile: filePath(
         'PEM CA certificates with which local commands verify this server. Not needed for a public CA or a self-signed certificate.',
       ),
+      allowPlaintext: allowPlaintext(),
       restrictTokens: z.boolean().default(false).register(notes, {
         description:
           'Only http.token may drop, erase, purge, or change retention, pairings, servers and other settings. Named tokens may not.',

@@ -9,8 +9,6 @@ import { questions, questionText } from '../../api/status/survival-types.ts';
 import { certificateName } from '../../api/status/limit-warnings.ts';
 import type { TenantInfo } from '../../api/tenant-types.ts';
 import { parseStoreLocation } from '../../archive/store/location.ts';
-import { readClusterSecret } from '../../cluster/cluster-secret.ts';
-import { tlsSecretPrefix } from '../../rpc/cluster-tls.ts';
 import { type Certificates, readCertificates } from '../security/certificates.ts';
 import type { ServerConfig } from '../config/schema.ts';
 import { type Check, namesText, ok, skipped, type Verdict, warning } from './grades.ts';
@@ -40,13 +38,8 @@ export function productionChecks(
   site: SiteReport | null,
   tenants: readonly TenantInfo[] | null,
 ): Check[] {
-  const { secretFile } = config.cluster;
   const local: Check[] = [
-    [
-      'tls',
-      () =>
-        gradeTls(config, secretFile !== null && readClusterSecret(secretFile).startsWith(tlsSecretPrefix)),
-    ],
+    ['tls', () => gradeTls(config)],
     ['certificates', () => checkCertificates(readCertificates(config))],
   ];
   if (site === null || tenants === null)

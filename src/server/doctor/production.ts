@@ -5,31 +5,18 @@ import type { AutoFailoverInfo } from '../../api/site/auto-failover-types.ts';
 import type { ClusterInfo } from '../../api/cluster/cluster-types.ts';
 import type { JobKind, JobList } from '../../api/cluster/job-types.ts';
 import type { SiteAnswer } from '../../api/status/survival-types.ts';
-import { isLocalHost, isWildcardHost } from '../../base/address.ts';
 import { countText } from '../../base/quantities.ts';
+import { clientPorts, plaintextPorts } from '../config/plaintext.ts';
 import type { ServerConfig } from '../config/schema.ts';
 import { failed, namesText, ok, skipped, type Verdict, warning } from './grades.ts';
 
-const isOpen = (host: string): boolean => isWildcardHost(host) || !isLocalHost(host);
-
-/** `hasTlsSecret`: the cluster secret turns TLS on without certificates. */
-export function gradeTls(config: ServerConfig, hasTlsSecret: boolean): Verdict[] {
-  const sections = [
-    ...(['sql', 'http', 'peer'] as const),
-    ...(config.libsql.port === null ? [] : ['libsql' as const]),
-    ...(config.cluster.secretFile === null || hasTlsSecret ? [] : ['cluster' as const]),
-  ];
-  const verdicts = sections
-    .filter(section => isOpen(config[section].host) && config[section].tlsCertFile === null)
-    .map(section => {
-      const fix = `Set ${section}.tlsCertFile and ${section}.tlsKeyFile`;
-      return section === 'peer'
-        ? skipped(
-            'peer has no certificate, so only sites that were invited use TLS',
-            `${fix}, unless every site was invited.`,
-          )
-        : warning(`${section} listens on ${config[section].host} without TLS`, `${fix}.`);
-    });
+export function gradeTls(config: ServerConfig): Verdict[] {
+  const verdicts = plaintextPorts(clientPorts(config)).map(([section, { host, allowPlaintext }]) =>
+    (allowPlaintext ? warning : failed)(
+      `${section} listens on ${host} without TLS`,
+      `Set ${section}.tlsCertFile and ${section}.tlsKeyFile.`,
+    ),
+  );
   return verdicts.length > 0 ? verdicts : [ok('every port is on loopback or has TLS')];
 }
 

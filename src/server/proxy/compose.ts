@@ -17,6 +17,7 @@ import {
   readListenerCertificate,
 } from '../security/certificates.ts';
 import { invalidConfig, readSource } from '../config/file.ts';
+import { checkPlaintext } from '../config/plaintext.ts';
 import { type LibsqlPort, openLibsqlPort } from '../network/libsql-port.ts';
 import { listening } from '../network/listening.ts';
 import type { ProxyConfig } from './config.ts';
@@ -44,6 +45,7 @@ interface ProxyFiles {
 
 /** Checks the configured files. Each worker reads the TLS files again. Throws OBS_CONFIG_*. */
 export function loadProxyFiles({ sql, libsql, servers, http }: ProxyConfig): ProxyFiles {
+  checkPlaintext({ sql, libsql });
   readListenerCertificate('sql', sql);
   const authorities = servers.tlsCaFile === null ? undefined : trustOnly(servers.tlsCaFile);
   const metricsToken = http.tokenFile === null ? null : readSource(http.tokenFile).trim();

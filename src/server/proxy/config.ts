@@ -5,7 +5,7 @@ import { stringify } from 'yaml';
 import { z } from 'zod';
 import { proxyName } from '../../api/proxy/fleet-operations.ts';
 import { proxyParametersSchema } from '../../api/proxy/proxy-parameters.ts';
-import { isLocalHost, isWildcardHost } from '../../base/address.ts';
+import { isOpenHost } from '../../base/address.ts';
 import { type Environment, parseSettings, readSource, sampleText } from '../config/file.ts';
 import {
   type ConfigKey,
@@ -19,6 +19,7 @@ import {
   whole,
 } from '../config/keys.ts';
 import { libsqlProblems, libsqlSection } from '../config/libsql-section.ts';
+import { allowPlaintext } from '../config/plaintext.ts';
 import { optionalPath, tlsProblems, withTlsPaths } from '../config/values.ts';
 
 const flag = (value: boolean, description: string) =>
@@ -76,6 +77,7 @@ const proxySchema = z.strictObject({
       port: port(2883, 'Port for MySQL clients; 0 selects a free port.'),
       tlsCertFile: filePath('PEM certificate. If set, clients may use TLS.'),
       tlsKeyFile: filePath('PEM private key of the certificate.'),
+      allowPlaintext: allowPlaintext(),
       tlsRequired: flag(false, 'Refuse clients that do not use TLS.'),
     },
     'Client connections.',
@@ -116,7 +118,6 @@ function problemsOf(
   { sites, sql, libsql, http }: z.output<typeof proxySchema>,
   secretsFile: string | null,
 ): string[] {
-  const isLoopback = isLocalHost(http.host) && !isWildcardHost(http.host);
   return [
     secretsFile !== null &&
       (statSync(secretsFile).mode & 0o007) !== 0 &&
@@ -130,7 +131,7 @@ function problemsOf(
       libsql.port !== null &&
       libsql.tlsCertFile === null &&
       'libsql.tlsCertFile: required with sql.tlsRequired',
-    !isLoopback &&
+    isOpenHost(http.host) &&
       http.tokenFile === null &&
       'http.tokenFile: required unless http.host is a loopback address',
   ].filter(problem => problem !== false);

@@ -43,7 +43,6 @@ import { PeerLink } from '../../replica/leader/peer-link.ts';
 import type { TenantRegistry } from '../../replica/lifecycle/tenant-registry.ts';
 import type { WhileAwake } from '../../ops/while-awake.ts';
 import type { RootTerm } from '../../replica/sys-tenant.ts';
-import { tlsSecretPrefix } from '../../rpc/cluster-tls.ts';
 import { parseBody } from '../../rpc/node-body.ts';
 import type { NodeCalls } from '../../rpc/node-calls.ts';
 import type { SecretBox } from '../../rpc/secret-box.ts';
@@ -454,14 +453,7 @@ export class SiteComponents implements Service {
       tokens: this.#options.tokens,
       describeForProxy: () => this.#describeForProxy(),
       distributeKeys: state => this.keys.distribute(state),
-      cluster:
-        clusterSecret === null
-          ? null
-          : {
-              secret: clusterSecret,
-              settings: memberSettings(config),
-              isEncrypted: clusterSecret.startsWith(tlsSecretPrefix) || config.cluster.tlsCertFile !== null,
-            },
+      cluster: clusterSecret === null ? null : { secret: clusterSecret, settings: memberSettings(config) },
       mustBeUpgraded: kind => {
         const older = serverWithout(node.topology, kind === 'observer' ? 'siteKeys' : 'invitations');
         if (older !== undefined)

@@ -19,17 +19,15 @@ const grades = verdicts =>
     .join();
 
 test.each([
-  ['', false, 'ok'],
-  ['sql: {host: 0.0.0.0}\nhttp: {host: 10.0.0.1}', false, 'warning,warning'],
-  ['sql: {host: 0.0.0.0, tlsCertFile: c, tlsKeyFile: k}', false, 'ok'],
-  ['libsql: {host: 0.0.0.0}', false, 'ok'],
-  ['libsql: {host: 0.0.0.0, port: 2890}', false, 'warning'],
-  ['peer: {host: 10.0.0.1}', false, 'skipped'],
-  ['cluster: {host: 10.0.0.1}', false, 'ok'],
-  ['cluster: {host: 10.0.0.1, secretFile: s}', false, 'warning'],
-  ['cluster: {host: 10.0.0.1, secretFile: s}', true, 'ok'],
-])('tls: %j with a TLS secret %s is %s', (text, hasTlsSecret, expected) => {
-  expect(grades(gradeTls(config(text), hasTlsSecret))).toBe(expected);
+  ['', 'ok'],
+  ['sql: {host: 0.0.0.0, allowPlaintext: true}\nhttp: {host: 10.0.0.1}', 'warning,failed'],
+  ['sql: {host: 0.0.0.0, tlsCertFile: c, tlsKeyFile: k}', 'ok'],
+  ['libsql: {host: 0.0.0.0}', 'ok'],
+  ['libsql: {host: 0.0.0.0, port: 2890, allowPlaintext: true}', 'warning'],
+  ['peer: {host: 10.0.0.1}', 'ok'],
+  ['cluster: {host: 10.0.0.1, secretFile: s}', 'ok'],
+])('tls: %j is %s', (text, expected) => {
+  expect(grades(gradeTls(config(text)))).toBe(expected);
 });
 
 test.each([
