@@ -44,16 +44,15 @@ export interface AboutServer {
   readonly siteId: string;
   /** The names of known remote sites, by site id. */
   readonly siteNames: Readonly<Record<string, string>>;
-  /** The tenants for which a proxy sees two writable sites. Absent before release 0.4.0. */
+  /** The tenants for which a proxy sees two writable sites. */
   readonly twoPrimaries?: readonly string[];
-  /** The server's clock, in microseconds since 1970. Absent before release 0.6.0. */
+  /** The server's clock, in microseconds since 1970. */
   readonly time?: number;
-  /** The proxies that report to this server. Absent before release 0.6.0. */
+  /** The proxies that report to this server. */
   readonly proxies?: readonly { readonly name: string; readonly isSilent: boolean }[];
   readonly version: string;
   readonly pid: number;
   readonly uptimeSeconds: number;
-  /** Servers report this from release 0.4.0 on. */
   readonly resources?: Resources;
   /** Whether root@sys has a password. Null or absent if the server does not know. */
   readonly sysPasswordSet?: boolean | null;

@@ -27,7 +27,6 @@ import { notRootLeader } from './not-leader.ts';
 import type { RootService } from './root/root-service.ts';
 import { replicaPriority, sysTenant } from './root/root-state.ts';
 import {
-  heartbeatSchema,
   reportSchema,
   type ServerDescription,
   type TenantEntry,
@@ -128,8 +127,6 @@ export class ClusterNode {
       calls.onRequest('root.topology', body =>
         Promise.resolve(this.root().feed.nextPage(parseBody(topologyPageRequestSchema, body))),
       ),
-      calls.onRequest('root.heartbeat', body => this.root().hear(parseBody(heartbeatSchema, body))),
-      calls.onRequest('root.picture', () => Promise.resolve({ picture: this.root().rootState.topology })),
     ];
   }
 

@@ -1,29 +1,24 @@
 /**
  * A server's side of the heartbeat. It reports the replicas that have changed, and applies the changes of the
- * topology from the response. A root service of release 0.1.0 is sent all replicas instead, and responds with
- * the whole topology.
+ * topology from the response.
  */
-import { z } from 'zod';
-import { isObError } from '../base/errors.ts';
+import { mustBeSupported } from '../base/release.ts';
 import type { TenantId } from '../base/scalars.ts';
 import type { LocalReplica, LocalReplicas } from '../replica/lifecycle/local-replicas.ts';
 import { parseBody } from '../rpc/node-body.ts';
 import { reportedReplicasMax } from './limits.ts';
 import {
-  type Heartbeat,
   isNewer,
   type ReplicaChanges,
   type ReplicaReport,
+  type Report,
   reportResponseSchema,
   type TopologyPage,
   topologyPageSchema,
-  topologySchema,
 } from './topology.ts';
 import { TopologyCopy } from './topology-copy.ts';
 
 type AskRoot = (op: string, body: object) => Promise<unknown>;
-
-const legacyResponse = z.object({ picture: topologySchema.nullable() });
 
 export class HeartbeatSender {
   readonly topology = new TopologyCopy();
@@ -45,20 +40,13 @@ export class HeartbeatSender {
     this.#unsure.add(tenant);
   }
 
-  /** May be called concurrently; only one of the calls reports replicas. Throws what `ask` throws. */
-  async send(ask: AskRoot, heartbeat: Omit<Heartbeat, 'replicas' | 'revision'>): Promise<void> {
-    try {
-      if (this.#isReporting) await this.#exchange(ask, heartbeat, null);
-      else await this.#report(ask, heartbeat);
-    } catch (error) {
-      if (!isObError(error, 'OBS_NODE_BAD_REQUEST')) throw error;
-      const replicas = this.#replicas
-        .all()
-        .map(each => ({ ...reportOf(each), endLsn: each.state().end.lsn }));
-      const body = { ...heartbeat, replicas, revision: this.topology.current?.revision ?? null };
-      const { picture } = parseBody(legacyResponse, await ask('root.heartbeat', body));
-      if (picture !== null && this.#isNews(picture)) this.topology.replace(picture);
-    }
+  /**
+   * May be called concurrently; only one of the calls reports replicas. Throws what `ask` throws, and
+   * OBS_RELEASE_TOO_OLD.
+   */
+  async send(ask: AskRoot, heartbeat: Omit<Report, 'replicas' | 'revision'>): Promise<void> {
+    if (this.#isReporting) await this.#exchange(ask, heartbeat, null);
+    else await this.#report(ask, heartbeat);
   }
 
   async #report(ask: AskRoot, heartbeat: object): Promise<void> {
@@ -114,6 +102,8 @@ export class HeartbeatSender {
     const { page, isTaken } = parseBody(reportResponseSchema, await ask('root.report', body));
     if (page === null) return isTaken;
     const { base, head } = page;
+    const root = head.servers.find(({ nodeId }) => nodeId === head.root);
+    if (root !== undefined) mustBeSupported(`server ${root.address}`, root.version);
     const pages: TopologyPage[] = [page];
     for (let after = page.next; after !== null; after = pages.at(-1)?.next ?? null)
       pages.push(

@@ -16,8 +16,6 @@ export const logDiskRoomBytes = 1_073_741_824;
 export const silentServerProbeMs = 2_000;
 /** User tenants in one cluster. */
 export const tenantsMax = 20_000;
-/** Release 0.1.0 needs the topology in one message. With such a member, it may not grow beyond this. */
-export const legacyTopologyBytesMax = 786_432;
 /**
  * Tenants and bytes in one page of topology changes, and the topologies from which the root service can send
  * changes.

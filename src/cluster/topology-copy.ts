@@ -74,10 +74,6 @@ export class TopologyCopy {
     return this.#byName.get(name);
   }
 
-  replace({ tenants, ...head }: Topology): void {
-    this.apply(head, { tenants, removed: [] }, []);
-  }
-
   /** `base`: the entries that the changes refer to. */
   apply(head: TopologyHead, changes: TenantChanges, base = this.#current?.tenants): void {
     const tenants = [...(base ?? [])];

@@ -31,51 +31,10 @@ const serverEntrySchema = clusterServerSchema.extend({
 });
 export type ServerEntry = Readonly<z.output<typeof serverEntrySchema>>;
 
-/** The first release with each feature that may be used only when every server of the cluster has it. */
-const featureReleases = {
-  collationFunctions: '0.3',
-  columnstore: '0.3',
-  groups: '0.3',
-  invitations: '0.3',
-  /** The root service reports how the site binds whole doubles. */
-  bindingHistory: '0.3',
-  coldTenants: '0.4',
-  /** A server reports its manual failovers to the root service. */
-  reportedFailovers: '0.4',
-  /** The site's TLS key can change, and the peer port serves proxies. */
-  siteKeys: '0.4',
-  markedWakes: '0.5',
-  coldDebts: '0.5',
-  /** A small adopted tenant is created with all its replicas. */
-  smallUploads: '0.5',
-  archivePromise: '0.6',
-  /** The next root service continues a role change of many tenants. */
-  continuedChanges: '0.6',
-} as const;
-type Feature = keyof typeof featureReleases;
-
-function rankOf(version: string): number {
-  const [major, minor] = version.split('.');
-  return Number(major) * 1_000 + Number(minor);
-}
-
-export const isOlderRelease = (version: string, than: string): boolean => rankOf(version) < rankOf(than);
-
-/** Returns a server whose release lacks the feature. Without a topology, none is known to. */
-export const serverWithout = (
-  cluster: { readonly servers: readonly ServerEntry[] } | null,
-  feature: Feature,
-): ServerEntry | undefined =>
-  cluster?.servers.find(({ version }) => isOlderRelease(version, featureReleases[feature]));
-
-/** False without a topology. */
-export const allServersSupport = (topology: Topology | null, feature: Feature): boolean =>
-  topology !== null && serverWithout(topology, feature) === undefined;
-
 const replicaPlaceSchema = z.object({
   node: nodeShape,
   type: z.enum(['F', 'R']),
-  /** Marks a C replica. Releases up to 0.2.0 would reject a third type, but ignore a field. */
+  /** Marks a C replica, whose type is R. */
   columnstore: z.literal(true).optional(),
   replicaId: z.int(),
 });
@@ -99,12 +58,12 @@ export type TenantEntry = Readonly<z.output<typeof tenantEntrySchema>>;
 export const revisionSchema = z.object({ epoch: z.int(), number: z.int() });
 export type Revision = Readonly<z.output<typeof revisionSchema>>;
 
-export const topologySchema = z.object({
+const topologySchema = z.object({
   revision: revisionSchema,
   clusterId: z.string(),
   /** The server that leads the root service. */
   root: nodeShape,
-  /** The site came straight from release 0.2.0 or earlier, which bound a whole DOUBLE as an integer. */
+  /** The site's tenants without a stored rule bind a whole DOUBLE as an integer (`sql/whole-doubles.ts`). */
   bindsIntegers: z.literal(true).optional(),
   /** Until 0.9: without this, a server of 0.7.0 expects another winner of a first election. */
   spreadsFirstLeaders: z.literal(true).optional(),
@@ -158,18 +117,6 @@ const serverEventSchema = z.object({
 /** Something that happened on a server, for DBA_OB_SERVER_EVENT_HISTORY. */
 export type ServerEvent = Readonly<z.output<typeof serverEventSchema>>;
 
-/** The heartbeat of release 0.1.0, with all replicas. */
-export const heartbeatSchema = z.object({
-  server: serverDescriptionSchema,
-  leaseMs: z.int().optional(),
-  replicas: z.array(replicaReportSchema),
-  /** The revision of the server's topology. */
-  revision: revisionSchema.nullable(),
-  /** The events that the root service has not received yet, oldest first. */
-  events: z.array(serverEventSchema).max(serverEventsReportMax).default([]),
-});
-export type Heartbeat = Readonly<z.output<typeof heartbeatSchema>>;
-
 const replicaChangesSchema = z.object({
   /** The `number` of the report that this one continues, or null if it starts from no replicas. */
   after: z.int().nullable(),
@@ -182,7 +129,15 @@ const replicaChangesSchema = z.object({
 export type ReplicaChanges = Readonly<z.output<typeof replicaChangesSchema>>;
 
 /** The heartbeat. `replicas` is null if another heartbeat is reporting them. */
-export const reportSchema = heartbeatSchema.extend({ replicas: replicaChangesSchema.nullable() });
+export const reportSchema = z.object({
+  server: serverDescriptionSchema,
+  leaseMs: z.int(),
+  replicas: replicaChangesSchema.nullable(),
+  /** The revision of the server's topology. */
+  revision: revisionSchema.nullable(),
+  /** The events that the root service has not received yet, oldest first. */
+  events: z.array(serverEventSchema).max(serverEventsReportMax),
+});
 export type Report = Readonly<z.output<typeof reportSchema>>;
 
 export const topologyPageSchema = z.object({

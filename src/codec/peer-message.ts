@@ -97,7 +97,7 @@ const description = z.object({
   blockBytes: whole,
   wall: whole.transform(wallMicros),
   staleMicros: whole,
-  /** The closed SCN of the log's end. Earlier releases omit it. */
+  /** The closed SCN of the log's end. */
   closedScn: whole.transform(scn).optional(),
   log: logDescription.nullable(),
   /** The exact end of the log, while this site has sealed it for a switchover. */
@@ -110,7 +110,7 @@ const description = z.object({
       operationId: name,
     })
     .nullable(),
-  /** The archive destination of the current or last archiving primary, for display. Old releases omit it. */
+  /** The archive destination of the current or last archiving primary, for display. */
   archive: z.string().max(controlTextLengthMax).nullish(),
   /** The tenant's group, if it has one. */
   group: groupDefinition.optional(),
@@ -133,11 +133,11 @@ const hello = z.object({
   /** The tenant's highest role epoch known to the caller, or 0 if it knows none. */
   knownEpoch: whole.transform(roleEpoch),
   nonce: base64,
-  /** Nothing is waiting for this login, so it does not wake a dormant tenant. Release 0.2.0 ignores this. */
+  /** Nothing is waiting for this login, so it does not wake a dormant tenant. */
   mayWait: z.boolean().optional(),
-  /** Omitted by releases that could promote one member of a group on its own. */
+  /** Until 0.9: a source of the previous release serves a member of a group only with this. */
   hasGroups: z.boolean().optional(),
-  /** The caller knows that the tenant is at another site. Releases before 0.5.0 ignore this. */
+  /** The caller knows that the tenant is at another site. */
   isRemote: z.boolean().optional(),
   /** The `binding` of a TLS connection whose server the caller has not verified. */
   binding: base64.optional(),
@@ -167,7 +167,7 @@ const describe = z.object({ id: requestId });
 const described = z.object({ id: whole.max(0xffff_ffff), peer: description });
 const control = z.object({ id: requestId, op: name, body: z.unknown() });
 const reply = z.object({ id: requestId, body: z.unknown() });
-/** The receiver takes compressed chunks. Absent before release 0.4.0. */
+/** The receiver takes compressed chunks. */
 const takesZstd = z.boolean().optional();
 const subscribe = z.object({
   takesZstd,
@@ -175,23 +175,18 @@ const subscribe = z.object({
   from: position,
   proposalHistory: eras,
   creditBytes: whole.max(peerCreditBytesMax),
-  /** Omitted by a standby of an earlier release, which needs keep-alive entries. */
+  /** Until 0.9: without this, a source of the previous release writes keep-alive entries. */
   canQuiesce: z.boolean().optional(),
-  /**
-   * A chunk need not end a quiet period: the standby applies later link heartbeats to the chunk's end. Since
-   * 0.5.0.
-   */
+  /** A chunk need not end a quiet period: the standby applies later link heartbeats to the chunk's end. */
   staysQuiet: z.boolean().optional(),
 });
-/** Without `canQuiesce`, the source knows neither links nor `keep-awake`. */
 const subscribed = z.object({
   id: requestId,
   end: position,
   staleMicros: whole,
+  /** Until 0.9: without this, a standby of the previous release uses no link. */
   canQuiesce: z.boolean().optional(),
 });
-/** The standby is followed by one that needs keep-alive entries, or is no longer. */
-const keepAwake = z.object({ isOn: z.boolean() });
 /** The last heartbeat before a quiet period, which lasts until the next heartbeat. */
 const quiet = z.object({ sourceEnd: position, isRelayed: z.boolean(), peer: description });
 
@@ -216,7 +211,7 @@ const snapshotBegin = z.object({
   start: position,
   proposalHistory: eras,
   pageBytes: whole,
-  /** The file may grow during the copy. Absent before release 0.4.0. */
+  /** The file may grow during the copy. */
   startPages: whole.optional(),
 });
 const snapshotEnd = z.object({ id: requestId, minimumLsn: whole.transform(lsn), fileBytes: whole });
@@ -236,7 +231,6 @@ const jsonMessages = {
   subscribe: { type: 20, shape: subscribe, bytesMax: peerControlBytesMax },
   subscribed: { type: 21, shape: subscribed, bytesMax: peerControlBytesMax },
   quiet: { type: 25, shape: quiet, bytesMax: peerControlBytesMax },
-  'keep-awake': { type: 26, shape: keepAwake, bytesMax: peerHandshakeFrameBytesMax },
   snapshot: { type: 30, shape: snapshot, bytesMax: peerControlBytesMax },
   'snapshot-begin': { type: 31, shape: snapshotBegin, bytesMax: peerControlBytesMax },
   'snapshot-end': { type: 33, shape: snapshotEnd, bytesMax: peerControlBytesMax },

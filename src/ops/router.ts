@@ -47,7 +47,6 @@ import type { TenantId } from '../base/scalars.ts';
 import { tenantTokenText } from '../base/tenant-token.ts';
 import { expiryOf, withExpiry } from '../base/token-expiry.ts';
 import { sysTenant } from '../cluster/root/root-state.ts';
-import { allServersSupport } from '../cluster/topology.ts';
 import type { Random } from '../platform/random.ts';
 import type { WhileAwake } from './while-awake.ts';
 import { decryptJson, encryptJson } from '../rpc/encrypted-json.ts';
@@ -107,7 +106,7 @@ const forwardedCall = z.object({
 
 /**
  * CREATE TENANT may be repeated at the next leader only if it carries an id, by which that leader recognises
- * a tenant that the first attempt created. A server of an earlier release forwards it without the id.
+ * a tenant that the first attempt created.
  */
 const identifiedCreation = z.object({ creationId: z.string() });
 
@@ -295,7 +294,6 @@ export class Router extends Forwarder implements ServerOperations {
     const revoked = await this.#options.tokens.revoke(name);
     const unconfirmedCopies = await this.publishRevocation(name).catch(async (error: unknown) => {
       if (!isSurvivable(error)) throw error;
-      // The root service may run an earlier release, which sends the revocation without confirming it.
       const site = await unlessFailed(this.site());
       return site?.pairings.length === 0 ? [] : [`the paired sites (${error.message})`];
     });
@@ -360,9 +358,7 @@ export class Router extends Forwarder implements ServerOperations {
     const { node, random } = this.#options;
     const send: RootOperations['changeRoles'] = (...all) =>
       forward(this.#options, 'changeRoles', all) as ReturnType<typeof send>;
-    const { topology } = node;
-    if (topology?.servers.length === 1 || !allServersSupport(topology, 'continuedChanges'))
-      return send(request, progress);
+    if (node.topology === null || node.topology.servers.length === 1) return send(request, progress);
     return acrossRootChanges({ ...request, commandId: random.uuid() }, progress, send);
   };
 

@@ -22,14 +22,13 @@ const conditionSchema = z.object({
   wall: z.number(),
   step: z.object({ ms: z.number(), acceptedInMs: z.number() }).nullable(),
   shortage: z.string().nullable(),
-  /** Absent before release 0.5.0. */
   configuration: z
     .object({
       compared: sharedSettingsSchema,
       unapplied: z.string().nullable(),
     })
     .optional(),
-  /** Absent before release 0.5.0, and if the disk does not respond. */
+  /** Absent if the disk does not respond. */
   freeBytes: z.number().optional(),
 });
 type Condition = z.output<typeof conditionSchema>;
@@ -165,7 +164,7 @@ export class ServerConditions {
   }
 }
 
-/** Leaves out the servers that are down or run an earlier release. */
+/** Leaves out the servers that are down. */
 export async function conditionsOf(
   calls: Pick<NodeCalls, 'request'>,
   servers: readonly Server[],

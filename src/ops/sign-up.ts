@@ -33,10 +33,9 @@ export function planSignUp(
 const randomHex = (random: Random): string => Buffer.from(random.bytes(16)).toString('hex');
 
 /**
- * A sign-up token is stored with the scope `read` and this text as its hash. Earlier releases would take an
- * unknown scope for `read`, and reject it in the records of a paired site. This text matches no token there,
- * so they refuse the token and still pass it on. A proxy proves that it knows a stored hash, so the text has
- * a random part that the token's holder cannot compute.
+ * A sign-up token is stored with the scope `read` and this text as its hash. The text matches no token's
+ * hash, so the token gives no read access. A proxy proves that it knows a stored hash, so the text has a
+ * random part that the token's holder cannot compute.
  */
 export const withTemplate = (tokenHash: string, template: string, random: Random): string =>
   `${tokenHash}+${randomHex(random)}+${template}`;

@@ -79,13 +79,11 @@ export async function inheritProtection(
 async function chooseStandby(
   host: TenantHost,
   userTenant: UserTenant,
-  { protection, releases, role }: TenantLeader,
+  { protection, role }: TenantLeader,
   order: ProtectionOrder,
 ): Promise<StandbyId> {
   const { name: tenant, incarnation } = userTenant.record;
   const unfit = (why: string): ObError => new ObError('OBS_PROTECTION_NO_STANDBY', { tenant, why });
-  const unreliable = await releases.check();
-  if (unreliable !== null) throw new ObError('OBS_PROTECTION_CLUSTER_OUTDATED', { tenant, why: unreliable });
   const stored = protectionOf(role.view().row);
   const previous = host
     .followers(incarnation)
@@ -101,8 +99,7 @@ async function chooseStandby(
         const end = userTenant.replica.scns.end;
         const lagMs = follower.ackedLsn < end.lsn ? Math.round((end.scn - follower.ackedScn) / 1_000) : 0;
         const behind = lagMs > protectionStartLagMs ? `it is ${lagMs} ms behind` : null;
-        const passing =
-          poll === undefined ? 'it does not respond, or runs a release without protection modes' : behind;
+        const passing = poll === undefined ? 'it does not respond' : behind;
         const reported = poll?.request.obstacle ?? null;
         return { id, obstacle: reported ?? passing, isSettled: reported !== null || passing === null };
       });

@@ -59,7 +59,7 @@ export function connectService(
   const socket = connect({ ...address, ...pinned, secureContext, ALPNProtocols: [service] }, () => {
     if (!hasPin(socket, pins)) socket.destroy(new Error(wrongKeyText));
     else if (socket.alpnProtocol !== service)
-      socket.destroy(new Error('its release does not serve proxies at the peer port; upgrade it'));
+      socket.destroy(new Error('it does not serve proxies at the peer port'));
     else onVerified(socket);
   });
   return socket.setNoDelay(true).setKeepAlive(true);

@@ -104,8 +104,6 @@ export interface GroupProgress {
 export interface GroupServices {
   readonly clock: GroupClock;
   readonly progress: GroupProgress;
-  /** A server of this site whose release has no groups, or null. */
-  olderServer(): string | null;
 }
 
 /** What a server reports of its cold replicas. */

@@ -80,7 +80,8 @@ export const coldVersion = 1_004;
  * yet can still lead the sys tenant. Every new leader runs these statements.
  */
 export const sysAdditions: readonly string[] = [
-  // This must come first: a site that has user tenants but lacks `__obs_waiver` has never run release 0.3.0.
+  // This must come first: a site that has user tenants but lacks `__obs_waiver` binds whole doubles as
+  // integers.
   `INSERT OR IGNORE INTO __obs_parameter SELECT 0, 'binds_integers', 'true'
     WHERE EXISTS (SELECT 1 FROM __obs_tenant WHERE name <> 'sys')
     AND NOT EXISTS (SELECT 1 FROM sqlite_schema WHERE name = '__obs_waiver')`,
@@ -103,6 +104,7 @@ export const sysAdditions: readonly string[] = [
     incarnation TEXT PRIMARY KEY, epoch INTEGER NOT NULL, version INTEGER NOT NULL) WITHOUT ROWID`,
   'CREATE TABLE IF NOT EXISTS __obs_proxy_fleet (name TEXT PRIMARY KEY, row TEXT NOT NULL)',
   // Servers that read the topology in pages. Any other one limits the number of tenants.
+  // Until 0.9: a root service of the previous release reads this table.
   'CREATE TABLE IF NOT EXISTS __obs_topology_reader (node_id TEXT PRIMARY KEY) WITHOUT ROWID',
   // Cold tenants (`cold-table.ts`). The trigger shows its readers every change of a cold tenant's role row.
   'CREATE TABLE IF NOT EXISTS __obs_cold (tenant_id INTEGER PRIMARY KEY, change INTEGER NOT NULL, record TEXT, note TEXT)',
@@ -118,7 +120,7 @@ export const sysAdditions: readonly string[] = [
   'CREATE TABLE IF NOT EXISTS __obs_open_decision (id INTEGER PRIMARY KEY, decisions TEXT NOT NULL)',
   // Whether the site keeps all backups while no window is configured (`site-window.ts`), in one row.
   'CREATE TABLE IF NOT EXISTS __obs_default_window (id INTEGER PRIMARY KEY, keeps_all INTEGER NOT NULL)',
-  // Background jobs. The scheduler removes dropped tenants' rows, as an earlier release may do the drop.
+  // Background jobs. The scheduler removes dropped tenants' rows.
   `CREATE TABLE IF NOT EXISTS __obs_schedule (
     tenant_id INTEGER NOT NULL, kind TEXT NOT NULL, row TEXT NOT NULL, PRIMARY KEY (tenant_id, kind))`,
   `CREATE TABLE IF NOT EXISTS __obs_schedule_run (

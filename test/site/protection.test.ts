@@ -52,6 +52,13 @@ async function failOver(site: TenantNodes) {
   return (await role.command({ kind: 'activate', ...order })).row;
 }
 
+test('a mode is raised while one of three servers is down', async () => {
+  const { here } = await startSites(3);
+  await here.followersOf(await here.led())[0].close();
+  const mode = 'maximum-availability';
+  expect(await protect(here, { mode, timeoutMs: 30_000 })).toMatchObject({ level: mode, problem: null });
+});
+
 test('maximum protection holds commits and strong reads across a leader change, until the standby is back', async () => {
   const { here, there } = await startSites(3);
   const mode = 'maximum-protection';

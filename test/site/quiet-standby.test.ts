@@ -4,7 +4,6 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { nodeClock } from '../../src/platform/clock.ts';
 import { TenantHandlers } from '../../src/ops/tenant-handlers.ts';
 import { setProtection } from '../../src/ops/tenant-protection.ts';
-import { PeerLink } from '../../src/replica/leader/peer-link.ts';
 import { refreshFollowerScns } from '../../src/replica/follower/follower-scns.ts';
 import { tenantInfo } from '../../src/replica/status/replica-state.ts';
 import { Subscription } from '../../src/standby/network/subscription.ts';
@@ -149,27 +148,6 @@ test('an idle protected tenant keeps its level and its lease, and a bounded RPO 
   await run(primary, 'INSERT INTO t VALUES (2)');
   await standby.userTenant.replica.apply.idle();
   expect(await weakly(standby, 'SELECT id FROM t')).toEqual([[1], [2]]);
-});
-
-test('a standby of an earlier release gets keep-alives, also behind a cascade', async () => {
-  const { here, there, primary, standby, quiet } = await startSites();
-  await quiet();
-  const link = new PeerLink({ host: primary.host, localTenant: 'old', incarnation: null, isUnlisted: true });
-  const old = await link.connect(there.route(), 0);
-  const send = old.channel.send.bind(old.channel);
-  old.channel.send = message =>
-    send(message.kind === 'subscribe' ? { ...message, canQuiesce: undefined } : message);
-  const { end, proposalHistory } = standby.userTenant.log.state();
-  let lastScn = 0;
-  await old.subscribe(end, proposalHistory, {
-    onChunk: chunk => (lastScn = chunk.end.scn),
-    onHeartbeat() {},
-    onEnded() {},
-  });
-  const later = nodeClock.wall() + 500_000;
-  await here.until('keep-alives', () => lastScn > later);
-  old.close();
-  await quiet();
 });
 
 test('a primary that an operator opens passes the SCN of any standby without a write', async () => {

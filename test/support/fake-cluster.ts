@@ -24,7 +24,6 @@ import { RootService } from '../../src/cluster/root/root-service.ts';
 import { replicaPriority, sysRow } from '../../src/cluster/root/root-state.ts';
 import { RootStore } from '../../src/cluster/root/root-store.ts';
 import {
-  heartbeatSchema,
   reportSchema,
   type ServerEvent,
   type Topology,
@@ -173,8 +172,6 @@ export class FakeServer implements LocalReplicas {
   leaseMs = 1_200;
   /** The server is part of the cluster. */
   isMember: boolean;
-  /** It sends the heartbeat of release 0.1.0. */
-  isLegacy = false;
   sender = new HeartbeatSender(this);
   agent: NodeAgent;
   /** The events for its next report. */
@@ -542,7 +539,7 @@ export class FakeCluster {
       const addresses = { sqlAddress: null, peerAddress: null, httpAddress: null };
       try {
         for (const id of server.changes()()) server.sender.mayHaveChanged(id);
-        await server.sender.send((op, body) => this.#askRoot(server, op, body), {
+        await server.sender.send((op, body) => this.#askRoot(op, body), {
           server: { nodeId: node, address, zone, region, version, startTime: 1, ...addresses },
           leaseMs: server.describe().leaseMs,
           events: server.events.splice(0),
@@ -558,15 +555,12 @@ export class FakeCluster {
     }
   }
 
-  async #askRoot(server: FakeServer, op: string, body: object): Promise<unknown> {
+  async #askRoot(op: string, body: object): Promise<unknown> {
     const root = this.rootService;
-    if (server.isLegacy && op !== 'root.heartbeat') throw new ObError('OBS_NODE_BAD_REQUEST', { what: op });
     const response =
-      op === 'root.heartbeat'
-        ? await root.hear(heartbeatSchema.parse(body))
-        : op === 'root.report'
-          ? await root.report(reportSchema.parse(body))
-          : root.feed.nextPage(topologyPageRequestSchema.parse(body));
+      op === 'root.report'
+        ? await root.report(reportSchema.parse(body))
+        : root.feed.nextPage(topologyPageRequestSchema.parse(body));
     const bytes = JSON.stringify(body).length + JSON.stringify(response).length;
     if (bytes > nodeJsonBytesMax) throw new Error(`${op} does not fit a message`);
     this.heartbeatBytes += bytes;

@@ -73,7 +73,7 @@ export function hostDefaults(clock: Clock, onFatal: (error: unknown) => void) {
     siteMoves: new SiteMoves(),
     sightings: new SiteSightings(clock),
     sourceContacts: { latest: (_key, stored) => stored, track: () => () => {} },
-    groups: () => ({ olderServer: () => 'this server', progress: { completeScn: async () => scn(0) } }),
+    groups: () => ({ progress: { completeScn: async () => scn(0) } }),
     cold: () => ({ standing: () => null, state: () => undefined, noteProbe: () => {} }),
     catalogue: { refresh: async () => {}, noteBackup: async () => {}, withKeys: async name => name },
   };

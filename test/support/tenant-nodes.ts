@@ -21,7 +21,6 @@ import { silentLogger } from '../../src/platform/logger.ts';
 import { nodeNet } from '../../src/platform/net.ts';
 import { nodeRandom } from '../../src/platform/random.ts';
 import type { TenantHost, TenantSettings } from '../../src/replica/host.ts';
-import { protectionProbeOp } from '../../src/replica/leader/member-releases.ts';
 import {
   ClosedEndRequests,
   closedEndsOp,
@@ -107,7 +106,6 @@ class Mesh {
         return () => this.#handlers.delete(at(self, key));
       },
       request: async (to: NodeId, op: string, body: unknown): Promise<unknown> => {
-        if (op === protectionProbeOp) return { node: this.#reach(self, to).id };
         if (op === verifyReplicaOp) {
           const { userTenant, verifier } = this.#reach(self, to);
           return verifier.serveReplica(() => userTenant.replica, body);

@@ -97,12 +97,6 @@ export const clusterErrors = {
     message: 'the request failed on node {node}: {why}',
     hint: 'Check the log of that server.',
   },
-  OBS_CLUSTER_TENANTS_MAX: {
-    retry: ['unsettled', 'resume'],
-    message:
-      'the cluster has {count} tenants and cannot hold another until server {address} is upgraded: the topology takes {bytes} bytes, and the limit of that server is {limit}',
-    hint: 'The tenant was not created. Upgrade that server and start it, or remove it from the cluster.',
-  },
   OBS_CLUSTER_FULL: {
     retry: ['unsettled', 'resume'],
     message: 'the cluster has reached its limit of {limit} tenants',

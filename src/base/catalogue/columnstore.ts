@@ -6,10 +6,6 @@ export const columnstoreErrors = {
     message: 'a columnstore replica needs DuckDB, and server {server} does not have the supported version',
     hint: 'Run this on that server, which needs no restart: {command}',
   },
-  OBS_COLUMNSTORE_OLD_SERVER: {
-    message: 'server {server} runs release {version}, which does not know columnstore replicas',
-    hint: 'Upgrade every server of the cluster first.',
-  },
   OBS_COLUMNSTORE_NONE: {
     message: "tenant '{tenant}' has no columnstore replica at this site",
     hint: "Add C@ZONE to its locality with obstandby tenant alter, or return to the rows with SET ob_sql_dialect = 'mysql'.",

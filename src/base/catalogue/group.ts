@@ -20,8 +20,4 @@ export const groupErrors = {
       'tenant {tenant} does not accept writes: group {group} has failed over to another site without it',
     hint: 'Its data is intact. To use it by itself, dissolve the group at this site: obstandby group drop {group} --force',
   },
-  OBS_GROUP_RELEASE_OLDER: {
-    message: 'tenant {tenant} belongs to group {group}, and site {site} runs a release without groups',
-    hint: 'Upgrade every server of that site, or run obstandby group drop {group} at the primary.',
-  },
 } as const satisfies Record<string, CatalogueRow>;

@@ -43,6 +43,6 @@ export const invitationErrors = {
   OBS_SITE_KEY_NOT_ROTATED: {
     retry: ['slowly'],
     message: 'the site keeps its TLS key: {why}',
-    hint: 'Every server of this site must be up and run release 0.4.0 or later. See obstandby cluster status, and repeat the command.',
+    hint: 'Every server of this site must be up. See obstandby cluster status, and repeat the command.',
   },
 } as const satisfies Record<string, CatalogueRow>;

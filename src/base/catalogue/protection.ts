@@ -20,10 +20,6 @@ export const protectionErrors = {
     message: 'a protection policy belongs to one pairing over the network, and {why}',
     hint: 'Name the paired site with --standby SITE; obstandby status lists the pairings. To pair a site, run obstandby invite site NAME.',
   },
-  OBS_PROTECTION_CLUSTER_OUTDATED: {
-    message: 'tenant {tenant} would be unprotected after a leader change: {why}',
-    hint: 'Upgrade and start every server that has a replica of the tenant, then run the command again.',
-  },
   OBS_PROTECTION_LAG_BOUND: {
     message: 'bounded-rpo needs a maximum lag, and the synchronous modes take none',
     hint: 'For example: obstandby protection {tenant} bounded-rpo --max-lag 2s',

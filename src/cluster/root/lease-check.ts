@@ -7,7 +7,7 @@ import { ObError } from '../../base/errors.ts';
 import type { MonoMs, NodeId } from '../../base/scalars.ts';
 import type { Logger } from '../../platform/logger.ts';
 import { leaseDiffersLogMs } from '../limits.ts';
-import type { Heartbeat } from '../topology.ts';
+import type { Report } from '../topology.ts';
 
 export class LeaseCheck {
   readonly #leaseMs: number;
@@ -19,7 +19,7 @@ export class LeaseCheck {
     this.#logger = logger;
   }
 
-  look({ server, leaseMs }: Pick<Heartbeat, 'server' | 'leaseMs'>, now: MonoMs): void {
+  look({ server, leaseMs }: Pick<Report, 'server' | 'leaseMs'>, now: MonoMs): void {
     const { nodeId, address } = server;
     if (leaseMs === undefined || leaseMs === this.#leaseMs) {
       this.#toldAt.delete(nodeId);

@@ -4,7 +4,7 @@ import type { NodeId } from '../../base/scalars.ts';
 import type { Statements, SysSession } from '../../sys/sys-session.ts';
 
 const nodeTables = ['__obs_server', '__obs_arbitration', '__obs_arbiter_replaced'];
-const placementTables = ['__obs_ls', '__obs_replica', '__obs_job', '__obs_arb_task', '__obs_topology_reader'];
+const placementTables = ['__obs_ls', '__obs_replica', '__obs_job', '__obs_arb_task'];
 
 /**
  * Deletes the rows of the old cluster, unless they know the survivor's new id. The root service then creates

@@ -15,7 +15,6 @@ import { acrossLeaderChanges } from '../../rpc/leader-changes.ts';
 import { parseBody } from '../../rpc/node-body.ts';
 import type { StoredTenant } from '../../sys/sys-store.ts';
 import { localityText, parseLocality } from '../locality.ts';
-import { serverWithout } from '../topology.ts';
 import { transferLeader } from './leader-transfer.ts';
 import type { TaskReplica } from './locality-core.ts';
 import { type Assignment, creationWaves, placeReplicas, reachable } from './placement.ts';
@@ -67,7 +66,7 @@ export async function takeSmallUpload(
   { id, node }: Extract<CopyRequest, { kind: 'adopt' }>,
 ): Promise<SmallUpload | null> {
   const { options, rootState } = context;
-  if (replicas.length === 1 || serverWithout(rootState, 'smallUploads') !== undefined) return null;
+  if (replicas.length === 1) return null;
   const ask = (to: NodeId, op: string, body: object): Promise<unknown> =>
     options.calls.request(to, op, body, { timeoutMs: rootCallMs });
   const looks = await Promise.allSettled(

@@ -106,7 +106,7 @@ export class RootBalance implements BalanceOperations {
         names => parseBody(z.array(z.string()), names),
         (error: unknown) => {
           if (!isSurvivable(error)) throw error;
-          // A server of a release before 0.4.0 does not know the call, so its tenants count as idle.
+          // The tenants of a server that does not respond count as idle.
           return [];
         },
       );

@@ -16,19 +16,12 @@
  *   (`sys/polled-queries.ts`).
  */
 import { isSurvivable, ObError } from '../../base/errors.ts';
+import { mustBeSupported } from '../../base/release.ts';
 import { type MonoMs, monoMs, type NodeId } from '../../base/scalars.ts';
 import { Periodic } from '../../platform/periodic.ts';
 import { onTick, tickMs } from '../../platform/tick.ts';
 import { readoptMs, serverSilenceMs } from '../limits.ts';
-import {
-  type Heartbeat,
-  isNewer,
-  type Report,
-  type ReportResponse,
-  type ServerEntry,
-  type ServerDescription,
-  type Topology,
-} from '../topology.ts';
+import type { Report, ReportResponse, ServerDescription, ServerEntry } from '../topology.ts';
 import { LeaseCheck } from './lease-check.ts';
 import { RootArbitration } from './root-arbitration.ts';
 import { RootBalance } from './root-balance.ts';
@@ -86,41 +79,23 @@ export class RootService {
     return this.#context.rootState;
   }
 
-  /** A heartbeat. Throws OBS_CLUSTER_NO_SUCH_SERVER for a server that was removed. */
-  async report(report: Report): Promise<ReportResponse> {
-    const isTaken = await this.#hear(report, true);
-    return { isTaken, page: this.feed.firstPage(report.revision, this.rootState.topology) };
-  }
-
-  /** The heartbeat of release 0.1.0. Responds with the whole topology if the server has another one. */
-  async hear(heartbeat: Heartbeat): Promise<{ readonly picture: Topology | null }> {
-    const replicas = { after: null, number: 0, changed: heartbeat.replicas, gone: [], isComplete: true };
-    await this.#hear({ ...heartbeat, replicas }, false);
-    const { revision } = heartbeat;
-    const { topology } = this.rootState;
-    const has =
-      revision !== null && !isNewer(topology.revision, revision) && !isNewer(revision, topology.revision);
-    return { picture: has ? null : topology };
-  }
-
-  /** Resolves with whether the replica changes were taken. */
-  async #hear(heartbeat: Report, readsPages: boolean): Promise<boolean> {
+  /** A heartbeat. Throws OBS_CLUSTER_NO_SUCH_SERVER for a removed server, and OBS_RELEASE_TOO_OLD. */
+  async report(heartbeat: Report): Promise<ReportResponse> {
     const { watch, rootState, options, now } = this.#context;
     const { server, leaseMs, replicas, events } = heartbeat;
     const { nodeId } = server;
     const known = rootState.server(nodeId);
     if (known === undefined) throw new ObError('OBS_CLUSTER_NO_SUCH_SERVER', { address: server.address });
+    mustBeSupported(`server ${server.address}`, server.version);
     const hasOtherLease = watch.leaseMs(nodeId) !== leaseMs;
-    const hasOtherRelease = rootState.pageReaders.has(nodeId) !== readsPages;
     const hasOtherDescription = !isReported(known, server);
     watch.hear(nodeId, leaseMs, now);
     const isTaken = replicas !== null && watch.report(nodeId, replicas, now);
     this.#leaseCheck.look(heartbeat, now);
     if (events.length > 0) await options.arbitration.addServerEvents(server.address, events);
-    if (hasOtherRelease) await options.store.setReadsPages(nodeId, readsPages);
     if (hasOtherDescription) await options.store.updateServer(server);
-    if (hasOtherLease || hasOtherRelease || hasOtherDescription) await rootState.refreshCluster();
-    return isTaken;
+    if (hasOtherLease || hasOtherDescription) await rootState.refreshCluster();
+    return { isTaken, page: this.feed.firstPage(heartbeat.revision, rootState.topology) };
   }
 
   /** Returns the time since a server's last heartbeat, or null if this leader has received none. */

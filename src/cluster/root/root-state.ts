@@ -16,7 +16,7 @@ import {
   degradationPolicies,
   noArbitration,
 } from '../arbitration.ts';
-import { legacyTopologyBytesMax, tenantRowsBatchMax, tenantsMax } from '../limits.ts';
+import { tenantRowsBatchMax, tenantsMax } from '../limits.ts';
 import { type PrimaryZone, parsePrimaryZone, zonePriority } from '../locality.ts';
 import type { ReplicaReport, ServerEntry, TenantEntry, Topology } from '../topology.ts';
 import { TopologyCopy, tenantEntry } from '../topology-copy.ts';
@@ -60,8 +60,6 @@ export class RootState {
   readonly #options: RootStateOptions;
   readonly topologyCopy = new TopologyCopy();
   servers: readonly ServerEntry[] = [];
-  /** The servers that can read a topology of any size. */
-  pageReaders: ReadonlySet<NodeId> = new Set();
   /** The cluster's arbiter, or null if it has none. */
   arbitration: ArbitrationService | null = null;
   /** The earlier arbiters whose vote a log stream may still count. */
@@ -73,8 +71,6 @@ export class RootState {
   readonly #inProgress = new Set<TenantId>();
   /** The number of replicas on each server. */
   readonly #loads = new Map<NodeId, number>();
-  /** The JSON size of the tenants in the topology. */
-  #tenantBytes = 0;
   /** The parts whose last read failed. */
   readonly #stale = new Set<Part>();
   readonly #refresh = coalesced((parts: readonly Part[]) => this.#read(parts), tenantRowsBatchMax);
@@ -110,14 +106,12 @@ export class RootState {
     if (all !== null) for (const id of [sys.id, ...all.keys(), ...this.#rows.keys()]) ids.add(id);
     const rows = await this.#readTenants([...ids], all);
     if (parts.some(part => typeof part === 'string'))
-      [this.servers, this.pageReaders, this.arbitration, this.replacedArbiters, this.parameters] =
-        await Promise.all([
-          store.servers(),
-          store.pageReaders(),
-          arbitration.service(),
-          arbitration.replaced(),
-          arbitration.parameters(),
-        ]);
+      [this.servers, this.arbitration, this.replacedArbiters, this.parameters] = await Promise.all([
+        store.servers(),
+        arbitration.service(),
+        arbitration.replaced(),
+        arbitration.parameters(),
+      ]);
     for (const id of ids) this.#put(id, rows.get(id));
     for (const part of parts) this.#stale.delete(part);
     this.#publish(ids);
@@ -180,11 +174,7 @@ export class RootState {
     const removed: TenantId[] = [];
     for (const id of ids) {
       const entry = this.#entry(id);
-      const [old = '', next = ''] = [tenantEntry(before, id), entry].map(
-        each => each && JSON.stringify(each),
-      );
-      if (old === next) continue;
-      this.#tenantBytes += Buffer.byteLength(next) - Buffer.byteLength(old);
+      if (JSON.stringify(tenantEntry(before, id)) === JSON.stringify(entry)) continue;
       if (entry === undefined) removed.push(id);
       else tenants.push(entry);
     }
@@ -233,19 +223,9 @@ export class RootState {
     return this.jobsOf(tenant).find(({ status }) => status === 'INPROGRESS');
   }
 
-  /**
-   * Throws OBS_CLUSTER_FULL, or OBS_CLUSTER_TENANTS_MAX if a server on an older release could not read a
-   * larger topology.
-   */
+  /** Throws OBS_CLUSTER_FULL. */
   mustHaveRoom(): void {
-    const count = this.#rows.size;
-    if (count > tenantsMax) throw new ObError('OBS_CLUSTER_FULL', { limit: tenantsMax });
-    const old = this.servers.find(
-      ({ nodeId, status }) => status !== 'DELETING' && !this.pageReaders.has(nodeId),
-    );
-    const [bytes, limit] = [this.#tenantBytes, legacyTopologyBytesMax];
-    if (old !== undefined && bytes > limit)
-      throw new ObError('OBS_CLUSTER_TENANTS_MAX', { count, bytes, limit, address: old.address });
+    if (this.#rows.size > tenantsMax) throw new ObError('OBS_CLUSTER_FULL', { limit: tenantsMax });
   }
 
   /** Throws OBS_CLUSTER_NO_SUCH_SERVER. */

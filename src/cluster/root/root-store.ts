@@ -137,20 +137,6 @@ export class RootStore {
 
   async removeServer(node: NodeId): Promise<void> {
     await this.#session.run('DELETE FROM __obs_server WHERE node_id = ?', node);
-    await this.setReadsPages(node, false);
-  }
-
-  /** The servers whose last heartbeat showed that they read the topology in pages. */
-  async pageReaders(): Promise<ReadonlySet<NodeId>> {
-    const rows = await this.#session.query('SELECT node_id FROM __obs_topology_reader');
-    return new Set(rows.map(row => nodeId(String(row['node_id']))));
-  }
-
-  async setReadsPages(node: NodeId, readsPages: boolean): Promise<void> {
-    const sql = readsPages
-      ? 'INSERT OR IGNORE INTO __obs_topology_reader (node_id) VALUES (?)'
-      : 'DELETE FROM __obs_topology_reader WHERE node_id = ?';
-    await this.#session.run(sql, node);
   }
 
   // --- streams and replicas ---

@@ -30,7 +30,6 @@ import {
   parsePrimaryZone,
   primaryZoneText,
 } from '../locality.ts';
-import { serverWithout } from '../topology.ts';
 import type { TaskReplica } from './locality-core.ts';
 import {
   adoptSmall,
@@ -323,8 +322,8 @@ export class RootTenants {
   }
 
   /**
-   * Requests the tenant's info from its leader. If `wake` has failed, as it does at a release before 0.5.0,
-   * this request wakes the tenant, and its standbys get time to reconnect. Throws OBS_CLUSTER_NO_LEADER.
+   * Requests the tenant's info from its leader. If `wake` has failed, this request wakes the tenant, and its
+   * standbys get time to reconnect. Throws OBS_CLUSTER_NO_LEADER.
    */
   async leaderInfo({ id, name }: StoredTenant): Promise<TenantInfo> {
     const { leaders, tenants } = this.#context.options;
@@ -490,15 +489,12 @@ export class RootTenants {
     return localityText(locality);
   }
 
-  /** Any server may lead the root service next, and any server of those zones may get the replica. */
+  /** Any server of those zones may get the replica. */
   async #mustAllowColumnstores(tenant: string, zones: readonly string[]): Promise<void> {
     const { rootState, options } = this.#context;
     if (tenant === sysTenant.name)
       throw new ObError('OBS_LOCALITY_SYNTAX', { why: 'the sys tenant cannot have a columnstore replica' });
     await this.#context.untilHeard();
-    const old = serverWithout(rootState, 'columnstore');
-    if (old !== undefined)
-      throw new ObError('OBS_COLUMNSTORE_OLD_SERVER', { server: old.address, version: old.version });
     // A server that is down reports a missing DuckDB in its status when it returns.
     for (const { node, zone, alive, keeps } of rootState.seenServers(null))
       if (alive && keeps && zones.includes(zone))

@@ -205,9 +205,9 @@ export class CatalogueStore {
   }
 
   /**
-   * A site on release 0.4.0 stores this site's record without its configuration. When the other site's record
-   * shows that it was upgraded, this site raises the version of its own record, so that the other receives
-   * and stores it again.
+   * A site whose stored record has no configuration has also stored this site's record without one. When its
+   * record gains one, this site raises the version of its own, so that the other receives and stores it
+   * again.
    */
   #repeatedFor({ site, config }: SiteRecord): Entry[] {
     const [own, known] = [this.site(this.#options.siteId), this.site(site)];

@@ -2,18 +2,14 @@
 import type { NodeId, TenantId } from '../../base/scalars.ts';
 import { favouriteOf } from '../../cluster/root/placement.ts';
 import { replicaPriority } from '../../cluster/root/root-state.ts';
-import { allServersSupport, type Topology } from '../../cluster/topology.ts';
+import type { Topology } from '../../cluster/topology.ts';
 import { tenantEntry } from '../../cluster/topology-copy.ts';
 
-/**
- * Returns null if the tenant must be warm: a non-voting replica could not wake the others, and older releases
- * do not support cold records.
- */
+/** Returns null if the tenant must be warm: a non-voting replica could not wake the others. */
 export function coldVoters(topology: Topology | null, id: TenantId): NodeId[] | null {
   const entry = tenantEntry(topology, id);
   if (entry?.status !== 'NORMAL' || entry.previousLocality !== null || entry.arbitration !== 'DISABLED')
     return null;
-  if (!allServersSupport(topology, 'coldTenants')) return null;
   return entry.replicas.every(({ type }) => type === 'F') ? entry.replicas.map(({ node }) => node) : null;
 }
 

@@ -44,8 +44,6 @@ export interface GroupControlOptions {
     Pick<InternalCalls, 'memberCommand' | 'memberStandbys'>;
   readonly hasNetworkSource: (id: TenantId) => Promise<boolean>;
   readonly inspectArchive: (location: string, until: Scn | null) => Promise<readonly ArchivedEpoch[]>;
-  /** A server of this site whose release has no groups, or null. */
-  readonly olderServer: () => string | null;
   readonly reached: (point: string) => void;
   readonly clock: Clock;
   readonly random: Random;
@@ -202,9 +200,6 @@ export class GroupControl {
   }
 
   #mustBeValid(what: string, name: string, members: readonly string[]): void {
-    const older = this.#options.olderServer();
-    if (older !== null)
-      throw refused(what, name, `server ${older} runs a release without groups`, 'upgrade that server');
     if (!isTenantName(name))
       throw refused(what, name, 'its name is not valid', 'choose a name that a tenant could have');
     if (new Set(members).size < members.length)

@@ -55,7 +55,7 @@ export interface JobRow {
   readonly retryTime: number;
   readonly lastRun: JobRun | null;
   readonly lastSuccessTime: WallMicros | null;
-  /** See `JobRecord`. Absent in rows of releases before 0.5.0. */
+  /** See `JobRecord`. A stored row may lack it. */
   readonly vainTime?: WallMicros | undefined;
   /** The runs that have failed in a row, if the last one has. */
   readonly failures?: number;

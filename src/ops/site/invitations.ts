@@ -55,8 +55,6 @@ export interface InvitationPorts extends ProxyAdmissionPorts {
   readonly sharedKey?: { readonly file: string; readonly read: () => Promise<string> };
   /** What a new server needs; null on a standalone server. */
   readonly cluster: { readonly secret: string; readonly settings: object } | null;
-  /** Throws while a server of this cluster runs a release without invitations, or without this kind. */
-  readonly mustBeUpgraded: (kind?: InvitationRequest['kind']) => void;
   readonly record: AuditOptions['record'];
 }
 
@@ -73,7 +71,7 @@ const claim = hexDigits(64);
 const redemption = z.discriminatedUnion('kind', [
   /** Uses nothing up. */
   z.object({ kind: z.literal('check') }),
-  z.object({ kind: z.literal('site'), claim, pin: hexDigits(32), readsPruned: z.boolean().optional() }),
+  z.object({ kind: z.literal('site'), claim, pin: hexDigits(32) }),
   /** A server asks twice: for the cluster secret, and with its address once it listens. */
   z.object({ kind: z.literal('server'), claim, address: z.string().max(255).nullable() }),
   z.object({ kind: z.literal('proxy'), claim }),
@@ -100,7 +98,6 @@ export class Invitations implements InvitationOperations {
     const { store, ports, random, clock } = this.#options;
     const addresses = ports.advertise();
     if (addresses === null) throw new ObError('OBS_SERVER_STARTING');
-    ports.mustBeUpgraded(kind);
     if (kind === 'server' && ports.cluster === null) throw new ObError('OBS_CLUSTER_OF_ONE');
     if (kind === 'site') this.#mustBeNewSite(store.state, invitee);
     const id = Buffer.from(random.bytes(8)).toString('hex');

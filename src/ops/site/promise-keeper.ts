@@ -34,8 +34,6 @@ export interface PromiseKeeperOptions extends ServicePorts {
   readonly siteId: string;
   readonly table: ArchivePromiseTable;
   readonly random: Random;
-  /** Every server can keep the promise. Null until known. */
-  readonly isEnabled: () => boolean | null;
   /** The id that this site knows for a location. It does not access the archive. */
   readonly knownId: (location: string) => Promise<string | null>;
   /** Throws what an open throws. */
@@ -131,17 +129,15 @@ export class PromiseKeeper {
   /** Call with each response of a paired site. `location` is where this site would archive its tenants. */
   heard(site: string, response: PairedResponse, location: string | null): void {
     const { clock, table, onFatal } = this.#options;
-    const isEnabled = this.#options.isEnabled();
-    const wanted = isEnabled === true ? location : null;
-    if (this.#isStopped || isEnabled === null || (wanted === null && table.with(site) === undefined)) return;
-    const inputs = JSON.stringify([wanted, response]);
+    if (this.#isStopped || (location === null && table.with(site) === undefined)) return;
+    const inputs = JSON.stringify([location, response]);
     const last = this.#reviews.get(site);
     if (last?.dueAt === Number.POSITIVE_INFINITY) return;
     if (last?.inputs === inputs && clock.now() < last.dueAt) return;
     const review = { inputs, dueAt: Number.POSITIVE_INFINITY };
     this.#reviews.set(site, review);
     if (!this.#stores.has(site)) this.#stores.set(site, new StampStore(this.#options.openStore));
-    this.#failures.attempt('review it', this.#review(site, response, wanted)).then(() => {
+    this.#failures.attempt('review it', this.#review(site, response, location)).then(() => {
       review.dueAt = clock.now() + promiseReviewMs;
     }, onFatal);
   }

@@ -18,7 +18,7 @@ export interface RemoteTenant {
   readonly incarnation: string;
   /** Null if unknown: the tenant is in an archive, has no leader, or is being created or dropped. */
   readonly role: 'PRIMARY' | 'STANDBY' | null;
-  /** Its role epoch. A site before release 0.6.0 does not list it. */
+  /** Its role epoch. */
   readonly epoch?: number | undefined;
   /** An archive lists it, but it is primary at this site, or is being dropped here. */
   readonly isOwn?: boolean | undefined;

@@ -32,7 +32,7 @@ import { TaskQueue } from './task-queue.ts';
 
 export interface SiteListing {
   readonly tenants: readonly RemoteTenant[];
-  /** It changes with the site's tenants. An archive has none, nor has a site before release 0.5.0. */
+  /** It changes with the site's tenants. An archive has none. */
   readonly revision?: string | undefined;
   /** The site is recovering, and has left out its tenants. */
   readonly isPutOff?: boolean | undefined;

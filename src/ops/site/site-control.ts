@@ -302,7 +302,6 @@ export class SiteControl extends Invitations implements Omit<SiteOperations, 'si
       );
     if (site === ports.name)
       throw refusedError(`both sites are named ${site}`, `set clusterName to ${invitee} here`);
-    ports.mustBeUpgraded();
     const addresses = from ?? invitation.addresses;
     return { from: addresses, secret: await ports.accept({ ...invitation, addresses }) };
   }

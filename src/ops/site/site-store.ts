@@ -41,7 +41,7 @@ export interface Pairing {
   readonly isMutual?: boolean;
   /** The pin that the other site last announced for its TLS key. */
   readonly pin?: string | undefined;
-  /** The other site's id, which it reports from release 0.4.0 on. */
+  /** The other site's id, once it has reported it. */
   readonly id?: string | undefined;
   /** The site made this pairing with an archive by itself, and follows only the site with this id there. */
   readonly followedSite?: string;
@@ -119,9 +119,8 @@ export interface RestoreJournal {
 
 export interface SiteState {
   readonly pairings: readonly Pairing[];
-  /** Release 0.2.0 keeps this field without reading it. */
   readonly invitations: readonly StoredInvitation[];
-  /** Token names of invited proxies. Releases before 0.4.0 keep but ignore this field and the next three. */
+  /** Token names of invited proxies. */
   readonly proxies: readonly string[];
   /** The observer that last joined by an invitation. */
   readonly observer: { readonly address: string; readonly secret: string } | null;
@@ -131,7 +130,7 @@ export interface SiteState {
   readonly defaultArchive: string | null;
   /**
    * The archive that this site took over from a site that is no longer paired. It is the default while no
-   * other is stored or configured. Releases before 0.7.0 keep but ignore this field.
+   * other is stored or configured.
    */
   readonly keptArchive?: string | undefined;
   /** The incarnations whose archive the reconciler has begun to set up. */
@@ -174,19 +173,12 @@ export class SiteStore {
   readonly #box: SecretBox;
   readonly #turns = new SerialQueue();
   readonly #configuredArchive: string | null;
-  readonly #isUpgraded: () => boolean;
   #state = empty;
   /** The journal as the encrypted row has it. If it lists no tenants, they are in `__obs_role_batch`. */
   #storedJournal: BatchJournal | null = null;
 
   /** `configuredArchive` is the default archive while none is stored. It is never stored itself. */
-  constructor(
-    session: SysSession,
-    box: SecretBox,
-    configuredArchive: string | null = null,
-    isUpgraded: () => boolean = () => true,
-  ) {
-    this.#isUpgraded = isUpgraded;
+  constructor(session: SysSession, box: SecretBox, configuredArchive: string | null = null) {
     this.#configuredArchive = configuredArchive;
     this.#session = session;
     this.#box = box;
@@ -281,9 +273,8 @@ export class SiteStore {
     });
   }
 
-  /** Releases before 0.4.0 look for the journal's tenants in the encrypted row. */
   async #writeWithJournal(state: SiteState): Promise<void> {
-    const journal = state.journal && this.#isUpgraded() ? { ...state.journal, tenants: [] } : state.journal;
+    const journal = state.journal && { ...state.journal, tenants: [] };
     await this.#session.transaction(async statements => {
       await statements.run('DELETE FROM __obs_role_batch');
       await statements.run(

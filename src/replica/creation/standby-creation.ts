@@ -94,7 +94,7 @@ export async function createFromNetwork(
     try {
       const { peer } = connection;
       incarnation = peer.incarnation;
-      if (peer.group !== undefined) mustFitGroup(host, tenant.name, peer.tenant, peer.group.name);
+      if (peer.group !== undefined) mustFitGroup(tenant.name, peer.tenant, peer.group.name);
       const told = decodeControlReply(await connection.control('describe', {}));
       openings = told.kind === 'description' ? told.description.openings : [];
       return connection;
@@ -148,9 +148,7 @@ function progressText({ fileBytes, expectedBytes, interruption }: CopyProgress):
   return `${fileBytes} bytes${share}${interruption ? `; waiting to resume: ${interruption.message}` : ''}`;
 }
 
-function mustFitGroup(host: TenantHost, name: string, tenant: string, group: string): void {
-  if (host.groups().olderServer() !== null)
-    throw new ObError('OBS_GROUP_RELEASE_OLDER', { tenant, group, site: host.clusterName });
+function mustFitGroup(name: string, tenant: string, group: string): void {
   if (name === tenant) return;
   const why = 'a member has the same name at every site';
   throw new ObError('OBS_GROUP_REFUSED', {

@@ -25,7 +25,6 @@ import { ExcusableArchive } from './excusable-archive.ts';
 import { ExcusedWitnesses } from './excused-witnesses.ts';
 import { SiteArchives } from './known-archives.ts';
 import { LoginDeadlines } from './login-deadlines.ts';
-import { MemberReleases } from './member-releases.ts';
 import { PeerLink, routesTo } from './peer-link.ts';
 import { PrimarySigns } from './primary-signs.ts';
 import { RetryTimer } from './retry-queue.ts';
@@ -47,7 +46,6 @@ export interface TenantLeaderOptions {
 
 export abstract class LeaderServices {
   abstract readonly neededLog: { announce(): void };
-  readonly releases: MemberReleases;
   readonly standbyProtection: StandbyProtection;
   readonly pull: StandbyPull;
   readonly archive: TenantArchive;
@@ -96,14 +94,11 @@ export abstract class LeaderServices {
     const present = () => host.followers(incarnation);
     const source = () => this.pull.session.connection?.peer.site ?? null;
     this.standbyCall = new StandbyCall({ host, log: replica.log, peers: this.#peers, present, source });
-    this.releases = new MemberReleases(host, name);
     this.standbyProtection = new StandbyProtection({
       host,
       log: replica.log,
-      releases: this.releases,
       role: () => this.#started.promise,
       delayMs: () => this.pull.delayMs,
-      hasGroups: () => host.groups().olderServer() === null,
     });
     const pull = this.#createPull();
     this.pull = pull;
@@ -271,7 +266,7 @@ export abstract class LeaderServices {
   async #followers(): Promise<readonly KnownFollower[]> {
     const { host, record, term } = this.#options;
     const stored = await term.race(host.store.followers(record.id));
-    // Before release 0.5.0, a tenant that reached itself at its source's address stored itself as a standby.
+    // The stored rows may include the tenant itself, if it once reached itself at its source's address.
     return stored.filter(({ site, route }) => site !== host.siteId || route.tenant !== record.name);
   }
 

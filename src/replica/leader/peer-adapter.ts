@@ -59,14 +59,12 @@ export function peerAdapter(leader: TenantLeader, options: TenantLeaderOptions):
         },
       };
     },
-    refusal: ({ lacksGroups, cluster: site }) => {
+    refusal: () => {
       const tenant = record.name;
       // A peer that logged in before this leadership ended must look for the next leader.
       if (leader.isClosed)
         return new ObError('OBS_PEER_NOT_READY', { tenant, why: 'its leader is changing' });
-      const { row, logRefused } = role.view();
-      if (lacksGroups !== true || row.group === undefined) return logRefused;
-      return new ObError('OBS_GROUP_RELEASE_OLDER', { tenant, group: row.group.name, site });
+      return role.view().logRefused;
     },
     quiet: {
       revision: () => leader.quietRevision(),
@@ -77,7 +75,6 @@ export function peerAdapter(leader: TenantLeader, options: TenantLeaderOptions):
         return row.group === undefined && protectionOf(row).mode === 'maximum-performance';
       },
     },
-    keepAwake: () => leader.keepAwake.hold(),
     // The engine may be reopened while this leadership lasts.
     openSnapshot: async () => replica.engine.snapshot(),
     acked: (peer, position) => connections.acked(peer, position),

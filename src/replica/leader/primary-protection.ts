@@ -26,13 +26,11 @@ import { holdsWrites, type RoleRow } from '../../role/row.ts';
 import type { ReplyHold, ReplyWaiter } from '../../tenant/main/commit-pipeline.ts';
 import type { TenantHost } from '../host.ts';
 import { protectionIdlePollMs, protectionPollMs, protectionRenewMs, protectionTickMs } from '../limits.ts';
-import type { MemberReleases } from './member-releases.ts';
 import { type ProtectionReply, type ProtectionRequest, protectionRequest } from './protection-messages.ts';
 
 export interface PrimaryProtectionOptions {
   readonly host: Pick<TenantHost, 'clock' | 'random' | 'onFatal' | 'siteLease'>;
   readonly log: Pick<LogAccess, 'state' | 'holdsLease'>;
-  readonly releases: MemberReleases;
   readonly role: RoleDriver;
   readonly coldStandby?: ColdStandby | undefined;
 }
@@ -147,10 +145,9 @@ export class PrimaryProtection implements ReplyHold {
     if (!parsed.success) throw new ObError('OBS_PEER_BAD_REQUEST', { what: 'malformed protection poll' });
     if (this.#closed) throw new ObError('OBS_ROLE_STOPPED', { tenant: this.#row.tenant });
     const request = parsed.data;
-    const { host, log, releases } = this.#options;
+    const { host, log } = this.#options;
     if (request.taken?.leader === this.#leader) this.#core.confirmed(standby, request.taken.serial);
-    if (wantsStandby(this.#core.record)) releases.check().catch(host.onFatal);
-    if (request.taken !== null && request.obstacle === null && releases.outdated === null)
+    if (request.taken !== null && request.obstacle === null)
       this.#storeTransition(core => core.arming(standby, log.state().end));
     const key = `${standby.site}/${standby.tenant}`;
     this.#polls.get(key)?.answer();
@@ -295,9 +292,9 @@ export class PrimaryProtection implements ReplyHold {
   }
 
   #reply(standby: StandbyId, { obstacle }: ProtectionRequest): ProtectionReply {
-    const { host, log, releases } = this.#options;
+    const { host, log } = this.#options;
     const { standby: chosen, ...setting } = settingOf(this.#core.record);
-    const mayGrant = !this.#closed && log.holdsLease() && obstacle === null && releases.outdated === null;
+    const mayGrant = !this.#closed && log.holdsLease() && obstacle === null;
     return {
       ...this.#core.reply(standby, mayGrant, host.clock.now()),
       leader: this.#leader,

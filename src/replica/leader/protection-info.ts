@@ -5,7 +5,6 @@ import { isDegraded, protectionOf, settingOf } from '../../role/protection/recor
 import { holdsWrites } from '../../role/row.ts';
 import type { FollowerView } from '../../standby/network/peer-tenant.ts';
 import { protectionRenewMs } from '../limits.ts';
-import type { MemberReleases } from './member-releases.ts';
 import type { PrimaryProtection } from './primary-protection.ts';
 import type { StandbyProtection } from './standby-protection.ts';
 
@@ -13,7 +12,6 @@ export interface ProtectionParts {
   readonly role: RoleDriver;
   readonly protection: PrimaryProtection;
   readonly standbyProtection: StandbyProtection;
-  readonly releases: MemberReleases;
 }
 
 export function protectionInfo(parts: ProtectionParts, followers: readonly FollowerView[]): ProtectionInfo {
@@ -33,10 +31,10 @@ export function protectionInfo(parts: ProtectionParts, followers: readonly Follo
   const standby = record.standby?.site ?? null;
   const follower = followers.find(({ site, connected }) => site === standby && connected);
   const obstacle = polls.find(poll => poll.standby.site === standby)?.request.obstacle ?? null;
-  let problem = parts.releases.outdated;
-  if (isDegraded(record)) problem ??= `degraded: commits do not wait for standby site ${standby}`;
+  let problem: string | null = null;
+  if (isDegraded(record)) problem = `degraded: commits do not wait for standby site ${standby}`;
   else if (follower === undefined || waitedMs > protectionRenewMs)
-    problem ??= `commits wait for standby site ${standby}`;
-  else if (obstacle !== null) problem ??= `standby site ${standby} no longer qualifies: ${obstacle}`;
+    problem = `commits wait for standby site ${standby}`;
+  else if (obstacle !== null) problem = `standby site ${standby} no longer qualifies: ${obstacle}`;
   return { ...info, standby, problem, ...(follower && { standbyUser: follower.user }) };
 }

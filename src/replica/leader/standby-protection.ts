@@ -16,7 +16,6 @@ import type { PeerConnection } from '../../standby/network/peer-connection.ts';
 import type { TenantHost } from '../host.ts';
 import { ageMs, type Moment, momentOf } from '../moment.ts';
 import { protectionRenewMs } from '../limits.ts';
-import type { MemberReleases } from './member-releases.ts';
 import {
   type ProtectionReply,
   type ProtectionRequest,
@@ -27,14 +26,9 @@ import {
 export interface StandbyProtectionOptions {
   readonly host: Pick<TenantHost, 'clock' | 'onFatal'>;
   readonly log: Pick<LogAccess, 'state' | 'holdsLease'>;
-  readonly releases: MemberReleases;
   readonly role: () => Promise<RoleDriver>;
   readonly delayMs: () => number;
-  readonly hasGroups?: () => boolean;
 }
-
-/** What a source of an earlier release answers the poll with. */
-const unknownOpCodes: ReadonlySet<string> = new Set(['OBS_ROLE_REQUEST_INVALID', 'OBS_PEER_NOT_PRIVILEGED']);
 
 export class StandbyProtection {
   readonly #options: StandbyProtectionOptions;
@@ -82,16 +76,14 @@ export class StandbyProtection {
   }
 
   async #poll(connection: PeerConnection): Promise<void> {
-    const { host, releases } = this.#options;
+    const { host } = this.#options;
     const role = await this.#options.role();
     const isCurrent = (): boolean => connection.open && this.#connection === connection;
     let taken: ProtectionRequest['taken'] = null;
     while (isCurrent()) {
       try {
-        releases.check().catch(host.onFatal);
         const asked = momentOf(host.clock);
-        const hasGroups = this.#options.hasGroups?.();
-        const request: ProtectionRequest = { taken, obstacle: this.#obstacle(role), hasGroups };
+        const request: ProtectionRequest = { taken, obstacle: this.#obstacle(role), hasGroups: true };
         // The source holds the poll until it has news. The subscription notices if the source is gone.
         const parsed = protectionReply.safeParse(
           await connection.control(protectionOp, request, Number.POSITIVE_INFINITY),
@@ -115,7 +107,6 @@ export class StandbyProtection {
         }
       } catch (error) {
         if (!isObError(error) || isFatal(error)) throw error;
-        if (unknownOpCodes.has(error.code)) return;
         if (isCurrent()) await sleep(host.clock, protectionRenewMs);
       }
     }
@@ -154,6 +145,6 @@ export class StandbyProtection {
   #obstacle(role: RoleDriver): string | null {
     if (this.#options.delayMs() > 0) return 'it applies log with a delay';
     if (role.view().row.recoveryUntilScn !== scnUnlimited) return 'it stops at a recovery target';
-    return this.#options.releases.outdated;
+    return null;
   }
 }

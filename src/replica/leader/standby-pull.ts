@@ -89,7 +89,6 @@ export class StandbyPull implements TenantPull {
   #logins = 0;
   readonly #inherited: LastMessage | null;
   #awaitsSource = false;
-  #keepsSourceAwake = false;
   readonly #rank: PullRank;
   #untrack: (() => void) | undefined;
   #storing: Promise<void> = Promise.resolve();
@@ -223,12 +222,6 @@ export class StandbyPull implements TenantPull {
   /** Returns `position` of the local log with the closed SCN that the source has reported. */
   closed(position: ClosedEnd): ClosedEnd {
     return this.#puller?.closed(position) ?? position;
-  }
-
-  /** Turns the source's keep-alive entries on or off. */
-  keepSourceAwake(isOn: boolean): void {
-    this.#keepsSourceAwake = isOn;
-    this.#connection?.keepAwake(isOn);
   }
 
   start(): Promise<void> {
@@ -446,7 +439,6 @@ export class StandbyPull implements TenantPull {
   #beginSession(connection: PeerConnection): void {
     this.#connection = connection;
     this.#connections += 1;
-    connection.keepAwake(this.#keepsSourceAwake);
     this.#options.onConnected?.(connection);
   }
 

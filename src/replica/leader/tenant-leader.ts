@@ -64,7 +64,7 @@ export class TenantLeader extends LeaderServices implements Leadership {
     this.#options = options;
     this.#floor = stored.thaw?.floor ?? scn(0);
     this.neededLog = new NeededLog(this, options);
-    this.keepAwake = new KeepAwake(options.replica, this.pull);
+    this.keepAwake = new KeepAwake(options.replica);
   }
 
   /**
@@ -86,10 +86,10 @@ export class TenantLeader extends LeaderServices implements Leadership {
     const leader = new TenantLeader(options, stored);
     leader.standbyProtection.takeLease(stored.thaw?.lease ?? null, asked);
     await leader.startRole(view => leader.follow(view));
-    const { role, releases } = leader;
+    const { role } = leader;
     // The role manager reads its row again before it promotes the engine, so no commit can miss this hold.
     const coldStandby = leader.restartCheckWaiver === null ? undefined : stored.thaw?.standby;
-    const protection = new PrimaryProtection({ host, log, releases, role, coldStandby });
+    const protection = new PrimaryProtection({ host, log, role, coldStandby });
     leader.#protection = protection;
     leader.#hold = new LeaseHold({
       lease: siteLease,

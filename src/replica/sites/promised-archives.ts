@@ -2,7 +2,7 @@
  * Tells a standby's status, without waiting, which archive its site has promised to use in a failover. A
  * standby that follows its primary over the network has no other reason to look at that archive.
  */
-import { isObError, type ObError } from '../../base/errors.ts';
+import { type ObError } from '../../base/errors.ts';
 import { FailureLog } from '../../platform/failure-log.ts';
 import type { TenantHost } from '../host.ts';
 import { promisesKeptMs } from '../limits.ts';
@@ -35,10 +35,7 @@ export function promisedArchiveFailure(host: TenantHost, site: string | null): O
 }
 
 async function read({ store, catalogue, archiveProbes }: TenantHost, lookup: Lookup): Promise<void> {
-  // A site makes no promise while a release that lacks this call leads its sys tenant.
-  const promises = await store
-    .archivePromises()
-    .catch((error: unknown) => (isObError(error, 'OBS_NODE_BAD_REQUEST') ? [] : Promise.reject(error)));
+  const promises = await store.archivePromises();
   const locations = new Map<string, string>();
   for (const { site, given } of promises)
     if (given !== null) locations.set(site, await catalogue.withKeys(given.location));

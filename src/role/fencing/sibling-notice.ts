@@ -75,7 +75,7 @@ export class SiblingNotices {
     try {
       yield* askLeader(this.#context, address, { op: 'sibling-notice', siblings });
     } catch (error) {
-      // The standby is down, or runs a release without this request.
+      // The standby is down.
       if (!isObError(error)) throw error;
     }
   }

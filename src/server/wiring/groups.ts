@@ -4,7 +4,6 @@ import { parseStoreLocation } from '../../archive/store/location.ts';
 import type { Scn } from '../../base/scalars.ts';
 import type { NodeId } from '../../base/scalars.ts';
 import { notRootLeader } from '../../cluster/not-leader.ts';
-import { serverWithout } from '../../cluster/topology.ts';
 import { GroupControl } from '../../ops/group/group-control.ts';
 import { GroupClock } from '../../replica/group/group-clock.ts';
 import { MemberProgress } from '../../replica/group/member-progress.ts';
@@ -45,11 +44,6 @@ export class GroupComponents implements GroupServices, Service {
     this.progress = new MemberProgress({ ...options, leaders: node.leaders, idOf, hasTopology });
   }
 
-  olderServer(): string | null {
-    const { topology } = this.#options.cluster.node;
-    return serverWithout(topology, 'groups')?.address ?? null;
-  }
-
   lead({ engine }: RootTerm): StepDown {
     const { host, cluster } = this.#options;
     const table = new GroupTable(new SysSession(engine));
@@ -57,7 +51,6 @@ export class GroupComponents implements GroupServices, Service {
       ...host,
       table,
       operations: cluster.operations,
-      olderServer: () => this.olderServer(),
       hasNetworkSource: async id =>
         ((await host.store.startState(id)).restoreSource?.service ?? null) !== null,
       inspectArchive: (location, until) => inspectArchive(host, location, until),

@@ -3,7 +3,7 @@ import { isFatal, ObError } from '../../base/errors.ts';
 import { rootCallMs } from '../../base/limits.ts';
 import { sysTenantId } from '../../base/scalars.ts';
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
-import { type ServerEntry, serverWithout } from '../../cluster/topology.ts';
+import type { ServerEntry } from '../../cluster/topology.ts';
 import { keyPollMs, siteCallMs } from '../../ops/site/limits.ts';
 import { type KeyState, SiteKeys } from '../../ops/site/site-keys.ts';
 import { Periodic } from '../../platform/periodic.ts';
@@ -35,11 +35,6 @@ export class KeyExchange extends SiteKeys {
     this.#encrypted = new EncryptedCalls(options.box);
     this.#encrypted.serve(calls, 'site.keys', async () => stored());
     this.#encrypted.serve(calls, 'site.storeKeys', async state => ({ isSaved: await this.#receive(state) }));
-  }
-
-  /** Returns a server whose release has one fixed key and does not serve proxies at its peer port. */
-  olderServer(): ServerEntry | undefined {
-    return serverWithout(this.#options.node.topology, 'siteKeys');
   }
 
   /** Polls until the returned function is called. */

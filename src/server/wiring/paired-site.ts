@@ -1,11 +1,15 @@
 /** Connects a client of paired sites to this server's network, and names the requests between sites. */
-import { isSurvivable, ObError } from '../../base/errors.ts';
+import { z } from 'zod';
+import { isObError, isSurvivable, ObError } from '../../base/errors.ts';
+import { mustBeSupported, oldestPeerRelease } from '../../base/release.ts';
 import { roleEpoch } from '../../base/scalars.ts';
 import { userOf } from '../../ops/site/credential.ts';
+import { listingCallMs, siteCallMs } from '../../ops/site/limits.ts';
 import { PairedSiteClient, type SiteRoute } from '../../ops/site/paired-site-client.ts';
 import type { TenantHost } from '../../replica/host.ts';
 import { addressesOf, PeerLink } from '../../replica/leader/peer-link.ts';
 import type { PeerConnection } from '../../standby/network/peer-connection.ts';
+import { ownVersion } from '../process/package-version.ts';
 
 export const siteOps = {
   list: 'list-tenants',
@@ -25,6 +29,49 @@ export function pairedSiteClient(host: TenantHost, isKept: (route: SiteRoute) =>
   });
 }
 
+/** A listing and its request each carry the release of the server that sends it. */
+const withRelease = z.object({ release: z.string().max(64) });
+
+/** Returns the unchecked listing of a paired site. Throws OBS_RELEASE_TOO_OLD, and what `ask` throws. */
+export async function requestListing(
+  client: Pick<PairedSiteClient, 'ask'>,
+  route: SiteRoute,
+  request: object,
+): Promise<unknown> {
+  const body = { ...request, release: ownVersion };
+  const listing = await client.ask(route, { op: siteOps.list, body, timeoutMs: listingCallMs });
+  const release = withRelease.safeParse(listing).data?.release;
+  for (const each of release === undefined ? await listedReleases(client, route) : [release])
+    mustBeSupported(`the site at ${route.from}`, each);
+  return listing;
+}
+
+/** Throws OBS_RELEASE_TOO_OLD, and what `list` throws. */
+export async function serveListing(
+  site: string,
+  request: unknown,
+  list: () => Promise<unknown>,
+): Promise<unknown> {
+  // Until 0.9: the previous release sends no `release`, but is the first that always sends `mayPutOff`.
+  const inferred = z.object({ mayPutOff: z.boolean() }).safeParse(request).success ? oldestPeerRelease : null;
+  mustBeSupported(`site ${site}`, withRelease.safeParse(request).data?.release ?? inferred);
+  return { ...((await list()) as object), release: ownVersion };
+}
+
+/** Until 0.9: the previous release names its servers' releases only in this request. */
+async function listedReleases(
+  client: Pick<PairedSiteClient, 'ask'>,
+  route: SiteRoute,
+): Promise<(string | null)[]> {
+  const response = await client
+    .ask(route, { op: 'list-releases', body: {}, timeoutMs: siteCallMs })
+    .catch((error: unknown) => (isObError(error, 'OBS_PEER_BAD_REQUEST') ? null : Promise.reject(error)));
+  const listed = z
+    .object({ servers: z.array(z.object({ version: z.string().max(64) })) })
+    .safeParse(response);
+  return listed.data?.servers.map(({ version }) => version) ?? [null];
+}
+
 async function logIn(
   host: TenantHost,
   { from, secret }: SiteRoute,
@@ -39,11 +86,6 @@ async function logIn(
     if (!isSurvivable(error)) throw error;
     if (error.code === 'OBS_PEER_ACCESS_DENIED')
       throw new ObError('OBS_SITE_CREDENTIAL_REFUSED', { address: from }, error);
-    if (error.code !== 'OBS_PEER_NO_SUCH_TENANT') throw error;
-    throw new ObError(
-      'OBS_SITE_PAIRING_INVALID',
-      { why: `the site at ${from} must be upgraded first` },
-      error,
-    );
+    throw error;
   }
 }

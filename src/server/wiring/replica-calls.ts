@@ -2,7 +2,6 @@
 import { sysTenantId, type TenantId } from '../../base/scalars.ts';
 import { notRootLeader } from '../../cluster/not-leader.ts';
 import { closedEndsOp, serveClosedEnds } from '../../replica/follower/follower-scns.ts';
-import { protectionProbeOp } from '../../replica/leader/member-releases.ts';
 import { guideOp, serveGuide } from '../../replica/follower/leader-poll.ts';
 import { recycleOp, serveRecycle } from '../../replica/storage/log-recycler.ts';
 import { copyStreamOp, serveCopy } from '../../replica/storage/rebuild.ts';
@@ -35,7 +34,8 @@ export class ReplicaCalls implements Service {
     // its sys tenant.
     calls.onRequest('sys.store', async body => serveSysCall(this.sysTables(), box, body));
     calls.onRequest(sysReadOp, body => this.#serveSysRead(body));
-    calls.onRequest(protectionProbeOp, () => Promise.resolve({}));
+    // Until 0.9: a leader of the previous release grants no protection lease unless this is answered.
+    calls.onRequest('replica.protects', () => Promise.resolve({}));
     calls.onRequest(guideOp, body => Promise.resolve(serveGuide(this.#replica, body)));
     calls.onRequest(recycleOp, body => serveRecycle(this.#replica, body));
     calls.onRequest(closedEndsOp, body => Promise.resolve(serveClosedEnds(registry, body)));

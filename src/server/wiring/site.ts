@@ -20,14 +20,13 @@ import { isSilence } from '../../base/silence.ts';
 import { notRootLeader } from '../../cluster/not-leader.ts';
 import { scramIterationsMin, type ScramVerifier } from '../../codec/scram.ts';
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
-import { serverWithout } from '../../cluster/topology.ts';
 import type { ApiTokens } from '../../ops/api-tokens.ts';
 import { siteRecordOf } from '../../ops/config-server/records-core.ts';
 import type { NewEvent } from '../../ops/events/event-log.ts';
 import { peerCommandMs } from '../../ops/auto-failover/limits.ts';
 import { ArchiveKeeper } from '../../ops/site/archive-keeper.ts';
 import { isSiteUser, SiteVerifiers, userOf } from '../../ops/site/credential.ts';
-import { isInvitedUser, refusedError } from '../../ops/site/invitation-text.ts';
+import { isInvitedUser } from '../../ops/site/invitation-text.ts';
 import { invitationCallMs, listingCallMs, movesMs, siteCallMs } from '../../ops/site/limits.ts';
 import type { PairedSiteClient } from '../../ops/site/paired-site-client.ts';
 import { demandPoll, PromotionDemand } from '../../ops/role-change/promotion-demand.ts';
@@ -60,7 +59,7 @@ import { leadPromises } from './archive-promises.ts';
 import { leadCatalogue, retentionMsOf, serveCatalogue } from './catalogue.ts';
 import { EncryptedCalls, type Send, toLeader, toServer } from './encrypted-calls.ts';
 import { KeyExchange } from './key-exchange.ts';
-import { pairedSiteClient, siteOps } from './paired-site.ts';
+import { pairedSiteClient, requestListing, serveListing, siteOps } from './paired-site.ts';
 import type { Service, StepDown } from './services.ts';
 
 export interface SiteComponentsOptions {
@@ -175,12 +174,7 @@ export class SiteComponents implements Service {
     await replicasOpened();
     const retentionMs = await retentionMsOf(this.#options, engine);
     const { host, box, operations } = this.#options;
-    const store = new SiteStore(
-      new SysSession(engine),
-      box,
-      this.#options.config.archive.location,
-      () => this.keys.olderServer() === undefined,
-    );
+    const store = new SiteStore(new SysSession(engine), box, this.#options.config.archive.location);
     await store.load().catch(async (error: unknown) => {
       await store.close();
       throw error;
@@ -191,7 +185,7 @@ export class SiteComponents implements Service {
     const catalogue = leadCatalogue(this.#options, term, store, retentionMs, (from, secret, body) =>
       client.ask({ from, secret }, { op: siteOps.catalogue, body, timeoutMs: siteCallMs }),
     );
-    const promises = leadPromises(this.#options, tables.cold.promises, () => catalogue.archives.auditSoon());
+    const promises = leadPromises(host, tables.cold.promises, () => catalogue.archives.auditSoon());
     const archives = new ArchiveKeeper({
       ...host,
       site: store,
@@ -257,13 +251,9 @@ export class SiteComponents implements Service {
     throw notRootLeader(this.#options.host.self, this.#options.node.leaders);
   }
 
-  /**
-   * Undefined unless a proxy can use every peer port. A proxy has no client certificate, and older servers do
-   * not serve proxies there.
-   */
+  /** Undefined if the peer port needs a client certificate, which a proxy lacks. */
   proxyPin(): string | undefined {
-    const isOpen = this.#options.config.peer.tlsCaFile === null && this.keys.olderServer() === undefined;
-    return isOpen ? this.keys.pin : undefined;
+    return this.#options.config.peer.tlsCaFile === null ? this.keys.pin : undefined;
   }
 
   /**
@@ -395,7 +385,10 @@ export class SiteComponents implements Service {
       openSnapshot: () => Promise.reject(refusal()),
       control: (op, request, peer) => {
         const { user, site } = peer;
-        if (op === siteOps.list) return this.#toRoot(listingCallMs)('site.listing', { user, site, request });
+        if (op === siteOps.list)
+          return serveListing(peer.cluster, request, () =>
+            this.#toRoot(listingCallMs)('site.listing', { user, site, request }),
+          );
         if (op === siteOps.cold) return this.#options.serveCold(request, peer);
         if (op === siteOps.catalogue) return this.#toRoot()(op, { user, request });
         if (op === siteOps.failover && isSiteUser(user))
@@ -426,7 +419,7 @@ export class SiteComponents implements Service {
   }
 
   #ports(client: PairedSiteClient): SitePorts {
-    const { host, node, config, secretKey, clusterSecret, record } = this.#options;
+    const { host, config, secretKey, clusterSecret, record } = this.#options;
     // This server's copy of the TLS keys may be older than the keys in the sys tenant. The leader of the root
     // service updates its copy first, so that it announces the current pin.
     const pin = (): string => {
@@ -454,11 +447,6 @@ export class SiteComponents implements Service {
       describeForProxy: () => this.#describeForProxy(),
       distributeKeys: state => this.keys.distribute(state),
       cluster: clusterSecret === null ? null : { secret: clusterSecret, settings: memberSettings(config) },
-      mustBeUpgraded: kind => {
-        const older = serverWithout(node.topology, kind === 'observer' ? 'siteKeys' : 'invitations');
-        if (older !== undefined)
-          throw refusedError(`server ${older.address} runs release ${older.version}`, 'upgrade it');
-      },
       accept: async invitation => {
         // The claim identifies this site to the inviter, which returns the same credential for a retry. It is
         // derived from the cluster's key, so that a new leader can finish an interrupted pairing.
@@ -470,14 +458,14 @@ export class SiteComponents implements Service {
           secret: z.string(),
           archiveKey: z.object({ key: z.string() }).optional(),
         });
+        // Until 0.9: a site of the previous release may refuse a request without `readsPruned`.
         const request = { kind: 'site', claim, pin: pin(), readsPruned: true } as const;
         const { secret, archiveKey } = await callInviter(invitation, request, response, own);
         if (archiveKey !== undefined && sharedKeyFile !== null)
           await storeSecret(sharedKeyFile, archiveKey.key, 'archive');
         return secret;
       },
-      requestListing: (from, secret, body) =>
-        client.ask({ from, secret }, { op: siteOps.list, body, timeoutMs: listingCallMs }),
+      requestListing: (from, secret, body) => requestListing(client, { from, secret }, body),
       requestProxyAccess: (from, secret, body) =>
         client.ask({ from, secret }, { op: siteOps.proxy, body, timeoutMs: invitationCallMs }),
       openArchive: (location, access) => openHostStore(host, location, access),

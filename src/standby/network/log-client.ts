@@ -18,7 +18,6 @@ import {
   answerChallenge,
   challengeProblem,
   keysFitChallenge,
-  ownSiteRefusal,
   type PeerCredential,
   peerVersionMax,
   peerVersionMin,
@@ -235,9 +234,7 @@ async function login(
   if (described.kind === 'error') throw refusal(described, shown(address));
   if (described.kind !== 'described')
     throw protocolProblem(`unexpected ${described.kind} message after login`);
-  // A server before release 0.5.0 accepts a login from its own site.
-  const unreachable =
-    ownSiteRefusal(hello, described.peer.site, shown(address)) ?? addressRefusal(described.peer, channel);
+  const unreachable = addressRefusal(described.peer, channel);
   if (unreachable !== undefined) throw unreachable;
   return described.peer;
 }

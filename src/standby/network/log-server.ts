@@ -294,7 +294,7 @@ export class LogServer {
     if (pinsOf(hello.user) !== undefined && !channel.isEncrypted)
       throw new ObError('OBS_PEER_TLS', {
         address: 'this site',
-        why: 'a credential from an invitation needs TLS, which servers of release 0.2.0 do not use for it',
+        why: 'a credential from an invitation needs TLS',
       });
     if (hello.binding !== undefined && hello.binding !== channel.binding)
       throw new ObError('OBS_PEER_TLS', {
@@ -357,7 +357,6 @@ export class LogServer {
       user: hello.user,
       knownEpoch: hello.knownEpoch,
       remoteAddress: channel.remoteAddress,
-      ...(hello.hasGroups === true ? {} : { lacksGroups: true }),
     };
     if (hello.incarnation !== null && hello.incarnation !== tenant.incarnation) {
       throw new ObError('OBS_PEER_INCARNATION', {

@@ -35,9 +35,6 @@ export class PeerConnection {
   #stream: PullStream | null = null;
   #links: ServerLinks | null = null;
   #onQuietChange: ((peer: PeerDescription | null) => void) | null = null;
-  #keepsAwake = false;
-  /** The source has accepted the subscription, and supports `keep-awake`. */
-  #canQuiesce = false;
   #snapshot: { readonly id: number; readonly download: SnapshotDownload } | null = null;
   #closed: ObError | null = null;
   #lastMessage: { readonly at: number; readonly scn: Scn } | null = null;
@@ -81,12 +78,6 @@ export class PeerConnection {
   /** Reports the last link heartbeat to a quiet subscription's `onLinkHeartbeat`. */
   refresh(): void {
     this.#stream?.refresh();
-  }
-
-  /** Turns keep-alive entries on or off. A source of an earlier release always writes them. */
-  keepAwake(isOn: boolean): void {
-    if (isOn !== this.#keepsAwake && this.#canQuiesce) this.channel.send({ kind: 'keep-awake', isOn });
-    this.#keepsAwake = isOn;
   }
 
   /** At most one listener; called once, at once if the connection has ended already. */
@@ -143,9 +134,7 @@ export class PeerConnection {
       );
       if (answer.kind !== 'subscribed') throw this.#unexpected(answer);
       this.#watchSilence(this.channel.receivedBytes, this.#clock.now());
-      this.#canQuiesce = answer.canQuiesce === true && this.#stream === stream;
-      if (this.#canQuiesce && this.#keepsAwake) this.channel.send({ kind: 'keep-awake', isOn: true });
-      if (this.#canQuiesce && this.#links !== null) stream.useLinks(this.#links, answer.end);
+      if (this.#stream === stream && this.#links !== null) stream.useLinks(this.#links, answer.end);
       return stream.dated(answer.end, answer.staleMicros, false);
     } catch (error) {
       this.#stream = null;

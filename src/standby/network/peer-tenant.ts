@@ -23,8 +23,6 @@ export interface PeerIdentity {
   readonly user: string;
   readonly knownEpoch: RoleEpoch;
   readonly remoteAddress: string;
-  /** It runs a release without tenant groups. */
-  readonly lacksGroups?: true;
 }
 
 /** A hot copy of the database file; the tenant engine's snapshot has this shape. */
@@ -55,14 +53,12 @@ export interface PeerTenant {
   readonly log: (LogReader & LogTailReader) | null;
   state(): PeerTenantState;
   /**
-   * Returns an error if the log and database may not be copied: a newer primary may lack part, the leader
-   * changed, or that site could split the tenant's group.
+   * Returns an error if the log and database may not be copied: a newer primary may lack part, or the
+   * leader changed.
    */
   refusal(peer: PeerIdentity): ObError | null;
   /** Without this, subscriptions never go quiet. */
   readonly quiet?: QuietSource;
-  /** A standby needs keep-alive entries until the returned function is called. */
-  keepAwake?(): () => void;
   openSnapshot(): Promise<SnapshotSource>;
   /** Handles a request from the remote role manager. `body` and the response are unvalidated JSON. */
   control(op: string, body: unknown, peer: PeerIdentity): Promise<unknown>;

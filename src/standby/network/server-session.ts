@@ -40,7 +40,6 @@ export class ServerSession implements FollowerSession {
   #subscription: Subscription | null = null;
   #snapshot: SnapshotSender | null = null;
   readonly #knownPages = new KnownPages();
-  #releaseAwake: (() => void) | undefined;
   #starting = false;
   #requests = 0;
   #closed = false;
@@ -81,9 +80,6 @@ export class ServerSession implements FollowerSession {
       case 'move':
         this.#move(message);
         return;
-      case 'keep-awake':
-        this.#keepAwake(message.isOn && this.#subscription !== null);
-        return;
       case 'credit':
         this.#snapshot?.addCredit(message.bytes);
         return;
@@ -118,7 +114,6 @@ export class ServerSession implements FollowerSession {
     this.#closed = true;
     this.#watch?.cancel();
     this.#subscription?.close();
-    this.#keepAwake(false);
     this.#snapshot?.close();
     this.#options.followers.left(this.#options.peer, this);
   }
@@ -134,14 +129,6 @@ export class ServerSession implements FollowerSession {
     this.#watch?.cancel();
     this.#watch = null;
     subscription?.movedTo(link);
-  }
-
-  #keepAwake(isOn: boolean): void {
-    if (isOn) this.#releaseAwake ??= this.#options.tenant.keepAwake?.();
-    else {
-      this.#releaseAwake?.();
-      this.#releaseAwake = undefined;
-    }
   }
 
   /** Runs a request within the concurrency limit. An error that it throws becomes its response. */
@@ -216,7 +203,6 @@ export class ServerSession implements FollowerSession {
       canQuiesce: true,
     });
     const { id } = message;
-    this.#keepAwake(message.canQuiesce !== true);
     this.#subscription = new Subscription({
       log,
       channel,
@@ -236,7 +222,6 @@ export class ServerSession implements FollowerSession {
         logger.warn({ err: error, site: peer.site, tenant: peer.tenant }, 'log stream to a standby ended');
         channel.send(errorMessage(id, error));
         this.#subscription = null;
-        this.#keepAwake(false);
         followers.left(peer, this);
         if (channel.link !== null) this.dismiss('its subscription has ended');
       },

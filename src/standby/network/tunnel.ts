@@ -49,7 +49,7 @@ export class Tunnel {
     this.#closeWhenIdle();
   }
 
-  /** Resolves with null if the server cannot be reached, or is of a release without tunnels. */
+  /** Resolves with null if the server cannot be reached. */
   static async open({ net, clock, address, tls }: SourceLinkOptions): Promise<Tunnel | null> {
     const options = {
       timeoutMs: peerHandshakeTimeoutMs,

@@ -5,7 +5,6 @@
 import { ObError } from '../../../src/base/errors.ts';
 import type { LogAccess } from '../../../src/base/log-access.ts';
 import { LeaseHold } from '../../../src/replica/leader/lease-hold.ts';
-import type { MemberReleases } from '../../../src/replica/leader/member-releases.ts';
 import { PrimaryProtection } from '../../../src/replica/leader/primary-protection.ts';
 import { StandbyProtection } from '../../../src/replica/leader/standby-protection.ts';
 import type { RoleCommand } from '../../../src/role/commands.ts';
@@ -18,7 +17,6 @@ import type { Server } from './site.ts';
 import type { Tenant } from './tenant.ts';
 import type { ObserverWorld } from './world.ts';
 
-const releases = { outdated: null, check: () => Promise.resolve(null) } as unknown as MemberReleases;
 const stopped = new ObError('OBS_ROLE_STOPPED', { tenant: 'the tenant' });
 
 interface Link {
@@ -56,12 +54,11 @@ export class Leader {
     const log = { state, holdsLease: () => this.isCurrent } as unknown as LogAccess;
     const view = () => ({ row: this.#row });
     const role = { view, command: (command: RoleCommand) => this.command(command) } as unknown as RoleDriver;
-    const protection = new PrimaryProtection({ host, log, releases, role });
+    const protection = new PrimaryProtection({ host, log, role });
     this.protection = protection;
     this.#standby = new StandbyProtection({
       host,
       log,
-      releases,
       role: () => Promise.resolve(role),
       delayMs: () => 0,
     });

@@ -1,7 +1,5 @@
-/** The bounded wait for a standby, and the check for servers of an earlier release. */
+/** The bounded wait for a standby. */
 import { expect, test, vi } from 'vitest';
-import { ObError } from '../../../src/base/errors.ts';
-import { MemberReleases } from '../../../src/replica/leader/member-releases.ts';
 import { PrimaryProtection } from '../../../src/replica/leader/primary-protection.ts';
 import { protectionOf } from '../../../src/role/protection/record.ts';
 import { newStandbyRow } from '../../../src/role/row.ts';
@@ -23,7 +21,6 @@ function protectedPrimary() {
       onFatal: error => expect.unreachable(String(error)),
     },
     log: { state: () => ({ end: { lsn: 100, scn: 1 } }), holdsLease: () => true },
-    releases: new MemberReleases({ cluster: null, self: 'n1' }, 'shop'),
     role: { view: () => ({ row }), command: () => new Promise(() => {}) },
   });
   hold.observe(row);
@@ -55,16 +52,4 @@ test('a commit that outlives its leadership is not acknowledged unconfirmed', ()
   hold.hold(200, { release });
   const unknown = [{ code: 'OBS_TENANT_OUTCOME_UNKNOWN' }];
   expect(release.mock.calls).toMatchObject([unknown, unknown]);
-});
-
-test('a server is not relied on while it is silent or runs an earlier release', async () => {
-  let refusal = new ObError('OBS_NODE_UNREACHABLE', { node: 'n2', address: 'h:1', why: 'it is down' });
-  const request = () => (refusal === null ? Promise.resolve({}) : Promise.reject(refusal));
-  const cluster = { links: { request }, replicasOf: () => ['n1', 'n2'], endpointsOf: () => null };
-  const releases = new MemberReleases({ cluster, self: 'n1' }, 'shop');
-  expect(await releases.check()).toContain('n2 does not respond');
-  refusal = new ObError('OBS_NODE_BAD_REQUEST', { what: 'unknown operation' });
-  expect(await releases.check()).toContain('n2 runs a release without');
-  refusal = null;
-  expect(await releases.check()).toBeNull();
 });

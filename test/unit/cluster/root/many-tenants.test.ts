@@ -68,7 +68,7 @@ test('a new root service reads the rows of each tenant once', async () => {
   expect(rows).toEqual([3, 4]);
 });
 
-test('a cluster that an earlier release filled beyond the limit keeps its tenants, and adds one only below it', async () => {
+test('a cluster that is filled beyond the limit keeps its tenants, and adds one only below it', async () => {
   await addRows(tenantsMax + 1);
   await cluster.pass(2_000);
   expectSameTopology();
@@ -79,27 +79,6 @@ test('a cluster that an earlier release filled beyond the limit keeps its tenant
     });
     await cluster.run(tenants.dropTenant(rootState.tenants[7]));
   }
-  expect(cluster.placed(await createTenant(cluster, 'late', 'F@z1'))).toBe('node-1:F');
-});
-
-test('the old limit holds while a server is not upgraded, also when it is down and the root service has moved', async () => {
-  await addRows(3_000, ['z1', 'z2', 'z3']);
-  cluster.at(2).isLegacy = true;
-  await cluster.pass(2_000);
-  expectSameTopology();
-  const refusal = {
-    code: 'OBS_CLUSTER_TENANTS_MAX',
-    details: { count: 3_001, address: cluster.at(2).address },
-  };
-  expect(await failureOf(cluster, createTenant(cluster, 'late'))).toMatchObject(refusal);
-  cluster.at(2).isUp = false;
-  await cluster.lead(cluster.at(0));
-  expect(await failureOf(cluster, createTenant(cluster, 'late'))).toMatchObject(refusal);
-
-  Object.assign(cluster.at(2), { isLegacy: false, isUp: true });
-  await cluster.pass(2_000);
-  cluster.at(2).isUp = false;
-  await cluster.lead(cluster.at(0));
   expect(cluster.placed(await createTenant(cluster, 'late', 'F@z1'))).toBe('node-1:F');
 });
 

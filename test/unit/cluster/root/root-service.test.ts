@@ -2,6 +2,7 @@
 import { afterEach, expect, test } from 'vitest';
 import { ObError } from '../../../../src/base/errors.ts';
 import { nodeId, type TenantId, wallMicros } from '../../../../src/base/scalars.ts';
+import { HeartbeatSender } from '../../../../src/cluster/heartbeat.ts';
 import type { StoredTenant } from '../../../../src/sys/sys-store.ts';
 import { FakeCluster } from '../../../support/fake-cluster.ts';
 import { alter, createTenant, failureOf } from '../../../support/root-requests.ts';
@@ -54,7 +55,28 @@ test('a tenant is made while a server is down, and gets that replica when it is 
   });
 });
 
-test('a C replica needs DuckDB in its zone and no older server, and is published as a marked R', async () => {
+test('a server and a root service refuse each other if either is too old, and name the release to go through', async () => {
+  await start(['z1', 'z2', 'z3']);
+  const { rootService } = cluster;
+  const { topology } = rootService.rootState;
+  const [root, other] = [true, false].map(leads =>
+    topology.servers.find(({ nodeId }) => (nodeId === topology.root) === leads),
+  );
+  const refusalOf = ({ address }) => ({
+    code: 'OBS_RELEASE_TOO_OLD',
+    message: `server ${address} runs release 0.6.0, and this release works only beside 0.7.0 or later`,
+  });
+  const heartbeat = { server: { ...other, version: '0.6.0' }, replicas: null, revision: null, events: [] };
+  await expect(rootService.report(heartbeat)).rejects.toMatchObject(refusalOf(other));
+
+  const head = { ...topology, servers: [{ ...root, version: '0.6.0' }] };
+  const page = { base: null, head, tenants: [], removed: [], next: null };
+  const sender = new HeartbeatSender(cluster.at(1));
+  await expect(sender.send(async () => ({ isTaken: true, page }), {})).rejects.toMatchObject(refusalOf(root));
+  expect(sender.topology.current).toBeNull();
+});
+
+test('a C replica needs DuckDB in its zone, and is published as a marked R', async () => {
   await start(['z1', 'z2', 'z2'], 1);
   const id = await createTenant(cluster, 'shop', 'F@z1');
   const refusal = async () => (await failureOf(cluster, alter(cluster, 'shop', 'F@z1, C@z2'))).code;
@@ -63,11 +85,6 @@ test('a C replica needs DuckDB in its zone and no older server, and is published
   cluster.at(2).handlers.set('columnstore.check', () => Promise.reject(missing));
   expect(await refusal()).toBe(missing.code);
   cluster.at(2).handlers.set('columnstore.check', () => Promise.resolve());
-  cluster.at(2).version = '0.1.0';
-  await cluster.pass(2_000);
-  expect(await refusal()).toBe('OBS_COLUMNSTORE_OLD_SERVER');
-  cluster.at(2).version = '1';
-  await cluster.pass(2_000);
 
   await cluster.run(alter(cluster, 'shop', 'F@z1, C@z2'));
   await cluster.run(alter(cluster, 'shop', 'F@z1, R,C@z2'));

@@ -35,7 +35,6 @@ function site(ports = {}) {
         pin: 'a'.repeat(32),
         advertise: () => '10.0.0.1:2882',
         cluster: null,
-        mustBeUpgraded() {},
         record() {},
         ...ports,
       },
