@@ -38,6 +38,8 @@ const sessionClaim = anyClaim.extend({
   plugin: z.enum(['mysql_native_password', 'caching_sha2_password']),
   challenge: z.base64(),
   scramble: z.base64(),
+  /** The client gave no password, and runs on the proxy's machine as root or as the proxy's own user. */
+  isProxyOwner: z.boolean().optional(),
   /** After COM_CHANGE_USER, the challenge that identifies the client's connection. */
   firstChallenge: z.base64().optional(),
   /** The `_client_name` of the client's driver, if it sent one. */

@@ -3,6 +3,7 @@
  * prepared statements, answers SHOW PROXY…, and hands every other command to its `RoutedSession`.
  */
 import type { Socket } from 'node:net';
+import { isLoopback } from '../base/address.ts';
 import { isObError, ObError } from '../base/errors.ts';
 import { classifiedBytesMax, classify, ofKind } from '../client/retry-rules.ts';
 import type { Target } from '../client/routing.ts';
@@ -18,10 +19,12 @@ import { encodeResultSet } from '../mysql/result-set.ts';
 import {
   accessDenied,
   type HandshakeOptions,
+  isEmptyScramble,
   type LoginAttempt,
   ServerHandshake,
 } from '../mysql/server-handshake.ts';
 import { capability, command, packetPartBytes } from '../mysql/wire-constants.ts';
+import { peerUid } from '../platform/socket-owner.ts';
 import { droppedReason, RoutedSession } from './routed-session.ts';
 import type { SessionOptions, SessionSnapshot } from './session-types.ts';
 import { earlyLogin, haveSameStatus } from './early-login.ts';
@@ -213,6 +216,7 @@ export class ClientConnection {
     // No password gives a longer scramble, and the session would keep it.
     const target = attempt.scramble.length > 32 ? undefined : await this.#host.find(tenant, cluster);
     if (target === undefined) throw accessDenied(attempt, address);
+    const isProxyOwner = isEmptyScramble(attempt.scramble) && isLoopback(address) && (await this.#isOwner());
     if (this.#channel.closed) return undefined;
     this.#clientName ??= attempt.clientName;
     const client = {
@@ -222,6 +226,7 @@ export class ClientConnection {
       connectionId: this.id,
       address,
       encrypted,
+      isProxyOwner,
       plugin: attempt.challenge.plugin,
       challenge: Buffer.from(attempt.challenge.bytes).toString('base64'),
       scramble: attempt.scramble.toString('base64'),
@@ -242,6 +247,12 @@ export class ClientConnection {
       login,
     );
     return this.session;
+  }
+
+  /** A server that trusts the proxy's process without a password may trust such a client too. */
+  async #isOwner(): Promise<boolean> {
+    const uid = await peerUid(this.#channel.ends);
+    return uid === 0 || uid === process.getuid?.();
   }
 
   async #serve(): Promise<void> {

@@ -1,6 +1,6 @@
 /**
  * Authenticates a client against the tenant's users, directly or through a proxy. Drives `login-core.ts`.
- * Never reveals why a login was rejected, except to tell a local client that root@sys has no password yet.
+ * Never reveals why a login was rejected, except to tell a local client that the user has no password.
  */
 
 import { isLoopback } from '../base/address.ts';
@@ -17,13 +17,14 @@ import {
 } from '../mysql/server-handshake.ts';
 import type { Clock } from '../platform/clock.ts';
 import type { SocketEnds } from '../platform/socket-owner.ts';
+import { accountFor, accountOf } from './accounts.ts';
 import type { TenantAccess, TenantDirectory } from './directory.ts';
 import { earlyStatus } from './early-login.ts';
-import { loginAllowed, type LoginProof } from './login-core.ts';
+import { judgeLogin, type LoginProof } from './login-core.ts';
 import { redeemOperatorLogin } from './operator-logins.ts';
 import type { PrivilegeSet } from './privileges.ts';
 import { proxiedAccess } from './proxy-connection.ts';
-import { readUser, rootUser, type StoredUser } from './users.ts';
+import { readAccounts, rootUser, type StoredUser } from './users.ts';
 
 /** The two ways in which a local client shows that it could read the data directory anyway. */
 export interface DirectoryOwner {
@@ -34,7 +35,7 @@ export interface DirectoryOwner {
 }
 
 export interface LoginOptions extends HandshakeOptions {
-  /** Identifies who may log in as root@sys while it has no password. Null allows no one. */
+  /** Identifies who may log in as a user that has no password. Null allows no one. */
   readonly owner: DirectoryOwner | null;
   readonly directory: TenantDirectory;
   readonly clock: Clock;
@@ -45,6 +46,8 @@ export interface LoginOptions extends HandshakeOptions {
 export interface LoggedIn {
   readonly tenant: TenantAccess;
   readonly user: string;
+  /** The key of the user's account that matches the host. */
+  readonly account: string;
   readonly host: string;
   readonly privileges: PrivilegeSet;
   readonly passwordHash: Uint8Array;
@@ -59,21 +62,34 @@ export async function authenticate(
   const name = parseLoginName(attempt.name);
   await options.directory.wake?.(name.tenant);
   const tenant = tenantOf(options, name);
-  const user = await lookUp(options, tenant, name.user);
-  const host = channel.remoteAddress;
-  const loopback = isLoopback(host);
-  const proof = { ...attempt, loopback };
+  const proof = directProof(channel, attempt);
+  const user = accountFor(await lookUp(options, tenant, name.user), name.user, proof.address);
+  const verdict = judgeLogin(user, proof);
+  if (tenant === undefined || user === undefined) throw accessDenied(attempt, proof.address);
   const allowed =
-    isOpenSys(tenant, user) && loopback
-      ? await isOwner(options, channel, attempt)
-      : loginAllowed(user, proof) ||
-        (tenant !== undefined &&
-          name.user === rootUser &&
-          redeemOperatorLogin(tenant.engine, proof, options.clock));
-  if (!allowed || tenant === undefined || user === undefined) throw accessDenied(attempt, host);
+    verdict === 'allowed' ||
+    (user.name === rootUser && redeemOperatorLogin(tenant.engine, proof, options.clock)) ||
+    (verdict === 'owner-only' &&
+      (await isOwner(options, channel, proof, { tenant, user, mayBeOwner: true })));
+  if (!allowed) throw accessDenied(attempt, proof.address);
   options.directory.noteVisit?.(name.tenant);
-  return { tenant, user: user.name, host, privileges: user.privileges, passwordHash: user.sha2Hash };
+  return loggedIn(tenant, user, proof);
 }
+
+const directProof = (channel: PacketChannel, attempt: LoginAttempt): LoginProof => ({
+  ...attempt,
+  address: channel.remoteAddress,
+  encrypted: channel.encrypted,
+});
+
+const loggedIn = (tenant: TenantAccess, user: StoredUser, { address }: LoginProof): LoggedIn => ({
+  tenant,
+  user: accountOf(user.name).name,
+  account: user.name,
+  host: address,
+  privileges: user.privileges,
+  passwordHash: user.sha2Hash,
+});
 
 /** Authenticates the client of a proxy whose signature was verified. */
 export async function authenticateProxied(
@@ -91,18 +107,18 @@ export async function authenticateProxied(
   const tenant = proxiedAccess(found, claim.purpose);
   // A replica that is behind must not decide on a new user or password for the leader.
   await tenant.admit();
-  const user = await readUser(tenant.engine, name.user);
-  // The proxy's process may be root or own the data directory. Its client is neither.
-  if (isOpenSys(tenant, user)) throw new ObError('OBS_PROXY_SYS_NO_PASSWORD');
-  if (!loginAllowed(user, attempt) || user === undefined) throw accessDenied(attempt, claim.address);
+  const user = accountFor(await readAccounts(tenant.engine, name.user), name.user, claim.address);
+  const verdict = judgeLogin(user, attempt);
+  if (user === undefined || verdict === 'denied') throw accessDenied(attempt, claim.address);
+  if (verdict === 'owner-only') {
+    if (isSysRoot(tenant, user)) throw new ObError('OBS_PROXY_SYS_NO_PASSWORD');
+    // The proxy's process may be root or own the data directory while its client is neither.
+    const mayBeOwner = claim.isProxyOwner === true;
+    if (!(await isOwner(options, channel, attempt, { tenant, user, mayBeOwner })))
+      throw accessDenied(attempt, claim.address);
+  }
   options.directory.noteVisit?.(name.tenant);
-  return {
-    tenant,
-    user: user.name,
-    host: claim.address,
-    privileges: user.privileges,
-    passwordHash: user.sha2Hash,
-  };
+  return loggedIn(tenant, user, attempt);
 }
 
 /** The attempt of a proxy's client. Throws OBS_SQL_TLS_REQUIRED. */
@@ -114,8 +130,9 @@ function proxiedAttempt(
 ): LoginAttempt & LoginProof {
   if (tlsRequired && !claim.encrypted) throw new ObError('OBS_SQL_TLS_REQUIRED');
   const challenge = { plugin: claim.plugin, bytes: Buffer.from(claim.challenge, 'base64') };
-  const loopback = isLoopback(claim.address) && isLoopback(channel.remoteAddress);
-  return { ...proxy, challenge, scramble: Buffer.from(claim.scramble, 'base64'), loopback };
+  const encrypted = claim.encrypted && (channel.encrypted || isLoopback(channel.remoteAddress));
+  const scramble = Buffer.from(claim.scramble, 'base64');
+  return { ...proxy, challenge, scramble, address: claim.address, encrypted };
 }
 
 /** The tenant of a direct login, if it is waking. `earlyStatus` is undefined if the login must wait. */
@@ -127,7 +144,7 @@ export function wakingFor(
   const name = parseLoginName(attempt.name);
   const waking = namesOtherCluster(options, name) ? undefined : options.directory.waking?.(name.tenant);
   if (waking === undefined) return undefined;
-  const proof = { ...attempt, loopback: isLoopback(channel.remoteAddress) };
+  const proof = directProof(channel, attempt);
   return { earlyStatus: earlyStatus(waking.logins, name.user, proof), waitMsMax: waking.waitMsMax };
 }
 
@@ -146,19 +163,32 @@ export function proxiedEarlyStatus(
   return status;
 }
 
-const isOpenSys = (tenant: TenantAccess | undefined, user: StoredUser | undefined): boolean =>
-  tenant?.name === 'sys' && user?.name === rootUser && user.nativeHash.length === 0 && !user.locked;
+const isSysRoot = (tenant: TenantAccess, user: StoredUser): boolean =>
+  tenant.name === 'sys' && user.name === rootUser;
 
-/** Throws OBS_SQL_SYS_NO_PASSWORD for another user's login without a password. */
+interface OpenAccount {
+  readonly tenant: TenantAccess;
+  readonly user: StoredUser;
+  /** False if the process at the other end of the channel acts for another user of the machine. */
+  readonly mayBeOwner: boolean;
+}
+
+/**
+ * Decides a login to an account without a password. Throws OBS_SQL_NO_PASSWORD or OBS_SQL_SYS_NO_PASSWORD
+ * for another user of this machine who gives none.
+ */
 async function isOwner(
   { owner }: LoginOptions,
   channel: PacketChannel,
-  { challenge: { plugin, bytes }, scramble }: LoginAttempt,
+  { challenge: { plugin, bytes }, scramble, address }: LoginProof,
+  { tenant, user, mayBeOwner }: OpenAccount,
 ): Promise<boolean> {
+  if (!isLoopback(address) || !isLoopback(channel.remoteAddress)) return false;
   if (!isEmptyScramble(scramble))
     return owner !== null && scrambleProves(plugin, bytes, scramble, doubleHash(plugin, owner.token));
-  if (owner !== null && (await owner.isPeer(channel.ends))) return true;
-  throw new ObError('OBS_SQL_SYS_NO_PASSWORD');
+  if (mayBeOwner && owner !== null && (await owner.isPeer(channel.ends))) return true;
+  if (isSysRoot(tenant, user)) throw new ObError('OBS_SQL_SYS_NO_PASSWORD');
+  throw new ObError('OBS_SQL_NO_PASSWORD', { user: accountOf(user.name).name, tenant: tenant.name });
 }
 
 type LoginName = ReturnType<typeof parseLoginName>;
@@ -174,9 +204,9 @@ async function lookUp(
   { directory }: LoginOptions,
   tenant: TenantAccess | undefined,
   user: string,
-): Promise<StoredUser | undefined> {
-  if (tenant !== undefined) return readUser(tenant.engine, user);
+): Promise<readonly StoredUser[]> {
+  if (tenant !== undefined) return readAccounts(tenant.engine, user);
   const sys = directory.find('sys');
-  if (sys !== undefined) await readUser(sys.engine, user);
-  return undefined;
+  if (sys !== undefined) await readAccounts(sys.engine, user);
+  return [];
 }

@@ -39,6 +39,7 @@ import { ProxyConnection } from './proxy-connection.ts';
 import { serveProbes } from './proxy-probes.ts';
 import { Session } from './session.ts';
 import type { SessionHost } from './session-host.ts';
+import type { SessionOwner } from './session-state.ts';
 
 export interface ConnectionHost extends SessionHost {
   readonly login: LoginOptions;
@@ -148,6 +149,12 @@ export class Connection {
   engineClosed(tenant: string): void {
     this.#over = new ObError('OBS_TENANT_NOT_OPEN', { tenant, state: 'closed' });
     if (this.#channel.idle) this.#endWith(this.#over);
+  }
+
+  /** Drivers cancel a query from a second connection. The holders of one token may be strangers. */
+  belongsTo({ tenant, user }: SessionOwner): boolean {
+    const own = this.#session?.owner;
+    return own?.tenant.name === tenant.name && own.user === user && !isTokenUser(user);
   }
 
   /** Implements KILL. A proxy is notified, or it would move the session to a new connection. */

@@ -9,8 +9,10 @@ import type { DatabaseInfo, DatabaseNames } from './database-names.ts';
 import { visibleObjects } from './dialect/session/information-schema.ts';
 import { firstRow, withInternalSession, writeInternally } from './internal-session.ts';
 import type { DatabasePlan } from './plan.ts';
-import { holds } from './privileges.ts';
+import { holds, mustHold } from './privileges.ts';
 import type { SessionOwner } from './session-state.ts';
+
+const privilegeOf = { create: 'CREATE', alter: 'ALTER', drop: 'DROP' } as const;
 
 /** Reads this replica's copy, so it also works on a follower and beside the client's open transaction. */
 export const readDatabaseInfo = (engine: TenantEngine): Promise<DatabaseInfo> =>
@@ -33,12 +35,14 @@ export async function executeDatabaseStatement(
   } else await storeName({ ...plan, action }, names, owner, seen);
   // CREATE DATABASE IF NOT EXISTS changes nothing about a database that has tables.
   const chooses = collation !== null && (action === 'alter' || seen.empty);
-  if (chooses && collation !== seen.collation) await storeCollation(collation, owner);
+  if (chooses && collation !== seen.collation) {
+    mustHold(owner.privileges, privilegeOf[action]);
+    await storeCollation(collation, owner);
+  }
   return chooses ? collation : seen.collation;
 }
 
-async function storeCollation(collation: string, { tenant, privileges }: SessionOwner): Promise<void> {
-  if (!holds(privileges, 'DDL')) throw new ObError('OBS_SQL_PRIVILEGE', { privilege: 'DDL' });
+async function storeCollation(collation: string, { tenant }: SessionOwner): Promise<void> {
   await tenant.admit();
   await storeTenantCollation(tenant.engine, collation);
 }
@@ -56,11 +60,11 @@ async function storeName(
   seen: DatabaseInfo,
 ): Promise<void> {
   if (names[action](name, conditional, seen) === seen.storedName) return;
-  const mayWrite = holds(privileges, 'DDL');
+  const mayWrite = holds(privileges, privilegeOf[action]);
   // The database exists under this name already, so IF NOT EXISTS succeeds even where the name cannot be
   // stored.
   if (!seen.empty && !(mayWrite && tenant.writable())) return;
-  if (!mayWrite) throw new ObError('OBS_SQL_PRIVILEGE', { privilege: 'DDL' });
+  mustHold(privileges, privilegeOf[action]);
   await tenant.admit();
   names.stored = await writeInternally(tenant.engine, async session => {
     // Another client may have created a table since the first read.
@@ -77,7 +81,7 @@ export async function storeDatabaseName(session: EngineSession, name: string | n
   if (name !== null) await firstRow(session, 'INSERT INTO __obs_database VALUES (?)', name);
 }
 
-async function databaseInfoOf(session: EngineSession): Promise<DatabaseInfo> {
+export async function databaseInfoOf(session: EngineSession): Promise<DatabaseInfo> {
   const [hasName, hasCollation, hasTables] = await firstRow(
     session,
     `SELECT EXISTS (SELECT 1 FROM sqlite_schema WHERE name = '__obs_database'), EXISTS (SELECT 1 FROM sqlite_schema WHERE name = '__obs_collation'), EXISTS ${visibleObjects}`,

@@ -9,14 +9,17 @@ import { parseJson } from '../codec/json-bytes.ts';
 import { status } from '../mysql/wire-constants.ts';
 import type { TenantEngine } from '../tenant/engine.ts';
 import { isTokenUser } from '../base/tenant-token.ts';
-import { loginAllowed, type LoginProof } from './login-core.ts';
+import { accountFor } from './accounts.ts';
+import { judgeLogin, type LoginProof } from './login-core.ts';
 import { rememberedOf } from './users.ts';
 
 const hash = z.base64().transform(text => Buffer.from(text, 'base64'));
 
 const coldLoginsSchema = z.object({
   dialect: z.enum(['mysql', 'sqlite']),
-  users: z.array(z.object({ name: z.string(), nativeHash: hash, sha2Hash: hash })),
+  users: z.array(
+    z.object({ name: z.string(), nativeHash: hash, sha2Hash: hash, requiresTls: z.boolean().default(false) }),
+  ),
 });
 
 /**
@@ -29,10 +32,11 @@ export function coldLoginsOf(engine: TenantEngine): string | undefined {
   const text = (bytes: Uint8Array): string => Buffer.from(bytes).toString('base64');
   const users = known.users
     .filter(({ name, locked }) => !locked && !isTokenUser(name))
-    .map(({ name, nativeHash, sha2Hash }) => ({
+    .map(({ name, nativeHash, sha2Hash, requiresTls }) => ({
       name,
       nativeHash: text(nativeHash),
       sha2Hash: text(sha2Hash),
+      requiresTls,
     }));
   return JSON.stringify({ dialect: known.dialect, users } satisfies z.input<typeof coldLoginsSchema>);
 }
@@ -43,7 +47,7 @@ export function coldLoginsOf(engine: TenantEngine): string | undefined {
  */
 export function earlyStatus(logins: string | undefined, name: string, proof: LoginProof): number | undefined {
   const known = coldLoginsSchema.safeParse(logins && parseJson(logins)).data;
-  const user = known?.users.find(each => each.name === name);
-  if (!loginAllowed(user && { ...user, locked: false }, proof)) return undefined;
+  const user = accountFor(known?.users ?? [], name, proof.address);
+  if (judgeLogin(user && { ...user, locked: false }, proof) !== 'allowed') return undefined;
   return status.autocommit | (known?.dialect === 'sqlite' ? status.noBackslashEscapes : 0);
 }

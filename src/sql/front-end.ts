@@ -37,7 +37,7 @@ export interface MysqlFrontEndOptions extends ServicePorts {
   /** The server does not request client certificates. */
   readonly tls?: Omit<ServerTls, 'authorities'> & { readonly required?: boolean };
   readonly directory: TenantDirectory;
-  /** Without it, root@sys cannot log in while it has no password. */
+  /** Without it, a user that has no password cannot log in. */
   readonly owner?: DirectoryOwner;
   readonly operations: ServerOperations;
   /** `operations` with audit records. */

@@ -66,6 +66,8 @@ export interface EnginePlan extends Warned {
   readonly class: StatementClass;
   /** The privileges that the plan needs besides the one for its class. */
   readonly alsoNeeds?: readonly Privilege[];
+  /** The parts of DDL that the class `ddl` needs. If absent, it needs all. */
+  readonly schemaNeeds?: readonly Privilege[];
   /** One statement in SQLite's dialect. */
   readonly sql: string;
   /** One entry for each `?` in `sql`, in order. If absent, the client's parameters are used unchanged. */
@@ -129,12 +131,24 @@ export type Privilege =
   | 'INSERT'
   | 'UPDATE'
   | 'DELETE'
+  /** All of the next seven. */
   | 'DDL'
+  | 'CREATE'
+  | 'DROP'
+  | 'REFERENCES'
+  | 'INDEX'
+  | 'ALTER'
+  | 'CREATE VIEW'
+  | 'TRIGGER'
   | 'SUPER'
   | 'REPLICATION SLAVE'
-  | 'CREATE USER';
+  | 'CREATE USER'
+  | 'GRANT OPTION';
 
-/** CREATE, ALTER and SET PASSWORD carry clear text, hashed at once and never stored, logged or echoed. */
+/**
+ * CREATE, ALTER and SET PASSWORD carry clear text, hashed at once and never stored, logged or echoed. A name
+ * is the key of an account (`accounts.ts`).
+ */
 export type UserStatement =
   | {
       readonly kind: 'create';
@@ -142,18 +156,20 @@ export type UserStatement =
         readonly name: string;
         readonly password: string;
         readonly locked: boolean;
+        readonly requiresTls?: boolean;
       }[];
       readonly ifNotExists: boolean;
     }
   | {
       readonly kind: 'alter';
-      /** The privileges required besides DDL. */
-      readonly alsoNeeds?: readonly Privilege[];
       /** A null `name` is the current user. Absent fields stay as they are. */
       readonly users: readonly {
         readonly name: string | null;
         readonly password?: string;
+        /** The password after REPLACE, which must be the current one. */
+        readonly oldPassword?: string;
         readonly locked?: boolean;
+        readonly requiresTls?: boolean;
       }[];
       readonly ifExists: boolean;
     }
@@ -162,6 +178,8 @@ export type UserStatement =
       readonly kind: 'grant' | 'revoke';
       readonly privileges: readonly Privilege[];
       readonly names: readonly string[];
+      /** The database after ON: null for the current one, and absent for `*.*`. */
+      readonly database?: string | null;
     }
   /** A null `name` is the current user. */
   | { readonly kind: 'show-grants'; readonly name: string | null };
@@ -213,7 +231,9 @@ export interface DatabasePlan {
  */
 export interface AlterPlan {
   readonly kind: 'alter';
-  /** The privileges required besides DDL. */
+  /** As in `EnginePlan`. */
+  readonly schemaNeeds?: readonly Privilege[];
+  /** The privileges required besides those. */
   readonly alsoNeeds?: readonly Privilege[];
   apply(query: SchemaQuery): Promise<void>;
 }

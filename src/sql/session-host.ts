@@ -6,6 +6,7 @@ import type { Random } from '../platform/random.ts';
 import type { EngineSession } from '../tenant/engine.ts';
 import type { FrontEndLimits } from './front-end-limits.ts';
 import type { SessionRow, StatementServices } from './plan.ts';
+import type { SessionOwner } from './session-state.ts';
 
 export interface SessionHost {
   readonly services: StatementServices;
@@ -27,6 +28,8 @@ export interface SqlObserver {
 }
 
 interface KillableConnection {
+  /** Whether this owner may end it without SUPER. */
+  belongsTo(owner: SessionOwner): boolean;
   kill(): void;
   /** Ends the statement that runs, if it only reads; the connection goes on. False: there is none. */
   interrupt(): boolean;

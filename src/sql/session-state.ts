@@ -28,6 +28,8 @@ import type { ParameterKind } from './parameter-kinds.ts';
 export interface SessionOwner {
   readonly tenant: TenantAccess;
   readonly user: string;
+  /** The key of the account, if the session began with a login. */
+  readonly account?: string;
   readonly host: string;
   /** The privileges as of login. */
   readonly privileges: PrivilegeSet;

@@ -44,7 +44,7 @@ import {
 } from './plan-parameters.ts';
 import { commitsFirst, mayWrite } from './plan-writes.ts';
 import { type PreparedStatement, PreparedStatements } from './prepared-statements.ts';
-import { mustHold, privilegeOf } from './privileges.ts';
+import { mustAllow, mustHold } from './privileges.ts';
 import { withReals, withTypes } from './result-types.ts';
 import { areSteps, runSteps } from './write-steps.ts';
 import { mayNameTable, mayVary } from '../tenant/statement-guard.ts';
@@ -657,7 +657,7 @@ export class Session {
   }
 
   async #alter(plan: AlterPlan): Promise<StatementAnswer> {
-    for (const privilege of ['DDL' as const, ...(plan.alsoNeeds ?? [])]) this.#mustHold(privilege);
+    mustAllow(this.owner.privileges, { ...plan, class: 'ddl' });
     await this.#transaction.commitOpen();
     await this.owner.tenant.admit();
     const { lockWaitMs } = this.#transaction;
@@ -682,16 +682,17 @@ export class Session {
     // SHOW GRANTS only reads, in a session of its own: a transaction of the client goes on.
     if (plan.statement.kind !== 'show-grants') await this.#transaction.commitOpen();
     await this.owner.tenant.admit();
-    const { tenant, user } = this.owner;
-    const { random } = this.#host;
+    const { tenant, user, account = user } = this.owner;
+    const context = { random: this.#host.random, user: account, databases: this.#state.databases };
     return withInternalSession(tenant.engine, {}, async session =>
-      this.#answer(await executeUserStatement(plan.statement, { session, random, user })),
+      this.#answer(await executeUserStatement(plan.statement, { ...context, session })),
     );
   }
 
   #kill({ connectionId, query }: Extract<Plan, { kind: 'kill' }>): DoneAnswer {
-    if (connectionId !== this.#state.connectionId) this.#mustHold('SUPER');
     const connection = this.#host.connection(connectionId, this.#state.tenant);
+    if (connectionId !== this.#state.connectionId && connection?.belongsTo(this.owner) !== true)
+      this.#mustHold('SUPER');
     if (connection === undefined) {
       throw new ObError('OBS_SQL_NO_SUCH_CONNECTION', { connection: connectionId });
     }
@@ -713,12 +714,11 @@ export class Session {
   }
 
   #mustBeAllowed(plan: EnginePlan): void {
-    this.#mustHold(privilegeOf(plan.class));
-    if (plan.alsoNeeds !== undefined) for (const privilege of plan.alsoNeeds) this.#mustHold(privilege);
+    mustAllow(this.owner.privileges, plan);
   }
 
-  #mustHold(privilege: Privilege | null): void {
-    if (privilege !== null) mustHold(this.owner.privileges, privilege);
+  #mustHold(privilege: Privilege): void {
+    mustHold(this.owner.privileges, privilege);
   }
 
   readonly #query: SchemaQuery = async (sql, parameters = []) => {

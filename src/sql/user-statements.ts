@@ -9,14 +9,18 @@
 import { unreachable } from '../base/assert.ts';
 import { ObError } from '../base/errors.ts';
 import { isTokenUser, tokenUserPrefix } from '../base/tenant-token.ts';
+import { doubleHash } from '../mysql/scrambles.ts';
 import type { Random } from '../platform/random.ts';
 import type { EngineSession } from '../tenant/engine.ts';
+import { accountOf, accountText, anyHost, isCheckableHost } from './accounts.ts';
+import type { DatabaseNames } from './database-names.ts';
+import { databaseInfoOf } from './database-statements.ts';
 import { inWriteTransaction } from './internal-session.ts';
 import type { PlanAnswer, UserStatement } from './plan.ts';
-import { covers, granted, grantsText, holds, type PrivilegeSet, revoked } from './privileges.ts';
+import { granted, grantsText, mustHold, partsOf, type PrivilegeSet, revoked } from './privileges.ts';
 import {
-  type Credentials,
   credentialsOf,
+  findAccounts,
   findUser,
   removeUser,
   rootUser,
@@ -28,7 +32,9 @@ interface UserStatementContext {
   /** An internal session with no open transaction. */
   readonly session: EngineSession;
   readonly random: Random;
+  /** The key of the caller's account. */
   readonly user: string;
+  readonly databases: DatabaseNames;
 }
 
 export async function executeUserStatement(
@@ -61,35 +67,48 @@ async function heldBy({ session, user }: UserStatementContext): Promise<Privileg
   return asker.privileges;
 }
 
-function mustManageUsers(held: PrivilegeSet): void {
-  if (!holds(held, 'CREATE USER')) throw new ObError('OBS_SQL_PRIVILEGE', { privilege: 'CREATE USER' });
+/** Whoever resets a password can log in as that user, and so must hold all that the user holds. */
+function mustCover(held: PrivilegeSet, wanted: PrivilegeSet): void {
+  for (const privilege of partsOf(wanted)) mustHold(held, privilege);
 }
 
-/** Whoever resets a password can log in as that user: he must hold all that user holds. */
-function mustCover(held: PrivilegeSet, target: PrivilegeSet): void {
-  if (!covers(held, target)) throw new ObError('OBS_SQL_PRIVILEGE', { privilege: 'ALL' });
+const invalid = (what: string, nextStep?: string): ObError =>
+  new ObError('OBS_SQL_USER_INVALID', nextStep === undefined ? { what } : { what, nextStep });
+
+function mustBeCreatable(account: string): void {
+  const { name, host } = accountOf(account);
+  if (isTokenUser(name))
+    throw invalid(
+      `names that begin with ${tokenUserPrefix} are reserved for tokens`,
+      'Choose another name, or create a token with obstandby token create.',
+    );
+  if (name === rootUser && host !== anyHost) throw invalid("root has only the account 'root'@'%'");
+  if (!isCheckableHost(host))
+    throw new ObError('OBS_SQL_NOT_SUPPORTED', {
+      what: "this host; write '%', 'localhost', an IP address, a pattern such as '10.0.%' or a network such as '10.0.0.0/16'",
+    });
 }
 
 async function createUsers(
   statement: Extract<UserStatement, { kind: 'create' }>,
   context: UserStatementContext,
 ): Promise<PlanAnswer> {
-  const made: (Credentials & { readonly name: string; readonly locked: boolean })[] = [];
-  for (const { name, password, locked } of statement.users) {
-    if (isTokenUser(name))
-      throw new ObError('OBS_SQL_USER_INVALID', {
-        what: `names that begin with ${tokenUserPrefix} are reserved for tokens`,
-        nextStep: 'Choose another name, or create a token with obstandby token create.',
-      });
-    made.push({ ...(await credentialsOf(password, context.random)), name, locked });
+  const made: StoredUser[] = [];
+  for (const { password, ...account } of statement.users) {
+    mustBeCreatable(account.name);
+    made.push({ ...(await credentialsOf(password, context.random)), ...account, privileges: new Set() });
   }
   await inWriteTransaction(context.session, async () => {
-    mustManageUsers(await heldBy(context));
+    const held = await heldBy(context);
+    mustHold(held, 'CREATE USER');
     for (const user of made) {
-      if ((await findUser(context.session, user.name)) === undefined) {
-        await storeUser(context.session, { ...user, privileges: new Set() });
+      const namesakes = await findAccounts(context.session, accountOf(user.name).name);
+      if (!namesakes.some(({ name }) => name === user.name)) {
+        // The new account takes their place for its hosts.
+        for (const { privileges } of namesakes) mustCover(held, privileges);
+        await storeUser(context.session, user);
       } else if (!statement.ifNotExists) {
-        throw new ObError('OBS_SQL_USER_EXISTS', { user: user.name });
+        throw new ObError('OBS_SQL_USER_EXISTS', { user: accountText(user.name) });
       }
     }
   });
@@ -100,30 +119,38 @@ async function alterUsers(
   statement: Extract<UserStatement, { kind: 'alter' }>,
   context: UserStatementContext,
 ): Promise<PlanAnswer> {
-  const changes: { name: string; credentials: Credentials | undefined; locked: boolean | undefined }[] = [];
-  for (const { name, password, locked } of statement.users) {
-    changes.push({
-      name: name ?? context.user,
-      credentials: password === undefined ? undefined : await credentialsOf(password, context.random),
-      locked,
-    });
+  const changes: { name: string; oldPassword: string | undefined; change: Partial<StoredUser> }[] = [];
+  for (const { name, password, oldPassword, ...options } of statement.users) {
+    const credentials = password === undefined ? {} : await credentialsOf(password, context.random);
+    changes.push({ name: name ?? context.user, oldPassword, change: { ...credentials, ...options } });
   }
   await inWriteTransaction(context.session, async () => {
     const held = await heldBy(context);
-    for (const { name, credentials, locked } of changes) {
-      // A user may change his own password without any privilege, but not unlock himself.
-      if (name !== context.user || locked !== undefined) mustManageUsers(held);
+    for (const { name, oldPassword, change } of changes) {
+      // Users may change their own password without any privilege, but not their restrictions.
+      if (name !== context.user || change.locked !== undefined || change.requiresTls !== undefined)
+        mustHold(held, 'CREATE USER');
       const found = await existing(context.session, name, 'ALTER USER', statement.ifExists);
       if (found === undefined) continue;
       if (name !== context.user) mustCover(held, found.privileges);
-      if (name === rootUser && locked === true) {
-        throw new ObError('OBS_SQL_USER_INVALID', { what: 'root cannot be locked' });
-      }
-      await storeUser(context.session, { ...found, ...credentials, locked: locked ?? found.locked });
+      if (name === rootUser && change.locked === true) throw invalid('root cannot be locked');
+      if (isTokenUser(name) && change.requiresTls === true)
+        throw invalid('a token cannot require TLS', 'Set libsql.tlsCertFile to encrypt the libSQL port.');
+      if (oldPassword !== undefined && !hasPassword(found, oldPassword))
+        throw invalid(
+          'the password after REPLACE is not the current one',
+          'Repeat it with the current password.',
+        );
+      await storeUser(context.session, { ...found, ...change });
     }
   });
   return done;
 }
+
+const hasPassword = ({ sha2Hash }: StoredUser, password: string): boolean =>
+  password === ''
+    ? sha2Hash.length === 0
+    : Buffer.compare(sha2Hash, doubleHash('caching_sha2_password', password)) === 0;
 
 async function dropUsers(
   statement: Extract<UserStatement, { kind: 'drop' }>,
@@ -131,11 +158,11 @@ async function dropUsers(
 ): Promise<PlanAnswer> {
   await inWriteTransaction(context.session, async () => {
     const held = await heldBy(context);
-    mustManageUsers(held);
+    mustHold(held, 'CREATE USER');
     for (const name of statement.names) {
       const found = await existing(context.session, name, 'DROP USER', statement.ifExists);
       if (found === undefined) continue;
-      if (name === rootUser) throw new ObError('OBS_SQL_USER_INVALID', { what: 'root cannot be dropped' });
+      if (name === rootUser) throw invalid('root cannot be dropped');
       mustCover(held, found.privileges);
       await removeUser(context.session, name);
     }
@@ -150,39 +177,50 @@ async function changeGrants(
   const grants = statement.kind === 'grant';
   await inWriteTransaction(context.session, async () => {
     const held = await heldBy(context);
-    mustManageUsers(held);
-    mustCover(held, new Set(statement.privileges));
+    mustHold(held, 'GRANT OPTION');
+    if (statement.database !== undefined) await mustBeOwnDatabase(statement.database, context);
     for (const name of statement.names) {
       const found = await existing(context.session, name, grants ? 'GRANT' : 'REVOKE', false);
       if (found === undefined) continue;
-      if (name === rootUser && !grants) {
-        throw new ObError('OBS_SQL_USER_INVALID', { what: 'privileges cannot be revoked from root' });
-      }
+      const { privileges } = statement;
+      mustCover(held, !grants && privileges.includes('ALL') ? found.privileges : new Set(privileges));
+      if (name === rootUser && !grants) throw invalid('privileges cannot be revoked from root');
       const change = grants ? granted : revoked;
-      await storeUser(context.session, {
-        ...found,
-        privileges: change(found.privileges, statement.privileges),
-      });
+      await storeUser(context.session, { ...found, privileges: change(found.privileges, privileges) });
     }
   });
   return done;
 }
 
-async function showGrants(name: string, context: UserStatementContext): Promise<PlanAnswer> {
-  if (name !== context.user) mustManageUsers(await heldBy(context));
-  const found = await existing(context.session, name, 'SHOW GRANTS', false);
-  const column = { name: `Grants for ${name}@%`, declaredType: null, table: null, originColumn: null };
-  const rows = found === undefined ? [] : [[grantsText(name, found.privileges)]];
+/** `named` is null for the current database. Throws OBS_SQL_OTHER_DATABASE, OBS_SQL_NO_DATABASE. */
+async function mustBeOwnDatabase(
+  named: string | null,
+  { session, databases }: UserStatementContext,
+): Promise<void> {
+  const database = named ?? databases.current;
+  if (database === null) throw new ObError('OBS_SQL_NO_DATABASE');
+  databases.stored = (await databaseInfoOf(session)).storedName;
+  if (!databases.isOwn(database)) throw new ObError('OBS_SQL_OTHER_DATABASE', { database });
+}
+
+async function showGrants(account: string, context: UserStatementContext): Promise<PlanAnswer> {
+  if (account !== context.user) mustHold(await heldBy(context), 'CREATE USER');
+  const found = await existing(context.session, account, 'SHOW GRANTS', false);
+  const { name, host } = accountOf(account);
+  const column = { name: `Grants for ${name}@${host}`, declaredType: null, table: null, originColumn: null };
+  const rows = found === undefined ? [] : [[grantsText(account, found.privileges)]];
   return { kind: 'rows', columns: [column], rows };
 }
 
 async function existing(
   session: EngineSession,
-  name: string,
+  account: string,
   operation: string,
   mayLack: boolean,
 ): Promise<StoredUser | undefined> {
-  const found = await findUser(session, name);
-  if (found === undefined && !mayLack) throw new ObError('OBS_SQL_NO_SUCH_USER', { operation, user: name });
-  return found;
+  const found = await findUser(session, account);
+  if (found !== undefined || mayLack) return found;
+  const [namesake] = await findAccounts(session, accountOf(account).name);
+  const other = namesake === undefined ? '' : `, but '${accountText(namesake.name)}' does`;
+  throw new ObError('OBS_SQL_NO_SUCH_USER', { operation, user: accountText(account), other });
 }

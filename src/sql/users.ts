@@ -13,6 +13,7 @@ import { deriveScramKeys, type ScramVerifier, scramVerifierOf } from '../codec/s
 import { doubleHash } from '../mysql/scrambles.ts';
 import type { Random } from '../platform/random.ts';
 import type { EngineSession, TenantEngine } from '../tenant/engine.ts';
+import { accountOf, anyHost, hostSeparator } from './accounts.ts';
 import { inWriteTransaction, withInternalSession } from './internal-session.ts';
 import { passwordLengthMax, rememberedUsersMax, scramIterations, userNameLengthMax } from './limits.ts';
 import { type DialectName, readTenantDialect, storeDialectSql } from './native/tenant-dialect.ts';
@@ -27,10 +28,19 @@ export interface Credentials {
 }
 
 export interface StoredUser extends Credentials {
+  /** The key of the account (`accounts.ts`). */
   readonly name: string;
   readonly privileges: PrivilegeSet;
   readonly locked: boolean;
+  readonly requiresTls?: boolean;
 }
+
+/** The bits of the column `locked`. A release that does not know a bit takes the user for locked. */
+const lockBits = { always: 1, withoutTls: 2 };
+
+/** Only a login at the SQL port can check these restrictions. */
+const isRestricted = ({ name, requiresTls }: StoredUser): boolean =>
+  requiresTls === true || accountOf(name).host !== anyHost;
 
 /** The user that exists in every tenant, holds everything and cannot be dropped. */
 export const rootUser = 'root';
@@ -116,13 +126,23 @@ export async function usersWithPrefix(session: EngineSession, prefix: string): P
   return (await rows(session, sql, [prefix], usersMax)).map(userOfRow);
 }
 
+/** The accounts of one user name, whatever their hosts. */
+export async function findAccounts(session: EngineSession, name: string): Promise<StoredUser[]> {
+  if (!(await hasTable(session, '__obs_user'))) return [];
+  // Every host that CREATE USER accepts sorts before the tilde.
+  const sql = `${selectUsers} WHERE name = ? OR name BETWEEN ? AND ?`;
+  const keys = [name, name + hostSeparator, `${name}${hostSeparator}~`];
+  return (await rows(session, sql, keys, usersMax)).map(userOfRow);
+}
+
 async function hasTable(session: EngineSession, table: string): Promise<boolean> {
   const sql = "SELECT 1 FROM sqlite_schema WHERE type = 'table' AND name = ?";
   return (await rows(session, sql, [table])).length > 0;
 }
 
 export async function storeUser(session: EngineSession, user: StoredUser): Promise<void> {
-  if (user.name === '' || user.name.length > userNameLengthMax) {
+  const { name } = accountOf(user.name);
+  if (name === '' || name.length > userNameLengthMax) {
     throw new ObError('OBS_SQL_USER_INVALID', {
       what: `a user name must have 1 to ${userNameLengthMax} characters`,
     });
@@ -144,7 +164,7 @@ export const rowOfUser = (user: StoredUser): Cell[] => [
   user.scram.storedKey,
   user.scram.serverKey,
   privilegesText(user.privileges),
-  user.locked ? 1 : 0,
+  (user.locked ? lockBits.always : 0) | (user.requiresTls === true ? lockBits.withoutTls : 0),
 ];
 
 export async function removeUser(session: EngineSession, name: string): Promise<void> {
@@ -165,12 +185,13 @@ export async function replaceUsers(session: EngineSession, origin: string, users
 }
 
 /**
- * What a standby's login is checked against: undefined for an unknown or locked user, one without REPLICATION
- * SLAVE, and one without a password.
+ * What a standby's login is checked against: undefined for an unknown, locked or restricted user, one without
+ * REPLICATION SLAVE, and one without a password.
  */
 export async function verifierFor(engine: TenantEngine, name: string): Promise<ScramVerifier | undefined> {
   const user = await readUser(engine, name);
-  if (user === undefined || user.locked || user.nativeHash.length === 0) return undefined;
+  if (user === undefined || user.locked || isRestricted(user) || user.nativeHash.length === 0)
+    return undefined;
   return holds(user.privileges, 'REPLICATION SLAVE') ? user.scram : undefined;
 }
 
@@ -217,6 +238,12 @@ export async function readUser(engine: TenantEngine, name: string): Promise<Stor
   return withInternalSession(engine, { weak: true }, session => findUser(session, name));
 }
 
+/** Returns at least the accounts of this user name. */
+export async function readAccounts(engine: TenantEngine, name: string): Promise<readonly StoredUser[]> {
+  const known = rememberedOf(engine);
+  return known?.users ?? withInternalSession(engine, { weak: true }, session => findAccounts(session, name));
+}
+
 async function rows(
   session: EngineSession,
   sql: string,
@@ -245,5 +272,6 @@ const userOfRow = (row: readonly Cell[]): StoredUser => ({
     serverKey: bytesOf(row[6]),
   },
   privileges: parsePrivileges(String(row[7])),
-  locked: Number(row[8]) !== 0,
+  locked: (Number(row[8]) & ~lockBits.withoutTls) !== 0,
+  requiresTls: (Number(row[8]) & lockBits.withoutTls) !== 0,
 });

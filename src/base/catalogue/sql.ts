@@ -68,6 +68,11 @@ export const sqlErrors = {
     hint: 'Ask the root user of this tenant to run GRANT {privilege} ON *.* TO your user.',
     mysql: { number: 1227, sqlState: '42000' },
   },
+  OBS_SQL_GLOBAL_PRIVILEGE: {
+    message: 'Incorrect usage of DB GRANT and GLOBAL PRIVILEGES: {privilege} needs ON *.*',
+    hint: 'Grant or revoke it in a statement of its own, with ON *.*.',
+    mysql: { number: 1221, sqlState: 'HY000' },
+  },
   OBS_SQL_NO_SUCH_CONNECTION: {
     message: 'Unknown thread id: {connection}',
     hint: 'SHOW PROCESSLIST lists the connections.',
@@ -146,8 +151,8 @@ export const sqlErrors = {
     mysql: { number: 1396, sqlState: 'HY000' },
   },
   OBS_SQL_NO_SUCH_USER: {
-    message: "Operation {operation} failed for '{user}': the user does not exist",
-    hint: 'Check the name, or create the user with CREATE USER.',
+    message: "Operation {operation} failed for '{user}': the user does not exist{other}",
+    hint: 'Check the name and the host, or create the user with CREATE USER.',
     mysql: { number: 1396, sqlState: 'HY000' },
   },
   OBS_SQL_USER_INVALID: {
@@ -303,6 +308,12 @@ export const sqlErrors = {
     message: "Access denied to database '{database}', which is read-only",
     hint: "To change the tenant's tables, run USE with the tenant's name.",
     mysql: { number: 1044, sqlState: '42000' },
+  },
+  OBS_SQL_NO_PASSWORD: {
+    message:
+      "Access denied for user '{user}@{tenant}': it has no password, so only root and the owner of the data directory may log in. Set one with ALTER USER, in obstandby sql {tenant}",
+    hint: 'Set a password, then log in with it.',
+    mysql: { number: 1045, sqlState: '28000' },
   },
   OBS_SQL_SYS_NO_PASSWORD: {
     message:

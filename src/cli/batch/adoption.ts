@@ -36,7 +36,7 @@ export function tenantSettings(
   const rootPassword = passwordFrom(options) ?? '';
   if (rootPassword === '')
     output.note(
-      "root gets no password, so anyone on the server's machine can log in, and nobody elsewhere. To give it one, set OBSTANDBY_PASSWORD.",
+      "root gets no password, so only root and the owner of the data directory can log in, on the server's machine. To give it one, set OBSTANDBY_PASSWORD.",
     );
   const foreignKeys = new ForeignKeyChoice(options.foreignKeys);
   return { rootPassword, dialect: options.dialect, foreignKeys, ...placementOf(options) };

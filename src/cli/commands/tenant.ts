@@ -55,7 +55,7 @@ async function connectText(api: ApiClient, name: string, hasPassword: boolean): 
   const connect = `mysql ${at}-u root@${name}`;
   return hasPassword
     ? `${connect} -p`
-    : `${connect}\nNEXT: root has no password, so anyone on the server's machine can log in, and nobody elsewhere. To set one: ALTER USER root IDENTIFIED BY '…'`;
+    : `${connect}\nNEXT: root has no password, so only root and the owner of the data directory can log in, on the server's machine. To set one: ALTER USER root IDENTIFIED BY '…'`;
 }
 
 const exists = async (api: ApiClient, name: string): Promise<boolean> =>

@@ -1,4 +1,4 @@
-/** Who may be root@sys while it has no password, the warning that it has none, and a password's reset. */
+/** Who may log in as a user without a password, the warning that root@sys has none, and its reset. */
 import { stat } from 'node:fs/promises';
 import { must } from '../../base/assert.ts';
 import { isFatal } from '../../base/errors.ts';

@@ -10,6 +10,7 @@ import { lastUseMark } from '../../base/last-use.ts';
 import { splitScript, sqliteTokens, tokenName } from '../../base/sqlite-script.ts';
 import { dialectStatementsMax } from '../limits.ts';
 import type { Dialect, DialectContext, LexicalMode, Plan, Privilege } from '../plan.ts';
+import { schemaNeedsOf } from '../privileges.ts';
 import { misreadValue } from './client-escapes.ts';
 import { followsTable, tableListSql, withoutHiddenObjects } from './hidden-objects.ts';
 import { withNestedJson } from './json-subqueries.ts';
@@ -215,7 +216,14 @@ function schemaPlan(sql: string, words: readonly string[]): Plan {
       ? true
       : each === 'SELECT' && (words.includes('select') || words.includes('virtual')),
   );
-  return { kind: 'engine', class: 'ddl', alsoNeeds: needs, sql, transactional: true };
+  return {
+    kind: 'engine',
+    class: 'ddl',
+    schemaNeeds: schemaNeedsOf(words),
+    alsoNeeds: needs,
+    sql,
+    transactional: true,
+  };
 }
 
 function pragmaPlans(sql: string, words: readonly string[], context: DialectContext): readonly Plan[] {

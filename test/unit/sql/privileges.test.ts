@@ -2,6 +2,7 @@
 import { type Connection, createConnection } from 'mysql2/promise';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
 import { rootPassword } from '../../support/front-end.ts';
+import { rowOf } from '../../support/test-proxy.ts';
 import { startWholeFrontEnd, type WholeFrontEnd } from '../../support/whole-front-end.ts';
 
 let server: WholeFrontEnd;
@@ -39,7 +40,7 @@ async function userWith(name: string, privileges: string): Promise<Connection> {
 const denied = { errno: 1227 };
 
 test('rights taken from a user who is connected cannot be taken back by him', async () => {
-  const bob = await userWith('bob', 'ALL');
+  const bob = await userWith('bob', 'ALL, GRANT OPTION');
   await root.query('REVOKE ALL ON *.* FROM bob');
   await expect(bob.query('GRANT ALL ON *.* TO bob')).rejects.toMatchObject(denied);
   await root.query('GRANT ALL ON *.* TO bob');
@@ -129,4 +130,110 @@ test('who may change rows but not read them names no column of theirs', async ()
   await blind.query('UPDATE counter SET n = 4');
   await blind.query('DELETE FROM counter');
   expect((await root.query('SELECT n FROM counter'))[0]).toEqual([]);
+});
+
+const schemaChanges = [
+  ['CREATE', 'CREATE TABLE made (id INT)'],
+  ['INDEX', 'CREATE UNIQUE INDEX by_id ON made (id)'],
+  ['ALTER', 'ALTER TABLE made ADD note TEXT'],
+  ['ALTER', 'ALTER TABLE made RENAME COLUMN note TO remark'],
+  ['CREATE, REFERENCES', 'CREATE TABLE child (id INT, FOREIGN KEY (id) REFERENCES customer (id))'],
+  ['CREATE VIEW', 'CREATE VIEW seen AS SELECT id FROM made'],
+  ['DROP', 'DROP VIEW seen'],
+  ['TRIGGER', 'CREATE TRIGGER noted AFTER INSERT ON made FOR EACH ROW BEGIN DELETE FROM child; END'],
+  ['TRIGGER', 'DROP TRIGGER noted'],
+  ['ALTER, DROP, CREATE', 'ALTER TABLE made RENAME TO moved'],
+  ['DROP', 'DROP TABLE moved'],
+  ['DROP', 'DROP TABLE child'],
+] as const;
+
+test.each(['sqlite'])('each change of the schema needs its own privileges: %s', async dialect => {
+  const rows = 'SELECT, INSERT, UPDATE, DELETE';
+  const run = async (name: string, text: string): Promise<void> => {
+    const user = await connect(name, 'pw');
+    connections.push(user);
+    await user.query(`SET ob_sql_dialect = '${dialect}'`);
+    await user.query(text);
+  };
+  await userWith(dialect, '');
+  const grant = async (list: string): Promise<void> => {
+    await root.query(`REVOKE ALL ON *.* FROM ${dialect}`);
+    await root.query(`GRANT ${rows}, ${list} ON acme.* TO ${dialect}`);
+  };
+  for (const [needed, text] of schemaChanges) {
+    for (const missing of needed.split(', ')) {
+      await grant('DDL');
+      await root.query(`REVOKE ${missing} ON acme.* FROM ${dialect}`);
+      await expect(run(dialect, text), `${text} without ${missing}`).rejects.toMatchObject(denied);
+    }
+    await grant(needed);
+    await run(dialect, text);
+  }
+});
+
+test("MySQL's other ways to empty or replace something need DROP", async () => {
+  await root.query('CREATE VIEW old AS SELECT 1 AS n');
+  const user = await userWith('keeper', 'SELECT, INSERT, UPDATE, CREATE, ALTER, INDEX, CREATE VIEW');
+  await mayNot(user, [
+    'TRUNCATE customer',
+    'RENAME TABLE customer TO gone',
+    'CREATE OR REPLACE VIEW old AS SELECT 2 AS n',
+    '/*!50001 DROP TABLE customer */',
+  ]);
+});
+
+test.each([
+  ['SELECT ON performance_schema.*', 1049],
+  ['SELECT ON information_schema.*', 1049],
+  ['ALL ON globex.*', 1049],
+  ['SELECT ON *', 1046],
+  ['SUPER ON acme.*', 1221],
+  ['FILE ON *.*', 1064],
+])('GRANT %s is refused', async (grant, errno) => {
+  await root.query("CREATE USER IF NOT EXISTS refused IDENTIFIED BY 'pw'");
+  await expect(root.query(`GRANT ${grant} TO refused`)).rejects.toMatchObject({ errno });
+});
+
+const grantsOf = async (name: string): Promise<unknown> =>
+  (await rowOf(root, `SHOW GRANTS FOR ${name}`))?.[0];
+
+test("a monitor's privileges give no rows and no log, and cannot be revoked", async () => {
+  const monitor = await userWith('monitor', 'SHOW DATABASES, SHOW VIEW, PROCESS, REPLICATION CLIENT');
+  await mayNot(monitor, ['SELECT * FROM customer']);
+  expect(await grantsOf('monitor')).toBe('GRANT USAGE ON *.* TO `monitor`@`%`');
+  await expect(root.query('REVOKE SHOW VIEW ON *.* FROM monitor')).rejects.toMatchObject({ errno: 1235 });
+});
+
+test('ALL on the database gives its rows and its schema, under either of its names', async () => {
+  await root.query("SET GLOBAL ob_database_name = 'my_wiki'");
+  await root.query("CREATE USER wiki@localhost IDENTIFIED BY 'pw'");
+  await root.query('GRANT ALL PRIVILEGES ON `my\\_wiki`.* TO wiki@localhost');
+  expect(await grantsOf('wiki@localhost')).toBe(
+    'GRANT SELECT, INSERT, UPDATE, DELETE, CREATE, DROP, REFERENCES, INDEX, ALTER, CREATE VIEW, TRIGGER ON *.* TO `wiki`@`localhost`',
+  );
+  const [wiki, second] = [await connect('wiki', 'pw'), await connect('wiki', 'pw')];
+  connections.push(wiki, second);
+  await mayNot(wiki, ['CREATE USER x', 'GRANT SELECT ON *.* TO wiki@localhost', `KILL ${root.threadId}`]);
+  // Drivers cancel a query in this way.
+  await wiki.query(`KILL QUERY ${second.threadId}`);
+});
+
+test('GRANT OPTION passes on what its holder has, and resets no password', async () => {
+  await userWith('giver', '');
+  await userWith('taker', '');
+  await root.query('GRANT SELECT ON acme.* TO giver WITH GRANT OPTION');
+  const giver = await connect('giver', 'pw');
+  connections.push(giver);
+  await giver.query('GRANT SELECT ON acme.* TO taker');
+  await mayNot(giver, [
+    'GRANT INSERT ON acme.* TO taker',
+    "ALTER USER taker IDENTIFIED BY 'x'",
+    'DROP USER taker',
+  ]);
+  expect(await grantsOf('giver')).toBe('GRANT SELECT ON *.* TO `giver`@`%` WITH GRANT OPTION');
+  await mayNot(await userWith('admin', 'ALL'), [
+    'GRANT SELECT ON *.* TO taker',
+    "ALTER USER root IDENTIFIED BY 'x'",
+  ]);
+  expect(await grantsOf('admin')).toBe('GRANT ALL PRIVILEGES ON *.* TO `admin`@`%`');
 });

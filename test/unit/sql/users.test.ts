@@ -3,7 +3,9 @@ import { authenticationPlugins } from '../../../src/mysql/handshake.ts';
 import { scrambleOf } from '../../support/scramble.ts';
 import { nodeRandom } from '../../../src/platform/random.ts';
 import { pluginToSwitchTo } from '../../../src/mysql/server-handshake.ts';
-import { loginAllowed } from '../../../src/sql/login-core.ts';
+import { accountKey } from '../../../src/sql/accounts.ts';
+import { DatabaseNames } from '../../../src/sql/database-names.ts';
+import { judgeLogin } from '../../../src/sql/login-core.ts';
 import type { Privilege, UserStatement } from '../../../src/sql/plan.ts';
 import { tenantTokens } from '../../../src/sql/libsql/tokens.ts';
 import { executeUserStatement } from '../../../src/sql/user-statements.ts';
@@ -23,7 +25,12 @@ beforeEach(async () => {
 afterEach(() => engine.close());
 
 const as = (user: string) => (statement: UserStatement) =>
-  executeUserStatement(statement, { session, random: nodeRandom, user });
+  executeUserStatement(statement, {
+    session,
+    random: nodeRandom,
+    user,
+    databases: new DatabaseNames('acme'),
+  });
 const root = as('root');
 const create = (name: string, password: string): UserStatement => ({
   kind: 'create',
@@ -36,19 +43,23 @@ const grant = (privilege: Privilege, name: string): UserStatement => ({
   names: [name],
 });
 
-async function mayLogIn(name: string, password: string, loopback = true): Promise<boolean> {
+async function verdictOn(name: string, password: string): Promise<string | undefined> {
   const challenge = nodeRandom.bytes(20);
   const user = await readUser(engine.engine, name);
   const verdicts = authenticationPlugins.map(plugin =>
-    loginAllowed(user, {
+    judgeLogin(user, {
       challenge: { plugin, bytes: challenge },
       scramble: scrambleOf(plugin, challenge, password),
-      loopback,
+      address: '127.0.0.1',
+      encrypted: false,
     }),
   );
   expect(new Set(verdicts).size).toBe(1);
-  return verdicts[0] ?? false;
+  return verdicts[0];
 }
+
+const mayLogIn = async (name: string, password: string): Promise<boolean> =>
+  (await verdictOn(name, password)) === 'allowed';
 
 test('root has the password the tenant was created with; creating again changes nothing', async () => {
   await createInitialUsers(session, 'another', nodeRandom);
@@ -59,11 +70,12 @@ test('root has the password the tenant was created with; creating again changes 
   expect(await mayLogIn('nobody', '')).toBe(false);
 });
 
-test('a user without a password comes in from this machine only', async () => {
+test('a user without a password is only for the owner of the data directory', async () => {
   await root(create('open', ''));
-  expect(await mayLogIn('open', '')).toBe(true);
-  expect(await mayLogIn('open', '', false)).toBe(false);
-  expect(await mayLogIn('open', 'guess')).toBe(false);
+  expect([await verdictOn('open', ''), await verdictOn('open', 'guess')]).toEqual([
+    'owner-only',
+    'owner-only',
+  ]);
 });
 
 test('a locked user stays out, with any password', async () => {
@@ -101,7 +113,7 @@ test('users may change their own password and nobody else’s', async () => {
 
 test('who may create users cannot make himself, or become, more than he is', async () => {
   await root(create('clerk', 'pw'));
-  await root({ kind: 'grant', privileges: ['CREATE USER', 'SELECT'], names: ['clerk'] });
+  await root({ kind: 'grant', privileges: ['CREATE USER', 'GRANT OPTION', 'SELECT'], names: ['clerk'] });
   const clerk = as('clerk');
   await expect(clerk(grant('ALL', 'clerk'))).rejects.toMatchObject({ code: 'OBS_SQL_PRIVILEGE' });
   await expect(clerk(grant('SUPER', 'clerk'))).rejects.toMatchObject({ code: 'OBS_SQL_PRIVILEGE' });
@@ -149,7 +161,7 @@ test('grants add up, and taking one from ALL leaves the rest', async () => {
   expect(left?.has('DELETE')).toBe(true);
 });
 
-test('only unlocked users with a password and REPLICATION SLAVE have a verifier for standbys', async () => {
+test('only unrestricted users with a password and REPLICATION SLAVE have a verifier for standbys', async () => {
   await root(create('sync', 'pw'));
   expect(await verifierFor(engine.engine, 'sync')).toBeUndefined();
   await root(grant('REPLICATION SLAVE', 'sync'));
@@ -157,6 +169,14 @@ test('only unlocked users with a password and REPLICATION SLAVE have a verifier 
   await root({ kind: 'alter', users: [{ name: 'sync', locked: true }], ifExists: false });
   expect(await verifierFor(engine.engine, 'sync')).toBeUndefined();
   expect(await verifierFor(engine.engine, 'nobody')).toBeUndefined();
+  const near = accountKey('near', 'localhost');
+  for (const name of [near, 'careful']) {
+    await root(create(name, 'pw'));
+    await root(grant('REPLICATION SLAVE', name));
+  }
+  await root({ kind: 'alter', users: [{ name: 'careful', requiresTls: true }], ifExists: false });
+  for (const name of ['near', near, 'careful'])
+    expect(await verifierFor(engine.engine, name)).toBeUndefined();
   await root(create('open', ''));
   await root(grant('ALL', 'open'));
   expect(await verifierFor(engine.engine, 'open')).toBeUndefined();

@@ -73,7 +73,7 @@ function parseSet(statement: StatementText, context: DialectContext, expressions
   cursor.expect('set');
   if (cursor.word() === 'password') return { kind: 'user', statement: setPassword(cursor) };
   if (cursor.word() === 'role' || (cursor.word() === 'default' && cursor.word(1) === 'role'))
-    return { kind: 'ok' };
+    return setRole(cursor);
   const transaction = transactionSettings(cursor);
   if (transaction !== null) return transaction;
   const assignments: Assignment[] = [];
@@ -303,6 +303,17 @@ function replaced(text: string, from: string, to: string, room: VariableRoom): s
   room.take(length);
   // Given as a text, `$&` and its like would stand for something else, of any length.
   return text.replaceAll(from, () => to);
+}
+
+/** No user has a role, so only the forms that name none are true. */
+function setRole(cursor: TokenCursor): Plan {
+  const isDefault = cursor.take('default');
+  cursor.expect('role');
+  if (cursor.takeOne('none', 'all', 'default') === undefined)
+    throw new ObError('OBS_SQL_NOT_SUPPORTED', { what: 'roles' });
+  if (isDefault && cursor.take('to')) cursor.list(userName);
+  cursor.expectEnd();
+  return { kind: 'ok' };
 }
 
 function setPassword(cursor: TokenCursor): UserStatement {

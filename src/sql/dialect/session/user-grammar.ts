@@ -1,8 +1,13 @@
 /**
  * Parser for CREATE USER, ALTER USER, DROP USER, GRANT and REVOKE. Passwords are extracted here and never
  * appear in an error.
+ *
+ * Must never accept a restriction that the server does not enforce, or turn a privilege into a wider one.
  */
+import { ObError } from '../../../base/errors.ts';
+import { accountKey, anyHost, hostSeparator } from '../../accounts.ts';
 import type { Privilege, UserStatement } from '../../plan.ts';
+import { databasePrivileges, globalPrivileges } from '../../privileges.ts';
 import { notSupported, type StatementText } from '../lex/statement-text.ts';
 import { TokenCursor } from '../lex/token-cursor.ts';
 
@@ -17,11 +22,14 @@ export function parseUserStatement(statement: StatementText): UserStatement | nu
   return null;
 }
 
-/** `name`, 'name'@'host': the host is read and means nothing, every user may come from anywhere. */
+/** Reads `name` or `'name'@'host'`, and returns the key of that account. */
 export function userName(cursor: TokenCursor): string {
   const name = cursor.nameOrString();
-  if (cursor.peek()?.kind === 'user-variable') cursor.at++;
-  return name;
+  if (name.includes(hostSeparator)) throw notSupported('control characters in the name of a user');
+  const host = cursor.peek();
+  if (host?.kind !== 'user-variable') return accountKey(name, anyHost);
+  cursor.at++;
+  return accountKey(name, host.text);
 }
 
 function currentUser(cursor: TokenCursor): boolean {
@@ -30,64 +38,73 @@ function currentUser(cursor: TokenCursor): boolean {
     !(cursor.word() === 'user' && cursor.symbol(1) === '(' && cursor.take('user'))
   )
     return false;
-  if (cursor.symbol() === '(') cursor.brackets();
+  if (cursor.takeSymbol('(')) cursor.expectSymbol(')');
   return true;
 }
 
+const passwordPlugins = /^(mysql_native|caching_sha2|sha256)_password$/i;
+
 /** The password behind IDENTIFIED; hashes are refused, as the other verifiers could not be made from one. */
-function identified(cursor: TokenCursor): string | undefined {
-  if (!cursor.take('identified')) return undefined;
+function identified(cursor: TokenCursor): { password?: string; oldPassword?: string } {
+  if (!cursor.take('identified')) return {};
   if (cursor.take('with')) {
-    cursor.nameOrString();
+    if (!passwordPlugins.test(cursor.nameOrString()))
+      throw notSupported('authentication without a password; use IDENTIFIED BY');
     if (cursor.word() === 'as') throw notSupported('creating users from a password hash');
-    if (!cursor.take('by')) return undefined;
+    if (!cursor.take('by')) throw notSupported('IDENTIFIED WITH without BY and a password');
   } else {
     cursor.expect('by');
   }
   if (cursor.word() === 'password' || cursor.word() === 'random')
     throw notSupported(`IDENTIFIED BY ${cursor.word().toUpperCase()}`);
   const password = cursor.string();
-  if (cursor.take('replace')) cursor.string();
-  cursor.take('retain', 'current', 'password');
-  return password;
+  const old = cursor.take('replace') ? { oldPassword: cursor.string() } : {};
+  if (cursor.word() === 'retain') throw notSupported('RETAIN CURRENT PASSWORD; a user has one password');
+  return { password, ...old };
 }
 
-/** ACCOUNT LOCK and what else may follow; only the lock means something. */
-function accountOptions(cursor: TokenCursor): boolean | undefined {
-  let locked: boolean | undefined;
+interface AccountOptions {
+  locked?: boolean;
+  requiresTls?: boolean;
+}
+
+function accountOptions(cursor: TokenCursor): AccountOptions {
+  const options: AccountOptions = {};
   while (!cursor.done) {
-    if (cursor.take('account')) locked = cursor.expectOne('lock', 'unlock') === 'lock';
-    else if (cursor.take('require')) cursor.expectOne('none', 'ssl', 'x509');
-    else if (cursor.take('password', 'expire')) cursor.takeOne('never', 'default');
-    else if (cursor.takeOne('comment', 'attribute') !== undefined) cursor.string();
+    if (cursor.take('account')) options.locked = cursor.expectOne('lock', 'unlock') === 'lock';
+    else if (cursor.take('require')) {
+      if (/^(x509|issuer|subject|cipher)$/.test(cursor.word()))
+        throw notSupported(`REQUIRE ${cursor.word().toUpperCase()}; REQUIRE SSL is supported`);
+      options.requiresTls = cursor.expectOne('none', 'ssl') === 'ssl';
+    } else if (cursor.take('password', 'expire')) {
+      if (cursor.takeOne('never', 'default') === undefined)
+        throw notSupported('passwords that expire; ACCOUNT LOCK shuts a user out');
+    } else if (cursor.takeOne('comment', 'attribute') !== undefined) cursor.string();
     else throw cursor.error();
   }
-  return locked;
+  return options;
 }
 
 function createUser(cursor: TokenCursor): UserStatement {
   const ifNotExists = cursor.take('if', 'not', 'exists');
-  const users = cursor.list(() => ({ name: userName(cursor), password: identified(cursor) ?? '' }));
-  const locked = accountOptions(cursor) ?? false;
-  return { kind: 'create', users: users.map(user => ({ ...user, locked })), ifNotExists };
+  const users = cursor.list(() => {
+    const name = userName(cursor);
+    const { password = '', oldPassword } = identified(cursor);
+    if (oldPassword !== undefined) throw notSupported('REPLACE in CREATE USER');
+    return { name, password };
+  });
+  const options = accountOptions(cursor);
+  return { kind: 'create', users: users.map(user => ({ ...user, locked: false, ...options })), ifNotExists };
 }
 
 function alterUser(cursor: TokenCursor): UserStatement {
   const ifExists = cursor.take('if', 'exists');
   const users = cursor.list(() => ({
     name: currentUser(cursor) ? null : userName(cursor),
-    password: identified(cursor),
+    ...identified(cursor),
   }));
-  const locked = accountOptions(cursor);
-  return {
-    kind: 'alter',
-    users: users.map(({ name, password }) => ({
-      name,
-      ...(password === undefined ? {} : { password }),
-      ...(locked === undefined ? {} : { locked }),
-    })),
-    ifExists,
-  };
+  const options = accountOptions(cursor);
+  return { kind: 'alter', users: users.map(user => ({ ...user, ...options })), ifExists };
 }
 
 function dropUser(cursor: TokenCursor): UserStatement {
@@ -97,76 +114,79 @@ function dropUser(cursor: TokenCursor): UserStatement {
   return { kind: 'drop', names, ifExists };
 }
 
-/** MySQL's privileges as the tenant's; those that stand for DDL are all DDL. */
-const privilegeNames: Readonly<Record<string, Privilege>> = {
-  all: 'ALL',
-  'all privileges': 'ALL',
-  select: 'SELECT',
-  'show view': 'SELECT',
-  'show databases': 'SELECT',
-  insert: 'INSERT',
-  update: 'UPDATE',
-  delete: 'DELETE',
-  create: 'DDL',
-  alter: 'DDL',
-  drop: 'DDL',
-  index: 'DDL',
-  references: 'DDL',
-  trigger: 'DDL',
-  'create view': 'DDL',
-  ddl: 'DDL',
-  super: 'SUPER',
-  'alter system': 'SUPER',
-  'replication slave': 'REPLICATION SLAVE',
-  'replication client': 'REPLICATION SLAVE',
-  'create user': 'CREATE USER',
-  'grant option': 'CREATE USER',
-};
+const grantable: readonly Privilege[] = [...globalPrivileges, 'DDL', 'GRANT OPTION'];
+const aliases: ReadonlyMap<string, string> = new Map([
+  ['ALL PRIVILEGES', 'ALL'],
+  ['ALTER SYSTEM', 'SUPER'],
+]);
 
-function grant(cursor: TokenCursor, kind: 'grant' | 'revoke'): UserStatement {
-  const privileges: Privilege[] = [];
-  let usageOnly = false;
-  do {
-    const from = cursor.at;
-    const words: string[] = [];
-    while (!/^(|on|from|to)$/.test(cursor.word())) {
-      words.push(cursor.word());
-      cursor.at++;
-      if (words.length > 3) throw cursor.statement.errorAt(from);
-    }
-    if (cursor.symbol() === '(') throw notSupported('column-level privileges');
-    const name = words.join(' ');
-    if (name === 'usage') {
-      usageOnly = true;
-      continue;
-    }
-    const privilege = Object.hasOwn(privilegeNames, name) ? privilegeNames[name] : undefined;
-    if (privilege === undefined) throw cursor.statement.errorAt(from);
-    if (!privileges.includes(privilege)) privileges.push(privilege);
-  } while (cursor.takeSymbol(','));
-  if (privileges.length === 0 && !usageOnly) throw cursor.error();
-  if (cursor.take('on')) grantLevel(cursor);
-  else if (kind === 'grant' || !privileges.includes('ALL')) throw cursor.error();
-  cursor.expect(kind === 'grant' ? 'to' : 'from');
-  const names: string[] = [];
-  do {
-    names.push(userName(cursor));
-    if (identified(cursor) !== undefined) throw notSupported('GRANT … IDENTIFIED BY');
-  } while (cursor.takeSymbol(','));
-  if (cursor.take('with', 'grant', 'option') && !privileges.includes('CREATE USER'))
-    privileges.push('CREATE USER');
-  cursor.expectEnd();
-  return { kind, privileges, names };
+/** No statement checks these: every user may do what they name, or the server lacks the feature. */
+const uncheckedNames: ReadonlySet<string> = new Set([
+  'SHOW VIEW',
+  'SHOW DATABASES',
+  'PROCESS',
+  'REPLICATION CLIENT',
+  'LOCK TABLES',
+  'CREATE TEMPORARY TABLES',
+  'EXECUTE',
+  'CREATE ROUTINE',
+  'ALTER ROUTINE',
+  'EVENT',
+]);
+
+function privilegeName(cursor: TokenCursor): string {
+  const from = cursor.at;
+  const words: string[] = [];
+  while (!/^(|on|from|to)$/.test(cursor.word()) && words.length < 3) {
+    words.push(cursor.word().toUpperCase());
+    cursor.at++;
+  }
+  if (cursor.symbol() === '(') throw notSupported('column-level privileges');
+  const name = aliases.get(words.join(' ')) ?? words.join(' ');
+  if (['ALL', 'USAGE', ...grantable].includes(name) || uncheckedNames.has(name)) return name;
+  throw cursor.statement.errorAt(from);
 }
 
-/** Privileges hold for the whole tenant: `*.*`, `db.*` and `*` say that; one table would not be true. */
-function grantLevel(cursor: TokenCursor): void {
+function grant(cursor: TokenCursor, kind: 'grant' | 'revoke'): UserStatement {
+  const named = cursor.list(privilegeName);
+  const hasLevel = cursor.take('on');
+  if (!hasLevel && (kind === 'grant' || !named.includes('ALL'))) throw cursor.error();
+  const level = hasLevel ? grantLevel(cursor) : {};
+  cursor.expect(kind === 'grant' ? 'to' : 'from');
+  const names = cursor.list(() => {
+    const name = userName(cursor);
+    if (cursor.word() === 'identified') throw notSupported('GRANT … IDENTIFIED BY');
+    return name;
+  });
+  if (kind === 'grant' && cursor.take('with', 'grant', 'option')) named.push('GRANT OPTION');
+  cursor.expectEnd();
+  const privileges = named.flatMap(name => privilegesNamed(name, kind, level.database === undefined));
+  return { kind, privileges: [...new Set(privileges)], names, ...level };
+}
+
+function privilegesNamed(name: string, kind: 'grant' | 'revoke', isGlobal: boolean): readonly Privilege[] {
+  // A user has one list of privileges, so REVOKE ALL leaves none, at whichever level they were granted.
+  if (name === 'ALL') return kind === 'revoke' ? ['ALL'] : isGlobal ? globalPrivileges : databasePrivileges;
+  if (kind === 'revoke' && uncheckedNames.has(name))
+    throw notSupported(`revoking ${name}, which no statement checks`);
+  const privileges = grantable.filter(privilege => privilege === name);
+  const isOfServer = (privilege: Privilege): boolean =>
+    globalPrivileges.includes(privilege) && !databasePrivileges.includes(privilege);
+  if (!isGlobal && privileges.some(isOfServer))
+    throw new ObError('OBS_SQL_GLOBAL_PRIVILEGE', { privilege: name });
+  return privileges;
+}
+
+/** Reads `*.*`, `db.*`, or `*` for the current database. Privileges hold for all tables of the tenant. */
+function grantLevel(cursor: TokenCursor): { readonly database?: string | null } {
   cursor.take('table');
   if (cursor.takeSymbol('*')) {
-    if (cursor.takeSymbol('.')) cursor.expectSymbol('*');
-    return;
+    if (!cursor.takeSymbol('.')) return { database: null };
+    cursor.expectSymbol('*');
+    return {};
   }
-  cursor.name();
-  if (cursor.takeSymbol('.') && cursor.takeSymbol('*')) return;
+  // MySQL reads the name as a pattern, so scripts escape its underscores.
+  const database = cursor.name().replaceAll(/\\([_%])/g, '$1');
+  if (cursor.takeSymbol('.') && cursor.takeSymbol('*')) return { database };
   throw notSupported('table-level privileges');
 }

@@ -15,7 +15,9 @@ test('adoption without a password says who can log in', () => {
   expect(notes).toEqual([]);
   vi.stubEnv('OBSTANDBY_PASSWORD', undefined);
   tenantSettings(context, {});
-  expect(notes).toEqual([expect.stringContaining("anyone on the server's machine can log in")]);
+  expect(notes).toEqual([
+    expect.stringContaining('only root and the owner of the data directory can log in'),
+  ]);
 });
 
 async function adoptShop(call) {

@@ -1,5 +1,7 @@
 import { expect, test } from 'vitest';
+import { accountKey } from '../../../../src/sql/accounts.ts';
 import { parseUserStatement } from '../../../../src/sql/dialect/session/user-grammar.ts';
+import { databasePrivileges } from '../../../../src/sql/privileges.ts';
 import { statementText } from '../../../support/statement-text.ts';
 
 const parse = (text: string): unknown => parseUserStatement(statementText(text));
@@ -15,7 +17,7 @@ test.each([
       kind: 'create',
       users: [
         { name: 'a', password: 'p', locked: true },
-        { name: 'b', password: 'q', locked: true },
+        { name: accountKey('b', 'localhost'), password: 'q', locked: true },
       ],
       ifNotExists: true,
     },
@@ -26,29 +28,29 @@ test.each([
   ],
   [
     "ALTER USER USER() IDENTIFIED BY 'p' REPLACE 'o'",
-    { kind: 'alter', users: [{ name: null, password: 'p' }], ifExists: false },
+    { kind: 'alter', users: [{ name: null, password: 'p', oldPassword: 'o' }], ifExists: false },
   ],
   [
     'ALTER USER IF EXISTS a ACCOUNT UNLOCK',
     { kind: 'alter', users: [{ name: 'a', locked: false }], ifExists: true },
   ],
-  ["DROP USER IF EXISTS a, 'b'@'h'", { kind: 'drop', names: ['a', 'b'], ifExists: true }],
+  ["DROP USER IF EXISTS a, 'b'@'h'", { kind: 'drop', names: ['a', accountKey('b', 'h')], ifExists: true }],
   [
     'GRANT SELECT, INSERT ON *.* TO a, b',
     { kind: 'grant', privileges: ['SELECT', 'INSERT'], names: ['a', 'b'] },
   ],
   [
     "GRANT ALL PRIVILEGES ON `app`.* TO 'a'@'%' WITH GRANT OPTION",
-    { kind: 'grant', privileges: ['ALL', 'CREATE USER'], names: ['a'] },
+    { kind: 'grant', privileges: [...databasePrivileges, 'GRANT OPTION'], names: ['a'], database: 'app' },
   ],
   [
     'GRANT REPLICATION SLAVE, CREATE VIEW, ALTER ON *.* TO a',
-    { kind: 'grant', privileges: ['REPLICATION SLAVE', 'DDL'], names: ['a'] },
+    { kind: 'grant', privileges: ['REPLICATION SLAVE', 'CREATE VIEW', 'ALTER'], names: ['a'] },
   ],
   ['GRANT USAGE ON *.* TO a', { kind: 'grant', privileges: [], names: ['a'] }],
   [
     'REVOKE ALL PRIVILEGES, GRANT OPTION FROM a',
-    { kind: 'revoke', privileges: ['ALL', 'CREATE USER'], names: ['a'] },
+    { kind: 'revoke', privileges: ['ALL', 'GRANT OPTION'], names: ['a'] },
   ],
   ['REVOKE DELETE ON *.* FROM a', { kind: 'revoke', privileges: ['DELETE'], names: ['a'] }],
 ])('%s', (text, statement) => {
