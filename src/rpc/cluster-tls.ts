@@ -1,18 +1,18 @@
 /**
- * TLS between the servers and the arbiter of a cluster, without certificate files. The key is derived from the
- * cluster secret, so no member can be configured differently from the others.
+ * TLS between the servers and the arbiter of a cluster, without certificate files. The key is derived from
+ * the cluster secret, so no member can be configured differently from the others.
  */
 import { type Net, TlsRefusal } from '../platform/net.ts';
 import { derivePinnedKey } from '../platform/pinned-key.ts';
 
-/** Every new secret has it. With a secret that lacks it, certificate files take the place of the derived key. */
+/** Every new secret has it. With a secret that lacks it, certificate files replace the derived key. */
 export const tlsSecretPrefix = 'obtls_';
 
 /**
  * Accepts any of the secrets, and connects with the first.
  *
- * Until 0.9: with a secret that lacks the prefix, members of 0.7.0 know only plain text. So it is accepted, and
- * tried after TLS has failed. A later release refuses that fallback in the authenticated handshake, so
+ * Until 0.9: with a secret that lacks the prefix, members of 0.7.0 know only plain text. So it is accepted,
+ * and tried after TLS has failed. An upgraded member refuses that fallback in the authenticated handshake, so
  * breaking TLS between two upgraded members gains nothing.
  */
 export function clusterNet(net: Net, secrets: readonly string[]): Net {

@@ -30,6 +30,7 @@ import { connectService } from '../../src/platform/pinned-tls.ts';
 import { clusterSecret } from '../../src/server/entry.ts';
 import { callInviter } from '../../src/server/joining/invitation-call.ts';
 import { obstandby, runProgram } from '../support/command.ts';
+import { connect } from '../support/peer-sites.ts';
 import { TcpProxy } from '../support/tcp-proxy.ts';
 import { until } from '../support/wait.ts';
 
@@ -297,10 +298,15 @@ test('after a switchover and a restart the first site follows the second, and no
   expect(plainFrames).toBe(0);
 });
 
-test('a site with a plain credential pairs with the same port', async () => {
+test('a site that pairs by a credential uses the same port, and TLS too', async () => {
   await plain.start();
   await plain.api.call('standby-follow', await b.api.call('standby-credential', { site: 'plain' }));
   await untilFollowing(plain, 3);
+  expect(plainFrames).toBe(0);
+  // The relays do recognise a login without TLS.
+  await expect(connect(relays[0].address)).rejects.toMatchObject({
+    code: expect.stringMatching(/^OBS_PEER_/),
+  });
   expect(plainFrames).toBeGreaterThan(0);
 });
 

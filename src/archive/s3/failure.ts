@@ -39,7 +39,7 @@ export function s3Failure(error: unknown): S3Failure {
   // It becomes a part of AWS's host name.
   const region = /^[a-z0-9-]+$/.exec($response?.headers['x-amz-bucket-region'] ?? Region ?? '')?.[0] ?? null;
   if (status >= 400 && Code === undefined) {
-    // A gateway responds in place of a store that is down, and a proxy in place of one that it does not reach.
+    // A gateway responds in place of a store that is down, and a proxy may refuse to pass the request on.
     const why = `status ${status} without an S3 error code, probably from a gateway or a proxy`;
     return { kind: 'doubt', cause: 'other', status: 0, name, why, region: null };
   }

@@ -73,8 +73,8 @@ function portOf(endpoint: string | null): string {
 }
 
 /**
- * Other programs match the subdomains of a name, also with a port, CIDR blocks and `[::1]`. Node needs `.name`
- * without a port, `first-last` and `::1`.
+ * Other programs match the subdomains of a name, also with a port, CIDR blocks and `[::1]`. Node needs
+ * `.name` without a port, `first-last` and `::1`.
  */
 function inNodeSyntax(exception: string, storePort: string): string[] {
   const [, address = '', bits] = /^(.*)\/(\d|[12]\d|3[0-2])$/.exec(exception) ?? [];
