@@ -93,7 +93,8 @@ export class DaySites implements DaySystem, AsyncDisposable {
 
   async migrate(names: readonly string[]): Promise<void> {
     await forEach(names, parallelCalls, async name => {
-      await this.#primary.call('tenant-sql', { name, sql: migration, migration: 'add-note' });
+      const request = { name, sql: migration, migration: 'add-note', dialect: 'mysql' } as const;
+      await this.#primary.call('tenant-script', request);
     });
   }
 
