@@ -37,6 +37,7 @@ import type { PreparedStatement, PreparedStatements } from './prepared-statement
 import type { Session, StatementAnswer } from './session.ts';
 import type { StatementText } from './statement-translator.ts';
 import { areAccepted, kindsOf } from './parameter-kinds.ts';
+import { bindsIntegers } from './whole-doubles.ts';
 
 /** Where responses go: the client's socket, or a proxy's frames. */
 export interface ResponseChannel {
@@ -388,7 +389,8 @@ export class ConnectionCommands {
       const { state } = this.#session.parts;
       if (state.wholeDoubles === null && values.some(Number.isInteger))
         await this.#session.awaitWholeDoubles(statement.source);
-      parameters = state.wholeDoubles === 'integer' ? values : withDoubles(values, decoded.types);
+      const isWhole = bindsIntegers(state.wholeDoubles, state.settings.dialect, state.owner.clientName);
+      parameters = isWhole ? values : withDoubles(values, decoded.types);
     } finally {
       this.#prepared.dropLongData(statement);
     }

@@ -105,7 +105,7 @@ export async function createInitialUsers(
     await run(session, createUserTable, []);
     if ((await findUser(session, rootUser)) !== undefined) return;
     // In the same commit, so that no copy of a new tenant can be taken for one of an earlier release.
-    await initializeWholeDoubles(session, 'real');
+    await initializeWholeDoubles(session, 'auto');
     // The command stores the dialect before it uploads a file, but other callers of the API do not.
     if (isAdopted && !(await hasTable(session, '__obs_dialect')))
       for (const sql of storeDialectSql('sqlite')) await run(session, sql, []);

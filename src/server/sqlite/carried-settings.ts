@@ -6,6 +6,7 @@
  */
 import Database from 'better-sqlite3';
 import { bytesText } from '../../base/quantities.ts';
+import { doubleQuoted } from '../../base/sqlite-script.ts';
 import { type DialectName, storeDialectSql } from '../../sql/native/tenant-dialect.ts';
 import { schemaOf } from './closed-database.ts';
 
@@ -14,7 +15,7 @@ const validity: Readonly<Record<string, string>> = {
   __obs_dialect: "count(*) = 1 AND rowid = 1 AND name IN ('mysql', 'sqlite')",
   __obs_size_limit: 'count(*) = 1 AND bytes = CAST(bytes AS INTEGER) AND bytes >= 0',
   __obs_isolation: "count(*) = 1 AND rowid = 1 AND typeof(level) = 'text'",
-  __obs_whole_doubles: "count(*) = 1 AND rule IN ('integer', 'real')",
+  __obs_whole_doubles: "count(*) = 1 AND rule IN ('auto', 'integer', 'real')",
   __obs_collation: "count(*) = 1 AND rowid = 1 AND name <> '' AND name NOT GLOB '*[^0-9A-Za-z_]*'",
   __obs_database: "count(*) <= 1 AND total(typeof(name) <> 'text') = 0",
   __obs_family:
@@ -22,7 +23,7 @@ const validity: Readonly<Record<string, string>> = {
 };
 
 /** What a file without the table gets when it is adopted. */
-const adoptionDefaults = { __obs_dialect: 'sqlite', __obs_whole_doubles: 'real' };
+const adoptionDefaults = { __obs_dialect: 'sqlite', __obs_whole_doubles: 'auto' };
 
 const has = (database: Database.Database, table: string): boolean =>
   database.prepare("SELECT 1 FROM sqlite_schema WHERE type = 'table' AND name = ?").get(table) !== undefined;
@@ -71,6 +72,40 @@ export function settleForAdoption(database: Database.Database, wanted: DialectNa
       `it keeps its own size limit (${limit === 0 ? 'none' : bytesText(limit)}); to change that, run obstandby tenant limit`,
     );
   return warnings;
+}
+
+const textColumnsSql = `SELECT t.name AS "table", c.name AS "column" FROM pragma_table_list AS t JOIN pragma_table_info(t.name) AS c
+  WHERE t.type = 'table' AND t.name NOT GLOB 'sqlite_*' AND t.name NOT GLOB '__obs_*'
+  AND (c.type LIKE '%char%' OR c.type LIKE '%clob%' OR c.type LIKE '%text%')`;
+
+/**
+ * Some JavaScript drivers of SQLite bind every number as a REAL, so their files have texts such as '5.0'. The
+ * tenant gets the rule with which a number finds more of the file's texts. Returns warnings.
+ */
+export function settleWholeDoubles(database: Database.Database): string[] {
+  if (has(database, '__obs_whole_doubles') || dialectOf(database) !== 'sqlite') return [];
+  const columns = database.prepare<[], { table: string; column: string }>(textColumnsSql).all();
+  let [plain, withFraction] = [0, 0];
+  for (const [table, ofTable] of Map.groupBy(columns, each => each.table)) {
+    const count = (suffix: string): string => {
+      const tests = ofTable
+        .map(({ column }) => doubleQuoted(column))
+        .map(
+          name =>
+            `WHEN octet_length(${name}) < 20 AND ${name} COLLATE BINARY = CAST(${name} AS INTEGER) || '${suffix}' THEN 1`,
+        );
+      return `count(CASE ${tests.join(' ')} END)`;
+    };
+    const query = `SELECT ${count('')}, ${count('.0')} FROM ${doubleQuoted(table)}`;
+    const [one = 0, other = 0] = database.prepare<[], number[]>(query).raw().get() ?? [];
+    plain += one;
+    withFraction += other;
+  }
+  if (withFraction <= plain) return [];
+  database.exec("CREATE TABLE __obs_whole_doubles AS SELECT 'real' AS rule");
+  return [
+    "its TEXT columns have whole numbers such as '5.0', so a number from mysql2 is stored and found in that form; for '5', run SET GLOBAL ob_whole_doubles = 'auto'",
+  ];
 }
 
 /** False also if the table lacks a column of the query. */

@@ -17,7 +17,7 @@ import { createUserTable, upsertUser } from '../../sql/users.ts';
 import { hiddenTables } from '../../tenant/hidden-tables.ts';
 import { mustNeedNoChoice, orphanWarnings, storeForeignKeys, tablesNeedingChoice } from './adopted-keys.ts';
 import { adaptDefinitions, findDifferences } from './adoption-differences.ts';
-import { settleForAdoption, settleForExport } from './carried-settings.ts';
+import { settleForAdoption, settleForExport, settleWholeDoubles } from './carried-settings.ts';
 import { editSchema, schemaOf, serverTablesOf, withDatabase } from './closed-database.ts';
 import { dropUnusedSpace, forgetDeletedRows } from './living-rows.ts';
 import { loadDump, requoteStrings } from './sqlite-dump.ts';
@@ -117,7 +117,13 @@ export function prepareCopy(
       const found = checkSchema(database, source);
       mustBeIntact(database);
       if (isEmpty) found.push('it has no tables, so the tenant is empty');
-      return [...ofSettings, ...found, ...orphanWarnings(database), ...findDifferences(database)];
+      return [
+        ...ofSettings,
+        ...found,
+        ...orphanWarnings(database),
+        ...findDifferences(database),
+        ...settleWholeDoubles(database),
+      ];
     });
     // The file may be the template of many customers.
     dropUnusedSpace(path);

@@ -14,8 +14,23 @@ import { rowsOf, useSqlClients } from '../../support/sql-clients.ts';
 const { connect, port } = useSqlClients();
 const { LONGLONG } = mysql.TypedParameter;
 
-test.each(['sqlite', 'mysql'])('in the %s dialect a parameter keeps its type', async dialect => {
-  const client = await connect({ supportBigNumbers: true });
+test('a whole number from mysql2 finds and stores its text in the SQLite dialect', async () => {
+  const client = await connect();
+  await client.query("SET ob_sql_dialect = 'sqlite'");
+  await client.query("CREATE TABLE parcel AS SELECT CAST('10115' AS TEXT) AS zip");
+  await client.execute('INSERT INTO parcel VALUES (?), (?)', [10_115, 0.5]);
+  expect((await client.execute('SELECT zip FROM parcel WHERE zip IN (?, ?)', [10_115, 0.5]))[0]).toEqual([
+    ['10115'],
+    ['10115'],
+    ['0.5'],
+  ]);
+});
+
+test.each([
+  ['sqlite', 'Go-MySQL-Driver'],
+  ['mysql', 'Node-MySQL-2'],
+])('in the %s dialect a parameter of %s keeps its type', async (dialect, name) => {
+  const client = await connect({ supportBigNumbers: true, connectAttributes: { _client_name: name } });
   await client.query("SET ob_sql_dialect = 'sqlite'");
   await client.query(`CREATE TABLE of_${dialect} (t TEXT, v, wide INT8)`);
   await client.query(`SET ob_sql_dialect = '${dialect}'`);

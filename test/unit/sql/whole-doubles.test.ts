@@ -31,9 +31,11 @@ async function start(age: 'new' | 'old') {
   return { engine, inheritedWholeDoubles, bound };
 }
 
-test('a new tenant binds a REAL at any site, until a session or the tenant chooses otherwise', async () => {
+test('a new tenant binds an INTEGER for mysql2 at any site, until a session or the tenant chooses otherwise', async () => {
   const { bound } = await start('new');
-  expect(await bound("SET ob_whole_doubles = 'INTEGER'")).toEqual(['5', 'integer']);
+  expect(await bound("SET ob_whole_doubles = 'REAL'")).toEqual(['5.0', 'real']);
+  expect(await bound()).toEqual(['5', 'auto']);
+  await bound("SET GLOBAL ob_whole_doubles = 'real'");
   expect(await bound()).toEqual(['5.0', 'real']);
   await bound("SET GLOBAL ob_whole_doubles = 'integer'");
   expect(await bound()).toEqual(['5', 'integer']);
@@ -50,7 +52,7 @@ test("an old tenant has its site's rule, and a statement waits until that is kno
 
 test.each([
   ['old', 'integer'],
-  ['new', 'real'],
+  ['new', 'auto'],
 ] as const)(
   'at a site that binds integers, the primary of a tenant that is %s stores %s',
   async (age, rule) => {

@@ -88,7 +88,7 @@ test('every stored setting reads back, and survives an export and an adoption', 
 
 test('a tenant that never chose a dialect keeps that of MySQL, unless the operator gives another', () => {
   const path = fileWith(
-    "CREATE TABLE __obs_user (name); CREATE TABLE __obs_whole_doubles AS SELECT 'real' AS rule",
+    "CREATE TABLE __obs_user (name); CREATE TABLE __obs_whole_doubles AS SELECT 'auto' AS rule",
   );
   finishExport(path);
   expect([prepareCopy(path, path), hiddenRows(path)]).toEqual([[], { dialect: ['mysql'] }]);
@@ -106,3 +106,16 @@ test.each([
   expect(prepareCopy(path, path)).toEqual([expect.stringContaining(warning)]);
   expect(hiddenRows(path)).toEqual({ dialect: ['sqlite'] });
 });
+
+test.each([
+  ["('10115'), ('1.0'), ('tea')", {}],
+  ["('10115.0'), ('7.0'), ('3')", { whole_doubles: ['real'] }],
+])(
+  'a file with the texts %s gets the rule that finds most of them, and an export keeps it',
+  (rows, setting) => {
+    const path = fileWith(`CREATE TABLE t (zip VARCHAR(9)); INSERT INTO t VALUES ${rows}`);
+    expect(prepareCopy(path, path)).toHaveLength(Object.keys(setting).length);
+    finishExport(path);
+    expect(hiddenRows(path)).toEqual(setting);
+  },
+);
