@@ -313,6 +313,8 @@ function restore(cursor: TokenCursor, sys: boolean): AdminStatement {
   cursor.expect('from');
   const from = cursor.string();
   const bound = cursor.word() === 'until' ? until(cursor) : null;
-  if (cursor.take('with')) cursor.string();
+  // OceanBase demands a resource pool here. Any other option would change the result.
+  if (cursor.take('with') && !/^(pool_list=[^&]*)?$/i.test(cursor.string()))
+    throw new ObError('OBS_SQL_NOT_SUPPORTED_YET', { what: 'RESTORE … WITH an option other than pool_list' });
   return { kind: 'restore', name, from, until: bound?.kind === 'scn' ? bound.scn : null };
 }

@@ -104,7 +104,9 @@ function oneOption(cursor: TokenCursor): TenantOptions {
   else cursor.at++;
   optionalEquals(cursor);
   const value = cursor.nameOrString().toLowerCase();
-  return isCollation && /^\w{1,60}_(ci|cs|bin)$/.test(value) ? { collation: value } : {};
+  if (isCollation && /^\w{1,60}_(ci|cs|bin)$/.test(value)) return { collation: value };
+  if (name === 'comment' || (!isCollation && /^utf8(mb[34])?$/.test(value))) return {};
+  throw notYet(isCollation ? 'this collation for a tenant' : "a tenant's character set other than utf8mb4");
 }
 
 function pageSize(cursor: TokenCursor): number {
@@ -156,8 +158,8 @@ function alterTenant(cursor: TokenCursor): AdminStatement {
   const name = cursor.nameOrString();
   cursor.take('set');
   const at = cursor.at;
-  const { pageBytes, autoVacuum, collation: _, rootPassword, source, ...options } = tenantOptions(cursor);
-  const hasOthers = (pageBytes ?? autoVacuum ?? rootPassword ?? source) !== undefined;
+  const { pageBytes, autoVacuum, collation, rootPassword, source, ...options } = tenantOptions(cursor);
+  const hasOthers = (pageBytes ?? autoVacuum ?? collation ?? rootPassword ?? source) !== undefined;
   if (hasOthers || Object.keys(options).length === 0) throw cursor.statement.errorAt(at);
   return { kind: 'alter-tenant', name, placement: placementOf(options) };
 }
@@ -166,9 +168,9 @@ function createStandbyTenant(cursor: TokenCursor): AdminStatement {
   const ifNotExists = cursor.take('if', 'not', 'exists');
   const name = cursor.nameOrString();
   const { source = '', ...options } = tenantOptions(cursor);
-  if (options.autoVacuum !== undefined)
+  if ((options.autoVacuum ?? options.pageBytes ?? options.collation ?? options.rootPassword) !== undefined)
     throw new ObError('OBS_SQL_ARGUMENT', {
-      what: 'AUTO_VACUUM: a standby inherits this setting from its primary',
+      what: 'a standby inherits AUTO_VACUUM, PAGE_SIZE, COLLATE and ROOT_PASSWORD from its primary',
     });
   return { kind: 'create-standby-tenant', name, ifNotExists, source, placement: placementOf(options) };
 }

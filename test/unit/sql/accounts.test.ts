@@ -158,6 +158,8 @@ test.each([
   ["CREATE USER root@localhost IDENTIFIED BY 'pw'", 1396],
   ["ALTER USER root IDENTIFIED BY 'new' RETAIN CURRENT PASSWORD", 1235],
   ["ALTER USER root IDENTIFIED BY 'new' REPLACE 'wrong'", 1396],
+  ['DO SLEEP(1)', 1235],
+  ['DO @n := 1', 1235],
   ['SET ROLE reader', 1235],
   ['SET DEFAULT ROLE reader TO root', 1235],
 ])('%s is refused', async (text, errno) => {

@@ -52,6 +52,9 @@ export function planTransaction(statement: StatementText): readonly Plan[] | nul
     case 'flush':
       return [cursor.ahead('with').take('with', 'read', 'lock') ? lockedRead : { kind: 'ok' }];
     case 'do':
+      // The expressions are not evaluated, so none may have an effect.
+      if (statement.tokens.some((_, at) => ['(', ':='].includes(statement.symbol(at))))
+        throw notSupported('DO with a function or an assignment; use SELECT');
       return [{ kind: 'ok' }];
     default:
       return null;
