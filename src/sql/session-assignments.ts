@@ -3,6 +3,7 @@
  * and the tenant's stored defaults.
  */
 import { unreachable } from '../base/assert.ts';
+import type { Cell } from '../base/cell.ts';
 import { isObError, ObError } from '../base/errors.ts';
 import { writePragmas } from '../tenant/write-pragmas.ts';
 import { databaseNameVariable, parseDatabaseName } from './database-names.ts';
@@ -12,7 +13,7 @@ import { isSessionDefault, storeSessionDefault } from './isolation.ts';
 import { dialectVariable, parseDialect, storeTenantDialect } from './native/tenant-dialect.ts';
 import type { Assignment } from './plan.ts';
 import { mustHold } from './privileges.ts';
-import { parseSessionDefault } from './session-settings.ts';
+import { isOn, parseSessionDefault } from './session-settings.ts';
 import type { SessionState } from './session-state.ts';
 import type { SessionTransaction } from './session-transaction.ts';
 import { parseWholeDoubles, storeWholeDoubles, wholeDoublesVariable } from './whole-doubles.ts';
@@ -100,18 +101,29 @@ export async function assign(
   }
 }
 
-/** SQLite ignores this PRAGMA inside a transaction, so it must not fail there. */
+/**
+ * SQLite ignores this PRAGMA between BEGIN and COMMIT. Before a transaction's first write, a client could
+ * expect either that or no cascades, so turning the keys off there throws OBS_SQL_LATE_PRAGMA.
+ */
 async function setForeignKeysPragma(
   assignment: Assignment,
   state: SessionState,
   transaction: SessionTransaction,
 ): Promise<void> {
+  const set = (value: Cell): Promise<void> =>
+    assign({ ...assignment, name: 'foreign_key_checks', value }, state, transaction);
+  // With autocommit off, a read begins a transaction too, which it does not in a SQLite driver.
+  const hasBegun = state.inTransaction && state.autocommit;
+  if (hasBegun && (assignment.value === 1 || !isOn(state.variable('foreign_key_checks') ?? 1))) return;
   try {
-    await assign({ ...assignment, name: 'foreign_key_checks' }, state, transaction);
+    await set(assignment.value);
   } catch (error) {
     if (!isObError(error, 'OBS_SQL_FOREIGN_KEYS_IN_TRANSACTION')) throw error;
-    state.addWarnings([error]);
+    return state.addWarnings([error]);
   }
+  if (!hasBegun) return;
+  await set(1);
+  throw new ObError('OBS_SQL_LATE_PRAGMA');
 }
 
 /** The PRAGMAs that decide what a write does to the data. All are off in a new session. */

@@ -17,6 +17,11 @@ export const dataErrors = {
       "the SQL has {what}, which MySQL and SQLite read differently; tenant '{tenant}' has libSQL tokens, and nobody has chosen its dialect",
     hint: `It did not run. Add --dialect sqlite or --dialect mysql, or choose for good with obstandby sql TENANT -e "SET GLOBAL ob_sql_dialect = 'sqlite'". Do that for the template too.`,
   },
+  OBS_SQL_LATE_PRAGMA: {
+    message: 'PRAGMA foreign_keys = OFF after BEGIN would leave the keys on, as in SQLite',
+    hint: 'Send it before BEGIN.',
+    mysql: { number: 1568, sqlState: '25001' },
+  },
   OBS_MIGRATION_DOWN_SECTION: {
     message: 'the migration has a down section, whose statements would undo it',
     hint: 'Nothing was changed. Give only the statements of the up section. If the comment "{marker}" starts no down section, reword it.',

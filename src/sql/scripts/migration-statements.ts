@@ -1,5 +1,5 @@
 /** Runs the statements of a migration, with the allowances that SQLite's migration tools need. */
-import { ObError } from '../../base/errors.ts';
+import { isObError, ObError } from '../../base/errors.ts';
 import { sqliteTokens, tokenName } from '../../base/sqlite-script.ts';
 import type { Session, StatementAnswer } from '../session.ts';
 import type { EnclosingTransaction } from './enclosing-transaction.ts';
@@ -31,7 +31,11 @@ export class MigrationStatements {
       this.#temporaryTables.delete(table);
       await this.#transaction.beforeDrop(table);
     }
-    const answer = await run(text);
+    const answer = await run(text).catch((error: unknown) => {
+      // The whole migration is one transaction, so its own BEGIN does not make the PRAGMA late.
+      if (!isObError(error, 'OBS_SQL_LATE_PRAGMA')) throw error;
+      return run('SET foreign_key_checks = 0');
+    });
     // The warning says that keys stay on after a write. The script's author expects no cascades, though.
     if (names[0] === 'pragma' && names.includes('foreign_keys') && session.warningCount > 0)
       this.#transaction.turnKeysOff();

@@ -72,6 +72,7 @@ test.each([
     UPDATE team SET name = name; ${both}`,
   ],
   ['with deferred keys', `PRAGMA defer_foreign_keys = ON; ${both}`],
+  ['after BEGIN', `BEGIN; PRAGMA foreign_keys = OFF; ${both} COMMIT`],
   ['after a write', `--first\nBEGIN; UPDATE team SET name = name; PRAGMA foreign_keys = OFF; ${both} COMMIT`],
   ['by drizzle-kit', fromDrizzle.join('--> statement-breakpoint\n')],
   [

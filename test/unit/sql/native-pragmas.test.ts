@@ -80,6 +80,15 @@ test('foreign_keys = OFF does nothing in a transaction that has written, as in S
   expect(await client.value('PRAGMA foreign_keys')).toBe(1);
 });
 
+test('foreign_keys never changes after BEGIN: ON is ignored, and OFF is refused before the first write', async () => {
+  const client = await native('BEGIN');
+  await expect(client.query('PRAGMA foreign_keys = OFF')).rejects.toThrow('after BEGIN');
+  await client.query('CREATE TABLE tree (id PRIMARY KEY, up REFERENCES tree)');
+  await expect(client.query('INSERT INTO tree VALUES (1, 2)')).rejects.toThrow(/foreign key/i);
+  await client.query('COMMIT; PRAGMA foreign_keys = OFF; BEGIN; PRAGMA foreign_keys = ON; COMMIT');
+  expect(await client.value('PRAGMA foreign_keys')).toBe(0);
+});
+
 test('legacy_alter_table leaves a view as it is, in its own session only', async () => {
   const other = await native('CREATE TABLE a (n); CREATE VIEW v AS SELECT n FROM a');
   const view = () => other.value("SELECT sql FROM sqlite_schema WHERE name = 'v'");
