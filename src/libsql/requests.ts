@@ -2,6 +2,7 @@
 import { z } from 'zod';
 import { ObError } from '../base/errors.ts';
 import { sqliteTokens } from '../base/sqlite-script.ts';
+import { parseStrictJson } from '../codec/untrusted-input.ts';
 import { listOf, statementFields } from '../mysql/libsql-command.ts';
 import { conditionDepthMax, containersMax } from './limits.ts';
 
@@ -96,12 +97,8 @@ function containersIn(json: Buffer): number {
 export function parseBody<Body>(schema: z.ZodType<Body>, bytes: Buffer): Body {
   if (containersIn(bytes) > containersMax(bytes.length))
     throw new ObError('OBS_LIBSQL_REQUEST', { what: 'it has too many objects; send smaller batches' });
-  let json: unknown;
-  try {
-    json = JSON.parse(bytes.toString());
-  } catch {
-    throw new ObError('OBS_LIBSQL_REQUEST', { what: 'the body is not JSON' });
-  }
+  const json = parseStrictJson(bytes);
+  if (json === undefined) throw new ObError('OBS_LIBSQL_REQUEST', { what: 'the body is not JSON in UTF-8' });
   const parsed = schema.safeParse(json);
   if (parsed.success) return parsed.data;
   const [issue] = parsed.error.issues;

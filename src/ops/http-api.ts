@@ -25,6 +25,7 @@ import type { ErrorCode } from '../base/catalogue.ts';
 import { messageOf, ObError } from '../base/errors.ts';
 import { signUpBytesMax, signUpPath } from '../base/sign-up-path.ts';
 import { httpBodyBytesMax } from '../base/limits.ts';
+import { decodeTextFile } from '../base/text-file.ts';
 import type { Clock } from '../platform/clock.ts';
 import type { Logger } from '../platform/logger.ts';
 import type { ServerTls } from '../platform/net.ts';
@@ -131,6 +132,7 @@ export class HttpApi {
       ...(tls === undefined ? {} : { https: { ...keys(), handshakeTimeout: httpHandshakeMs } }),
     });
     tls?.onRenewed?.(() => (this.#app.server as HttpsServer).setSecureContext(keys()));
+    decodeJsonStrictly(this.#app);
     this.#routes();
   }
 
@@ -303,5 +305,19 @@ export class HttpApi {
 }
 
 /** JSON has no form for a bigint, so one is sent as a decimal string. */
+/** Fastify would replace bytes that are not UTF-8, as in a password or a script. */
+function decodeJsonStrictly(app: FastifyInstance): void {
+  const parse = app.getDefaultJsonParser('error', 'error');
+  app.addContentTypeParser<Buffer>('application/json', { parseAs: 'buffer' }, (request, body, done) => {
+    let text: string;
+    try {
+      text = decodeTextFile(body);
+    } catch (error) {
+      return done(new ObError('OBS_API_BAD_REQUEST', { what: 'the body is not UTF-8 text' }, error));
+    }
+    return parse(request, text, done);
+  });
+}
+
 const jsonValue = (_key: string, value: unknown): unknown =>
   typeof value === 'bigint' ? value.toString() : value;

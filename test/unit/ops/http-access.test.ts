@@ -85,6 +85,15 @@ test("only the server's own token may set the password of root@sys", async () =>
   expect([await setting('operator'), await setting('own')]).toEqual(['403 OBS_API_OWN_TOKEN', 'OK']);
 });
 
+test('a body with a byte that is not UTF-8 is refused', async () => {
+  const response = await fetch(`${url}/api/v1/tenant-create`, {
+    method: 'POST',
+    headers: { 'content-type': 'application/json', ...bearer('own') },
+    body: Buffer.from('{"name": "shop", "rootPassword": "wälnut"}', 'latin1'),
+  });
+  expect([response.status, await response.text()]).toEqual([400, expect.stringContaining('not UTF-8')]);
+});
+
 test('an export needs a token that may operate, and names it for the audit record', async () => {
   const exporting = headers => outcome('/api/v1/files/export', headers, { name: 'shop' });
   expect(await exporting(bearer('reader'))).toBe('403 OBS_API_SCOPE');
