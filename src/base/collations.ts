@@ -62,13 +62,21 @@ const wholeName = new RegExp(`^${functionName}$`);
 export const isCollated = (name: string): boolean => wholeName.test(name);
 
 const quotedOrComment = String.raw`'[^']*'|"[^"]*"|\x60[^\x60]*\x60|/\*[^]*?\*/`;
-const calls = new RegExp(String.raw`${quotedOrComment}|\b(${functionName})(?=\()`, 'g');
-const removedCalls = new RegExp(String.raw`/\*(${functionName})\*/(?:like)?(?=\()|${quotedOrComment}`, 'g');
+/** A trigger calls these to learn about its write. Without them it runs in UTC, and takes an orphan for a cascade. */
+const removableName = `${functionName}|obs_mysql_(?:local|utc|checked_condition)`;
+const calls = new RegExp(String.raw`${quotedOrComment}|\b(${removableName})(?=\()`, 'g');
+const removedCalls = new RegExp(
+  String.raw`/\*(${removableName})\*/(?:like|ifnull)?(?=\()|${quotedOrComment}`,
+  'g',
+);
 
-/** Comments out these functions' names. Their arguments then compare by `NOCASE`, merging fewer values. */
+const substituteFor = (name: string): string =>
+  name.includes('_like_') ? 'like' : name.endsWith('_condition') ? 'ifnull' : '';
+
+/** Comments out these functions' names. Texts then compare by `NOCASE`, merging fewer values. */
 export const withoutCollated = (sql: string): string =>
   sql.replaceAll(calls, (found, name?: string) =>
-    name === undefined ? found : `/*${name}*/${name.includes('_like_') ? 'like' : ''}`,
+    name === undefined ? found : `/*${name}*/${substituteFor(name)}`,
   );
 
 /** Undoes `withoutCollated`. */

@@ -18,7 +18,7 @@ import type { Packet } from '../mysql/packet-reader.ts';
 import type { PacketWriter } from '../mysql/packet-writer.ts';
 import { encodeProxyAccepted, type SessionClaim, verifyClaim, verifyToken } from '../mysql/proxy-login.ts';
 import { type LoginAttempt, ServerHandshake } from '../mysql/server-handshake.ts';
-import { command } from '../mysql/wire-constants.ts';
+import { capability, command } from '../mysql/wire-constants.ts';
 import { type Clock, type Timer, within } from '../platform/clock.ts';
 import type { Logger } from '../platform/logger.ts';
 import { ConnectionCommands, NumberedError } from './connection-commands.ts';
@@ -309,7 +309,11 @@ export class Connection {
     const isToken = isTokenUser(user);
     if (isToken)
       this.#releaseToken = holdToken(loggedIn.tenant.engine, { user, disconnect: () => this.kill() });
-    const client = { connectionId: this.id, clientName: isToken ? libsqlClient : this.#clientName };
+    const client = {
+      connectionId: this.id,
+      clientName: isToken ? libsqlClient : this.#clientName,
+      countsChangedRows: (attempt.capabilities & capability.foundRows) === 0,
+    };
     const session = new Session(this.#host, { ...loggedIn, ...client, ...proxied });
     this.#session = session;
     await session.useTenantDefaults();

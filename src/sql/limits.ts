@@ -24,6 +24,9 @@ export const searchStepsPerByte = 64;
 /** Characters in a user name. OceanBase allows 64, but some drivers send 96. */
 export const userNameLengthMax = 96;
 export const passwordLengthMax = 256;
+/** The views that one statement may read, counting each use inside other views. */
+export const viewsReadMax = 1_000;
+
 /** Times that the dialect may request table metadata for one statement before the statement fails. */
 export const tableRequestsMax = 20;
 /** Times that a statement is translated again because its tables changed before it ran. */

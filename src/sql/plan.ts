@@ -291,13 +291,13 @@ export interface TableColumn {
   readonly declaredType: string;
   /** The declared MySQL type in lower case. Absent for native columns and those from earlier releases. */
   readonly mysqlType?: string;
-  /** True if the column declares its own binary collation, so that LIKE is case-sensitive too. */
+  /** True if the column or its table declares a binary collation, so that LIKE is case-sensitive too. */
   readonly bytewise?: boolean;
   /** True if the column or its table is declared with a `_ci` collation. */
   readonly caseless?: boolean;
   /** The weights of a `_ci` column. Absent if it ignores only ASCII case, as in releases up to 0.2.0. */
   readonly weights?: Weights;
-  /** MySQL's name of the collation, unless that is `utf8mb4_bin`. */
+  /** MySQL's name of the collation, if one is declared. */
   readonly collation?: string;
   readonly fillsKey?: boolean;
   readonly notNull: boolean;
@@ -378,6 +378,8 @@ export interface DialectContext {
   readonly safeUpdates: boolean;
   /** The setting `ob_refuse_differences`. */
   readonly refusesDifferences?: boolean | undefined;
+  /** True if the client lacks CLIENT_FOUND_ROWS, so that a row counts as affected only if it changes. */
+  readonly countsChangedRows?: boolean | undefined;
   /** Absent for UTC. */
   readonly timeZone?: string | undefined;
   /** The collation of new tables, or null if unset. If undefined, respond with an empty `tables` plan. */

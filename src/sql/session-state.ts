@@ -37,6 +37,8 @@ export interface SessionOwner {
   readonly connectionId: number;
   /** The `_client_name` of the client's driver. */
   readonly clientName?: string | undefined;
+  /** True for a MySQL client without CLIENT_FOUND_ROWS. */
+  readonly countsChangedRows?: boolean;
   /** Set for a proxy's client, and for the client library in direct mode. */
   readonly purpose?: SessionPurpose;
 }
@@ -151,6 +153,9 @@ export class SessionState implements DialectContext {
   }
   get refusesDifferences(): boolean {
     return this.settings.refusesDifferences;
+  }
+  get countsChangedRows(): boolean {
+    return this.owner.countsChangedRows === true;
   }
   get autocommit(): boolean {
     return this.settings.autocommit;

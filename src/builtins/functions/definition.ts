@@ -53,7 +53,7 @@ const failingWarnings: ReadonlySet<string> = new Set([
 ]);
 
 export function countChanges(count: number): void {
-  if (Number.isSafeInteger(count) && count > 0) extraChanges += count;
+  if (Number.isSafeInteger(count)) extraChanges += count;
 }
 
 /** What was added since the last call. */

@@ -3,10 +3,23 @@ import type { Cell } from '../../base/cell.ts';
 import type { Weights } from '../../base/collations.ts';
 import { ObError } from '../../base/errors.ts';
 import { asText, strict } from '../functions/arguments.ts';
-import { failOnWarning, type FunctionTable, tolerateWarnings, warn } from '../functions/definition.ts';
+import {
+  failOnWarning,
+  functionPrefix,
+  type FunctionTable,
+  tolerateWarnings,
+  warn,
+} from '../functions/definition.ts';
 import { memberNamed } from './coercion.ts';
 import { positionIn, weightsOfText } from './sort-keys.ts';
 import { comparableDatetime } from './temporal.ts';
+import { runningContext } from './trigger-context.ts';
+
+/**
+ * `(hasNoParent, table)`: whether a cascade is changing a trigger's row, and not a statement on that table.
+ * Triggers store the name, so it is that of a function for which release 0.7.0 returns the first argument.
+ */
+export const cascadeFunction = `${functionPrefix}checked_condition`;
 
 const lastCharacter = '\u{10ffff}';
 
@@ -40,10 +53,11 @@ function comparedExactly(value: Cell): Cell {
 
 export const conditionFunctions: FunctionTable = {
   compared_exactly: { scalar: comparedExactly },
-  /** Fails a write if its condition holds for a row and has met an invalid value in it. */
+  /** Fails a write if its condition holds for a row and has met an invalid value in it. Also `cascadeFunction`. */
   checked_condition: {
     volatile: true,
-    scalar: holds => {
+    scalar: (holds, table) => {
+      if (table !== undefined) return table === runningContext().table ? 0n : holds;
       if (holds === 1n) failOnWarning();
       else tolerateWarnings();
       return holds;
@@ -76,6 +90,14 @@ export const conditionFunctions: FunctionTable = {
     if (at === 0n) comparedExactly(value);
     if (last.value !== value) last = { value, bounds: numeralRanges(asText(value)).flat() };
     return last.bounds[Number(at)] ?? null;
+  }),
+  /**
+   * Bounds what SQLite's lower() or upper() gives for a text that MySQL's makes equal to `value`. They agree
+   * up to the first letter beyond ASCII, and a few of those, such as İ, become i, k or s.
+   */
+  case_bound: strict((value, side) => {
+    const [prefix = ''] = (side === 0n ? /^[ -~]*/ : /^(?:(?![iks])[ -~])*/i).exec(asText(value)) ?? [];
+    return prefix.trimEnd() + (side === 0n ? '' : lastCharacter.repeat(2));
   }),
   /** SQLite's patterns end at a zero byte, so a Unicode noncharacter takes its place. */
   without_zeros: strict(value => asText(value).replaceAll('\0', '\ufdd1')),

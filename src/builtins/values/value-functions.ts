@@ -13,6 +13,7 @@ import {
 import { nearestValue, storedValue } from './coercion.ts';
 import { canonicalDatetime, comparableDatetime, comparableTime, timeRange } from './temporal.ts';
 import { toLocal, toUtc } from './time-zones.ts';
+import { runningContext } from './trigger-context.ts';
 import { valueType } from './value-type.ts';
 
 /** `(value, type, column, roundsToEven?)`: the value as stored, or the error of strict mode. */
@@ -23,7 +24,7 @@ export const adjustFunction = `${functionPrefix}adjust`;
 export const nullErrorFunction = `${functionPrefix}null_error`;
 /** `()`: fails, because a subquery has several rows. */
 export const manyRowsFunction = `${functionPrefix}many_rows`;
-/** `(rows)`: adds to the statement's affected rows, and is true. */
+/** `(rows)`: adds to the statement's affected rows, or subtracts from them, and is true. */
 export const countFunction = `${functionPrefix}count_changes`;
 /** `(value)`: the same value, with a warning if it is zero. */
 export const divisorFunction = `${functionPrefix}divisor`;
@@ -53,7 +54,7 @@ export const timeBoundFunction = `${functionPrefix}time_bound`;
 export const packFunction = `${functionPrefix}pack`;
 export const unpackFunction = `${functionPrefix}unpack`;
 
-/** `(datetime, zone)`: from UTC to the zone, and back. */
+/** `(datetime, zone?)`: from UTC to the zone, and back. A trigger omits the zone, and gets its write's. */
 export const localFunction = `${functionPrefix}local`;
 export const utcFunction = `${functionPrefix}utc`;
 /**
@@ -187,8 +188,14 @@ export const valueFunctions: FunctionTable = {
       refuseZeros(value, Number(refused), String(type), String(column)),
   },
   round_even: { scalar: roundEven },
-  local: { scalar: (value, zone) => (typeof value === 'string' ? toLocal(value, String(zone)) : value) },
-  utc: { scalar: (value, zone) => zoned(value, zone, 1n) },
+  local: {
+    scalar: (value, zone: Cell | undefined = runningContext().zone) =>
+      typeof value === 'string' && zone !== undefined ? toLocal(value, String(zone)) : value,
+  },
+  utc: {
+    scalar: (value, zone: Cell | undefined = runningContext().zone) =>
+      zone === undefined ? value : zoned(value, zone, 1n),
+  },
   zoned: { scalar: zoned },
   moment: {
     scalar: (value, length) =>

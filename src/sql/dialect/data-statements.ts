@@ -5,20 +5,23 @@ import type { DialectContext, IdSource, Privilege, ResultType, StatementClass } 
 import { Binder, type BindOptions } from './bind/binder.ts';
 import { bindQuery, bindWith, resultValues } from './bind/queries.ts';
 import { emptyScope, lower, outputsOfTable, type Scope, sourceOf } from './bind/scope.ts';
-import { knownShape, knownShapes } from './bind/shape-lookup.ts';
+import { knownShape } from './bind/shape-lookup.ts';
 import { isCall, type Output, type Query, type Value } from './bind/typed-tree.ts';
 import { binary, type Collation, declarationOfType, orNull } from './bind/types.ts';
+import { loadWithViewTables } from './bind/view-queries.ts';
 import type { StatementText } from './lex/statement-text.ts';
 import { parseExpression } from './parse/expressions.ts';
 import { Parser } from './parse/parser.ts';
 import { parseStatement } from './parse/statements.ts';
 import type { Statement } from './parse/tree.ts';
 import { nameOfCollation } from './print/collations.ts';
+import { firingZone } from './print/column-values.ts';
 import { bare, type Fragment } from './print/fragment.ts';
 import { Printer } from './print/printer.ts';
 import { printQuery, printWith } from './print/queries.ts';
 import { translateInsert } from './writes/insert.ts';
 import { translateJoinedWrite } from './writes/joined.ts';
+import { convertedValue, destinationOf } from './writes/stored-values.ts';
 import { translateDelete, translateUpdate } from './writes/update-delete.ts';
 import type { Write } from './writes/write.ts';
 import { writtenTables } from './differences/refusal.ts';
@@ -27,12 +30,7 @@ import { writtenTables } from './differences/refusal.ts';
 export type TokenRange = readonly [from: number, to: number];
 
 /** Without `shapeOf`, only SQLite's own functions are used where they will do, as with a portable one. */
-export interface TranslationOptions extends Omit<BindOptions, 'zone'> {
-  /** The table that the NEW and OLD rows belong to. */
-  readonly triggerTable?: string;
-  /** True if the query defines a view. */
-  readonly isView?: true;
-}
+export type TranslationOptions = Omit<BindOptions, 'zone'>;
 
 export interface Translation {
   readonly class: StatementClass;
@@ -43,6 +41,8 @@ export interface Translation {
   readonly ids: readonly IdSource[] | undefined;
   /** Null for a write. */
   readonly query: Query | null;
+  /** As in `TranslatedExpression`. */
+  readonly isApproximate?: boolean;
 }
 
 /** The collation of literals and parameters; undefined if they compare as bytes. */
@@ -62,7 +62,7 @@ function prepare(parser: Parser, options: TranslationOptions): { printer: Printe
   const isPortable = shapeOf === undefined || shapeOf.portable === true;
   const binder = new Binder(parser.statement, {
     ...options,
-    zone: isPortable ? undefined : parser.statement.timeZone,
+    zone: triggerTable === undefined ? (isPortable ? undefined : parser.statement.timeZone) : firingZone,
   });
   const printer = new Printer(binder, isPortable);
   if (shapeOf === undefined) return { printer, scope: emptyScope };
@@ -71,7 +71,7 @@ function prepare(parser: Parser, options: TranslationOptions): { printer: Printe
       ? !parser.commonTables.has(lower(name)) && options.views?.unqualified !== true
       : !isSystemDatabase(database.text),
   );
-  knownShapes(
+  loadWithViewTables(
     [...stored.map(({ name }) => name.text), ...(triggerTable === undefined ? [] : [triggerTable])],
     shapeOf,
   );
@@ -87,17 +87,34 @@ function prepare(parser: Parser, options: TranslationOptions): { printer: Printe
   };
 }
 
-/** Throws OBS_SQL_SYNTAX, OBS_SQL_NOT_SUPPORTED, TableNeeded. */
+export interface TranslatedExpression {
+  readonly fragment: Fragment;
+  /** True if the server's functions would be needed for MySQL's result. */
+  readonly isApproximate: boolean;
+}
+
+/**
+ * With `column`, the value is converted for that column of the trigger's table. Throws OBS_SQL_SYNTAX,
+ * OBS_SQL_NOT_SUPPORTED, TableNeeded.
+ */
 export function translateExpression(
   statement: StatementText,
   range: TokenRange,
   options: TranslationOptions = {},
-): Fragment {
+  column?: string,
+): TranslatedExpression {
   const parser = new Parser(statement, ...range);
   const expression = parseExpression(parser);
   parser.expectEnd();
   const { printer, scope } = prepare(parser, options);
-  return bare(printer.value(printer.binder.value(expression, scope)));
+  const { binder } = printer;
+  const value = binder.value(expression, scope);
+  const table = options.shapeOf?.(options.triggerTable ?? '') ?? null;
+  const fragment =
+    column === undefined
+      ? printer.value(value)
+      : convertedValue(printer, value, destinationOf(printer, table, column, false));
+  return { fragment: bare(fragment), isApproximate: binder.isApproximate };
 }
 
 function translateWrite(
@@ -155,6 +172,7 @@ export function translateData(
     locking: false,
     ids,
     query: null,
+    isApproximate: binder.isApproximate,
   };
 }
 

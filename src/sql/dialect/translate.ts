@@ -52,6 +52,7 @@ import { type ShapeLookup, TableNeeded } from './bind/shape-lookup.ts';
 import { lex } from './lex/lexer.ts';
 import { planMaintenance } from './schema/maintenance.ts';
 import { definitionAt } from './schema/native-definitions.ts';
+import { planRename } from './schema/rename.ts';
 import { hasQuery, reading } from './schema/reading.ts';
 import { checkDatabases } from './session/other-databases.ts';
 import { plainPlan } from './fast/plain-statement.ts';
@@ -198,7 +199,13 @@ export class MysqlDialect implements Dialect {
     const options =
       views?.kind === 'oceanbase'
         ? {}
-        : { shapeOf, views, collation: connectionCollation(context), isLenient: isLenient(context) };
+        : {
+            shapeOf,
+            views,
+            collation: connectionCollation(context),
+            isLenient: isLenient(context),
+            countsChangedRows: context.countsChangedRows === true,
+          };
     const { steps, query, ...translation } = translateData(statement, {
       ...options,
       kindOf: placeholder => assume(placeholder, readKind(placeholder)),
@@ -260,7 +267,8 @@ function modeOf(context: DialectContext): string {
     (context.pipesAsConcat ? 8 : 0) +
     (context.noAutoValueOnZero ? 16 : 0) +
     (isLenient(context) ? 32 : 0) +
-    (context.refusesDifferences === true ? 64 : 0);
+    (context.refusesDifferences === true ? 64 : 0) +
+    (context.countsChangedRows === true ? 128 : 0);
   const { schema, timeZone } = context;
   const collation = connectionCollation(context)?.name;
   if (timeZone !== undefined || collation !== undefined)
@@ -270,7 +278,7 @@ function modeOf(context: DialectContext): string {
     : (modeNames[lexical] ?? '');
 }
 
-const modeNames: readonly string[] = Array.from({ length: 128 }, (_, lexical) => String(lexical));
+const modeNames: readonly string[] = Array.from({ length: 256 }, (_, lexical) => String(lexical));
 
 function withSessionValues(template: Template, context: DialectContext): readonly PlanParameter[] {
   const room = new VariableRoom();
@@ -349,6 +357,7 @@ function planOther(statement: StatementText, shapeOf: ShapeLookup, context: Dial
   warnOfApproximations(statement);
   const alter =
     planAlterTable(statement, shapeOf, checksForeignKeys) ??
+    planRename(statement) ??
     planCreateView(statement, shapeOf) ??
     planTrigger(statement, shapeOf);
   if (alter !== null) return [alter];

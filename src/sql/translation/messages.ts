@@ -51,6 +51,7 @@ export const sessionOf = (context: DialectContext): TranslationOrder['session'] 
   selectLimit: context.selectLimit,
   safeUpdates: context.safeUpdates,
   refusesDifferences: context.refusesDifferences,
+  countsChangedRows: context.countsChangedRows,
   timeZone: context.timeZone,
   defaultCollation: context.defaultCollation,
   autocommit: context.autocommit,

@@ -30,6 +30,11 @@ import type { Connection } from '../pages/connection.ts';
 import { RememberedId, rememberingFunction } from '../remembered-id.ts';
 import { firstWord, guardStatement, type StatementKind } from '../statement-guard.ts';
 import { countFunction } from '../../builtins/values/value-functions.ts';
+import {
+  type TriggerContext,
+  triggerContextIn,
+  withTriggerContext,
+} from '../../builtins/values/trigger-context.ts';
 import { VirtualTables } from './virtual-tables.ts';
 
 /** Writes that give a row id: only their results carry one, since the connection is shared. */
@@ -59,8 +64,9 @@ export class PreparedStatement {
   readonly #isExact: boolean;
   /** `sql` without its leading comments. */
   readonly #text: string;
-  /** The statement counts replaced or updated rows twice, as MySQL does. */
+  /** The statement counts replaced rows twice and unchanged ones not at all, as MySQL does. */
   readonly #counts: boolean;
+  readonly #triggerContext: TriggerContext | undefined;
   readonly #declaredTypes: DeclaredTypes;
   /** Undefined for a statement without LAST_INSERT_ID(value). */
   readonly #remembered: RememberedId | undefined;
@@ -93,7 +99,8 @@ export class PreparedStatement {
     const verb = firstWord(sql);
     this.#inserts = insertingWords.has(verb);
     this.#isPragma = verb === 'PRAGMA';
-    this.#counts = this.#inserts && sql.includes(countFunction);
+    this.#counts = !this.readOnly && sql.includes(countFunction);
+    this.#triggerContext = this.readOnly ? undefined : triggerContextIn(sql);
     this.#remembered = kind === 'write' && sql.includes(rememberingFunction) ? remembered : undefined;
     this.returnsRows = this.#statement.reader && !(this.#remembered !== undefined && this.#tellsFirstId());
     const writesRows = !this.readOnly && (kind === 'write' || kind === 'with');
@@ -169,15 +176,33 @@ export class PreparedStatement {
     // Discard the warnings of an earlier statement that failed.
     takeWarnings();
     this.#bytesMax = this.readOnly ? bytesMax : engineResultBytesMax;
-    const result = this.#counts ? this.#runCounting(bound, rowsMax) : this.#run(bound, rowsMax);
+    const context = this.#triggerContext;
+    const result =
+      context === undefined ? this.#runCounting(bound, rowsMax) : this.#runFiring(context, bound, rowsMax);
     const warnings = takeWarnings()?.map(errorMessage);
     return warnings === undefined ? result : { ...result, warnings };
   }
 
+  /** SQLite's REPLACE fires DELETE triggers only while `recursive_triggers` is on. */
+  #runFiring(context: TriggerContext, bound: readonly unknown[], rowsMax: number): StatementResult {
+    const connection = this.#connection;
+    const switches =
+      context.replaces === true && Number(connection.pragma('recursive_triggers', { simple: true })) === 0;
+    if (switches) connection.pragma('recursive_triggers = ON');
+    try {
+      return withTriggerContext(context, () => this.#runCounting(bound, rowsMax));
+    } finally {
+      if (switches) connection.pragma('recursive_triggers = OFF');
+    }
+  }
+
   #runCounting(bound: readonly unknown[], rowsMax: number): StatementResult {
+    if (!this.#counts) return this.#run(bound, rowsMax);
     takeExtraChanges();
     const result = this.#run(bound, rowsMax);
-    return result.kind === 'done' ? { ...result, changes: result.changes + takeExtraChanges() } : result;
+    return result.kind === 'done'
+      ? { ...result, changes: Math.max(0, result.changes + takeExtraChanges()) }
+      : result;
   }
 
   #run(bound: readonly unknown[], rowsMax: number): StatementResult {

@@ -1,5 +1,10 @@
 /** Statements get MySQL's answer or an error, over a real engine and the real wire. */
+import Database from 'better-sqlite3';
 import { expect, test } from 'vitest';
+import { withCollated, withoutCollated } from '../../../src/base/collations.ts';
+import { withSource } from '../../../src/base/stored-schema.ts';
+import { largeTextMin } from '../../../src/sql/limits.ts';
+import { DialectSession } from '../../support/dialect-session.ts';
 import { mysqlAnswers } from '../../support/mysql-answers/cases.ts';
 import { answered, answeringClient } from '../../support/mysql-answers/steps.ts';
 import { rowsOf, useSqlClients } from '../../support/sql-clients.ts';
@@ -16,6 +21,50 @@ test('a table without a collation keeps none in a rebuild and in a dump', async 
 
 test.each(mysqlAnswers)('%s', async (_, steps) => {
   expect(await answered(await connect(answeringClient), steps)).toEqual(steps);
+});
+
+test('a client with CLIENT_FOUND_ROWS counts the rows that match, also in a statement that another has run', async () => {
+  const [changed, found] = [await connect(answeringClient), await connect()];
+  await changed.query('CREATE TABLE counted (id INT PRIMARY KEY, n INT); INSERT INTO counted VALUES (1, 1)');
+  for (const sql of [
+    'UPDATE counted SET n = 1 WHERE id = ?',
+    'UPDATE counted SET n = ?',
+    `UPDATE counted SET n = ? /* ${'large '.repeat(largeTextMin)} */`,
+    'INSERT INTO counted VALUES (1, ?) ON DUPLICATE KEY UPDATE n = 1',
+  ]) {
+    expect((await changed.execute(sql, [1]))[0]).toMatchObject({ affectedRows: 0 });
+    expect((await found.execute(sql, [1]))[0]).toMatchObject({ affectedRows: 1 });
+  }
+});
+
+test('the * of a view that release 0.7.0 stored does not gain a column', async () => {
+  const session = new DialectSession();
+  await session.run('CREATE TABLE u (id INT)');
+  session.database.exec(`CREATE VIEW "v" ${withSource('AS SELECT * FROM u', 'AS SELECT * FROM u')}`);
+  await session.run('ALTER TABLE u ADD secret TEXT');
+  expect((await session.run('SELECT * FROM v')).columns).toEqual(['id']);
+});
+
+test('plain SQLite runs the exported triggers that read the clock or skip cascades, and an adoption restores them', async () => {
+  const session = new DialectSession();
+  for (const sql of [
+    'CREATE TABLE p (id INT PRIMARY KEY)',
+    'CREATE TABLE c (p INT, d DATETIME, FOREIGN KEY (p) REFERENCES p (id) ON DELETE CASCADE)',
+    'CREATE TABLE l (d DATETIME, t TIMESTAMP NULL)',
+    'CREATE TRIGGER g AFTER DELETE ON c FOR EACH ROW INSERT INTO l VALUES (NOW(), OLD.d)',
+  ])
+    await session.run(sql);
+  const stored = session.database
+    .prepare<[], string>('SELECT sql FROM sqlite_schema')
+    .pluck()
+    .all()
+    .join(';');
+  const plain = new Database(':memory:');
+  plain.exec(`${withoutCollated(stored)}; INSERT INTO p VALUES (1), (2);
+    INSERT INTO c VALUES (1, '2001-01-01 00:00:00'), (2, '2002-01-01 00:00:00');
+    DELETE FROM p WHERE id = 1; DELETE FROM c`);
+  expect(plain.prepare('SELECT t FROM l WHERE d NOT NULL').pluck().all()).toEqual(['2002-01-01 00:00:00']);
+  expect(withCollated(withoutCollated(stored))).toBe(stored);
 });
 
 test.each([
@@ -37,6 +86,9 @@ test.each([
   ['(s TEXT COLLATE utf8mb4_swedish_ci)', 'utf8mb4_0900_ai_ci'],
   ['(s TEXT) COLLATE utf8mb4_0900_as_cs', 'utf8mb4_0900_bin'],
   ['(s VARCHAR(9), PRIMARY KEY (s(2)))', 'UNIQUE'],
+  ['(s VARCHAR(9) COLLATE utf8mb4_0900_bin, UNIQUE KEY ((LOWER(s))))', '_ci collation'],
+  ['(s TEXT, u TEXT AS (UPPER(s)))', '_ci collation'],
+  ['(s TEXT CHECK (s = LOWER(s)))', '_ci collation'],
 ])(
   'a table %s is refused with the way round, but loads from a dump and can be altered',
   async (definition, remedy) => {

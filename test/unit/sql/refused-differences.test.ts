@@ -1,6 +1,7 @@
 /** What `ob_refuse_differences` refuses and what it lets run, over a real engine and the real wire. */
 import type { Connection } from 'mysql2/promise';
 import { beforeAll, beforeEach, expect, test } from 'vitest';
+import { declarationComment } from '../../../src/base/stored-schema.ts';
 import { largeTextMin } from '../../../src/sql/limits.ts';
 import { rowsOf, useSqlClients } from '../../support/sql-clients.ts';
 
@@ -27,13 +28,22 @@ const schema = `SET ob_sql_dialect = 'sqlite'; CREATE TABLE native (n INTEGER, v
   CREATE TRIGGER rounds AFTER UPDATE ON c6 FOR EACH ROW UPDATE t SET i = d;
   CREATE VIEW plain AS SELECT id, s, padded FROM t WHERE i > 0;
   CREATE VIEW divided AS SELECT id FROM t WHERE i / 3 > 1;
-  CREATE VIEW nested AS SELECT id FROM divided`;
+  CREATE VIEW nested AS SELECT id FROM divided;
+  CREATE VIEW floating AS SELECT id FROM t WHERE f = 0.1;
+  CREATE TABLE earlier (id INT, FOREIGN KEY (id) REFERENCES c6 (id) ON UPDATE CASCADE)`;
+
+/** As release 0.7.0 stored it: with SQLite's division, and without regard for cascades. */
+const earlierTrigger = `CREATE TRIGGER "halves" ${declarationComment({
+  trigger: { timing: 'AFTER', event: 'UPDATE', body: 'UPDATE t SET p = p / 2', assigns: [] },
+})} AFTER UPDATE ON "earlier" BEGIN UPDATE "t" SET "p" = round(p * 1.0 / 2, 2); END`;
 
 beforeAll(async () => {
   const admin = await connect();
   // As in a dump, definitions that differ are accepted.
   await admin.query('SET foreign_key_checks = 0, unique_checks = 0');
   for (const sql of schema.split(';')) await admin.query(sql);
+  await admin.query("SET ob_sql_dialect = 'sqlite'");
+  await admin.query(earlierTrigger);
 });
 
 beforeEach(async () => {
@@ -55,8 +65,6 @@ test.each<[string, string, ...unknown[]]>([
   ],
   ["SELECT id FROM t WHERE MATCH (exact) AGAINST ('word')", 'full-text'],
   ["SELECT s FROM attribute WHERE s < 'a'", 'sorts as bytes'],
-  ["SELECT id FROM plain WHERE padded = 'a'", 'does not record'],
-  ['SELECT DISTINCT padded FROM plain', 'does not record'],
   ['SELECT id FROM bare WHERE s = ?', 'no collation', 'a'],
   ['SELECT id FROM bare ORDER BY s LIMIT 1', 'no collation'],
   ["SELECT id FROM bare WHERE INSTR(s, 'a')", 'no collation'],
@@ -66,17 +74,13 @@ test.each<[string, string, ...unknown[]]>([
   ["SELECT n FROM native WHERE v LIKE '%a'", "'v' has no MySQL type"],
   ['INSERT INTO native (n) VALUES (?)', "'n' has no MySQL type", 2.5],
   ["INSERT INTO prefixed VALUES ('abc')", 'prefix'],
-  ['DELETE FROM c0 WHERE id = 1', "trigger of 'c6'"],
-  ['REPLACE INTO c6 SELECT id FROM c5', 'no DELETE trigger'],
-  ['UPDATE c6 SET id = 1', 'half'],
+  ['UPDATE c0 SET id = 1 WHERE id IN (SELECT id FROM floating)', 'FLOAT'],
+  ['UPDATE c6 SET id = 1', "trigger of 'earlier'"],
+  ['UPDATE earlier SET id = 1', 'earlier release'],
   ['INSERT INTO halved (d) VALUES (1.25)', 'half'],
   ['INSERT INTO checked VALUES (1)', 'decimals'],
   ['SELECT y FROM computed', 'as a date'],
   ["SELECT s FROM keyed WHERE LEFT(s, 2) = 'a'", 'zero byte'],
-  ['SELECT id FROM nested', "(see 'divided')"],
-  ['CREATE OR REPLACE VIEW v AS SELECT id FROM t WHERE j = 1', 'JSON'],
-  ['CREATE OR REPLACE VIEW v AS SELECT id FROM t WHERE dt = s', 'date as text'],
-  ['CREATE OR REPLACE VIEW v AS SELECT UPPER(s) AS s FROM t', 'ASCII'],
   ['SET @n = (SELECT COUNT(*) FROM t WHERE f = 0.1)', 'FLOAT'],
 ])('%s runs by default, and is refused over %s with the setting', async (sql, difference, ...values) => {
   await client.query('SET @half = 2.5e0');
@@ -112,7 +116,10 @@ test.each<[string, ...unknown[]]>([
   ['ALTER TABLE native MODIFY n INT'],
   ['SELECT * FROM native'],
   ["SELECT DISTINCT padded FROM t, inherits WHERE inherits.s LIKE 'a%'"],
-  ['DELETE FROM c6'],
+  ['DELETE FROM c0 WHERE id = 1'],
+  ['REPLACE INTO c6 SELECT id FROM c5'],
+  ["SELECT DISTINCT padded FROM plain, nested WHERE padded = 'a'"],
+  ['CREATE VIEW v AS SELECT UPPER(s) AS s FROM t WHERE j = 1 AND dt = s'],
   ['CREATE TABLE fresh (id INT PRIMARY KEY, s VARCHAR(9) UNIQUE)'],
   ['ALTER TABLE inherits CONVERT TO CHARACTER SET utf8mb4 COLLATE utf8mb4_0900_bin'],
   [

@@ -14,7 +14,7 @@ import { nameSql, nestedTooDeeply, quoteName } from '../print/fragment.ts';
 import { bindQuery } from './queries.ts';
 import { columnValue, fieldOf, fieldsNamed, lower, type Scope } from './scope.ts';
 import type { ShapeLookup } from './shape-lookup.ts';
-import type { Source, Value } from './typed-tree.ts';
+import type { SelectItem, Source, Value } from './typed-tree.ts';
 import {
   bigint,
   binary,
@@ -32,6 +32,7 @@ import {
 } from './types.ts';
 import type { Cell } from '../../../base/cell.ts';
 import type { ParameterKind } from '../../parameter-kinds.ts';
+import { isPortableCall } from '../differences/portable-calls.ts';
 import { checkCall } from '../differences/values.ts';
 import { defaultSqlMode } from '../session/variables.ts';
 
@@ -43,12 +44,25 @@ export interface BindOptions {
   readonly collation?: Collation | undefined;
   /** True if sql_mode is not strict, so that INSERT may omit a column that has no default. */
   readonly isLenient?: boolean;
+  /** True if the client lacks CLIENT_FOUND_ROWS, so that a row counts as affected only if it changes. */
+  readonly countsChangedRows?: boolean;
   /** Returns the kind of the value that is bound, if there is one. */
   readonly kindOf?: ((placeholder: syntax.Placeholder) => ParameterKind | undefined) | undefined;
   /** Returns a session variable that the client has set. */
   readonly setting?: (name: string) => Cell | undefined;
   /** The session's time zone, or undefined for UTC. */
   readonly zone?: string | undefined;
+  /** The table that the NEW and OLD rows belong to, in the body of a trigger. */
+  readonly triggerTable?: string;
+  /** True if the query defines a view. */
+  readonly isView?: true;
+  /** True for the expression of a check, a generated column, a default or a key. */
+  readonly definesTable?: true;
+  /** Receives what each `*` stands for. */
+  readonly onStar?: (
+    star: Extract<syntax.SelectItem, { kind: 'star' }>,
+    items: readonly SelectItem[],
+  ) => void;
 }
 
 function numberType(written: string): SqlType {
@@ -74,11 +88,22 @@ export class Binder {
   /** True if a subquery or an existing row has been read, for which a write needs a privilege. */
   reads = false;
   hasBoundValues = false;
+  /** True while the query of a view is bound in the view's place. */
+  isInView = false;
+  viewsRead = 0;
+  /** True if SQLite's own functions may give another result than MySQL for what has been translated. */
+  isApproximate = false;
   #height = 0;
 
   constructor(statement: StatementText, options: BindOptions) {
     this.statement = statement;
     this.options = options;
+  }
+
+  /** Whether a check, a generated column or a key is being checked. Only they cannot use the server's functions. */
+  get isOfTable(): boolean {
+    const { shapeOf, triggerTable, isView } = this.options;
+    return shapeOf?.portable === true && triggerTable === undefined && isView !== true;
   }
 
   /** Whether the session's sql_mode has one of these modes. A stored definition has no session. */
@@ -181,14 +206,13 @@ export class Binder {
     const args = call.args.map(arg => this.value(arg, scope)) as readonly Value[] as Arguments<Value>;
     const clauses = call.clauses && this.#clauses(call.clauses, scope);
     const inferred = this.#collated(operation.type(args, clauses), args);
-    if (this.statement.refusesDifferences)
-      checkCall(call.name, args, inferred, this.options.shapeOf?.portable === true);
+    if (this.statement.refusesDifferences) checkCall(call.name, args, inferred, this.isOfTable);
     const isSigned =
       call.name === '-' && inferred.unsigned === true && this.hasMode(/NO_UNSIGNED_SUBTRACTION/);
     const type = isSigned ? { ...inferred, unsigned: false, length: inferred.length + 1 } : inferred;
     // Whatever is computed from a TIMESTAMP is in the session's zone already.
     const isLocal = type.kind === 'timestamp' && this.options.zone !== undefined;
-    return {
+    const bound: Value = {
       kind: 'call',
       operation,
       args,
@@ -196,6 +220,8 @@ export class Binder {
       syntax: call,
       type: isLocal ? { ...type, kind: 'datetime' } : type,
     };
+    if (this.options.triggerTable !== undefined && !isPortableCall(bound)) this.isApproximate = true;
+    return bound;
   }
 
   /** Text has the connection's collation unless an argument supplies one, possibly known only to SQLite. */
@@ -223,11 +249,13 @@ export class Binder {
   #newValue(path: readonly Name[], scope: Scope | null): Value {
     if (scope === null) throw notSupported('VALUES() outside ON DUPLICATE KEY UPDATE');
     if (scope.newRow === undefined) return this.#newValue(path, scope.outer);
-    const { source, renamed } = scope.newRow;
+    const { source, renamed, assigned } = scope.newRow;
     const name = path.at(-1) ?? { kind: 'word', text: '' };
     const original = renamed.get(lower(name));
     const field = fieldOf(source, original?.toLowerCase() ?? lower(name));
-    const sql = `excluded.${original === undefined ? nameSql(name) : quoteName(original)}`;
+    const sql =
+      assigned.get(original?.toLowerCase() ?? lower(name)) ??
+      `excluded.${original === undefined ? nameSql(name) : quoteName(original)}`;
     // It is no column of a table, so it has no affinity.
     return { kind: 'column', type: field?.output.type ?? unknown, sql, isStored: false };
   }

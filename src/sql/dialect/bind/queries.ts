@@ -190,7 +190,11 @@ function bindStar(table: Name | null, { fields: all, merged }: Visible, scope: S
 }
 
 function bindItem(binder: Binder, item: syntax.SelectItem, visible: Visible, scope: Scope): SelectItem[] {
-  if (item.kind === 'star') return bindStar(item.table, visible, scope);
+  if (item.kind === 'star') {
+    const items = bindStar(item.table, visible, scope);
+    binder.options.onStar?.(item, items);
+    return items;
+  }
   const { value, alias, source } = item;
   const name =
     alias?.text ??
@@ -321,7 +325,7 @@ function bindSelect(
     windows: select.windows.map(({ name, window }) => ({ name, window: binder.window(window, scope) })),
     isGrouped,
   };
-  const column = isGrouped ? ungroupedColumn(body, order, scope) : undefined;
+  const column = isGrouped && !binder.isInView ? ungroupedColumn(body, order, scope) : undefined;
   if (column !== undefined && binder.hasMode(/ONLY_FULL_GROUP_BY|\bANSI\b/))
     throw new ObError(group.length > 0 ? 'OBS_SQL_UNGROUPED_COLUMN' : 'OBS_SQL_UNAGGREGATED_COLUMN', {
       column,

@@ -20,7 +20,12 @@ export interface Scope {
   /** In the SET of a write: the value that an earlier assignment has given a column. */
   readonly assigned?: (field: Field, isInSubquery: boolean) => Value | undefined;
   /** In an upsert: the row that could not be inserted, and the names that its alias gives its columns. */
-  readonly newRow?: { readonly source: Source; readonly renamed: ReadonlyMap<string, string> };
+  readonly newRow?: {
+    readonly source: Source;
+    readonly renamed: ReadonlyMap<string, string>;
+    /** The SQLite text of the values that a BEFORE INSERT trigger gives its columns. */
+    readonly assigned: ReadonlyMap<string, string>;
+  };
 }
 
 export const emptyScope: Scope = { outer: null, sources: [] };

@@ -1,8 +1,9 @@
 /** Binds table references: stored, system and derived tables, common table expressions and joins. */
 import { allWeights } from '../../../base/collations.ts';
 import { ObError } from '../../../base/errors.ts';
-import { joinedTablesMax } from '../../limits.ts';
+import { joinedTablesMax, viewsReadMax } from '../../limits.ts';
 import { listsSchema, visibleRowsOf } from '../../native/hidden-objects.ts';
+import type { TableShape } from '../../plan.ts';
 import { call } from '../parse/expressions.ts';
 import { tableReferences } from '../lex/table-references.ts';
 import { notSupported, type StatementText } from '../lex/statement-text.ts';
@@ -13,9 +14,18 @@ import { metadataTable } from '../session/information-schema.ts';
 import type { MetadataTable } from '../session/metadata-table.ts';
 import type { Binder } from './binder.ts';
 import { bindQuery } from './queries.ts';
-import { columnValue, lower, outputsOfTable, type Scope, sourceOf, unknownOutputs } from './scope.ts';
+import {
+  columnValue,
+  emptyScope,
+  lower,
+  outputsOfTable,
+  type Scope,
+  sourceOf,
+  unknownOutputs,
+} from './scope.ts';
 import { knownShape } from './shape-lookup.ts';
 import type { Field, From, Outputs, Source } from './typed-tree.ts';
+import { viewQueryOf } from './view-queries.ts';
 import { checkComparison } from '../differences/values.ts';
 
 export interface Tables {
@@ -85,20 +95,49 @@ function bindTable(binder: Binder, table: syntax.TableName, scope: Scope): Singl
       sourceOf(alias ?? name, system.outputs),
       alias ?? { kind: 'quoted', text: name.text },
     );
+  const view = bindView(binder, table);
+  if (view !== undefined) return view;
   const source = storedSource(binder, table);
-  if ((args !== null && args.length > 0) || !listsSchema(lower(name))) return bound([nameSql(name)], source);
+  // A common table expression of the statement must not hide a view's table.
+  const place = binder.isInView && args === null ? 'main.' : '';
+  if ((args !== null && args.length > 0) || !listsSchema(lower(name)))
+    return bound([place, nameSql(name)], source);
   const isFirst = scope.sources.length === 0;
   const rows = visibleRowsOf(lower(name), nameSql(alias ?? name), binder.statement.text, isFirst);
   return { kind: 'table', source, sql: [rows], args: null, suffix: '' };
 }
 
-/** Throws TableNeeded. */
-export function storedSource(binder: Binder, table: syntax.TableName): Source {
-  const [{ statement }, { shapeOf }] = [binder, binder.options];
-  const { name, alias, database } = table;
+/** A view as a derived table. A trigger would keep its query after the view was replaced, so it names it. */
+function bindView(binder: Binder, table: syntax.TableName): Single | undefined {
+  const view =
+    binder.options.triggerTable === undefined ? viewQueryOf(storedShape(binder, table)) : undefined;
+  if (view === undefined) return undefined;
+  if (++binder.viewsRead > viewsReadMax) throw notSupported(`more than ${viewsReadMax} views in a statement`);
+  const { isInView } = binder;
+  binder.isInView = true;
+  const derived = bindDerived(
+    binder,
+    { kind: 'derived', ...view, alias: table.alias ?? table.name },
+    emptyScope,
+  );
+  binder.isInView = isInView;
+  return derived;
+}
+
+function storedShape(
+  { statement, options: { shapeOf } }: Binder,
+  table: syntax.TableName,
+): TableShape | null {
+  const { name, database } = table;
   if (database !== null && !isChecked(statement, table))
     throw new ObError('OBS_SQL_NO_SUCH_TABLE', { table: `${database.text}.${name.text}` });
-  const shape = shapeOf === undefined || table.args !== null ? null : knownShape(name.text, shapeOf);
+  return shapeOf === undefined || table.args !== null ? null : knownShape(name.text, shapeOf);
+}
+
+/** Throws TableNeeded. */
+export function storedSource(binder: Binder, table: syntax.TableName): Source {
+  const [{ statement }, { name, alias }] = [binder, table];
+  const shape = storedShape(binder, table);
   if (shape !== null && statement.refusesDifferences)
     statement.uses.push({ table: name.text, event: 'SELECT' });
   if (shape?.keys.some(key => key.columns.some(column => column.name === null)) === true)
@@ -117,10 +156,10 @@ function isChecked(statement: StatementText, { at }: syntax.TableName): boolean 
 
 /** A table of `oceanbase`, `information_schema` or `mysql`. */
 function systemTable(
-  { options: { views } }: Binder,
+  { options: { views }, isInView }: Binder,
   { database, name }: syntax.TableName,
 ): MetadataTable | undefined {
-  const isAssumed = views?.kind === 'information_schema' && views.unqualified;
+  const isAssumed = views?.kind === 'information_schema' && views.unqualified && !isInView;
   if (database === null) return isAssumed ? metadataTable('information_schema', name.text) : undefined;
   if (lower(database) === 'oceanbase')
     return { sql: [`oceanbase.${quoteName(name.text)}`], outputs: unknownOutputs };

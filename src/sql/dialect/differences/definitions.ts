@@ -3,7 +3,7 @@
  * older than the setting, so their MySQL text is translated again with it, and the translation is discarded.
  */
 import { isObError } from '../../../base/errors.ts';
-import { declarationOf, partsOf, splitSource } from '../../../base/stored-schema.ts';
+import { declarationOf, partsOf } from '../../../base/stored-schema.ts';
 import type { TableShape } from '../../plan.ts';
 import {
   knownShape,
@@ -13,13 +13,12 @@ import {
   TableNeeded,
 } from '../bind/shape-lookup.ts';
 import { translateQuery } from '../data-statements.ts';
+import { viewSource } from '../bind/view-queries.ts';
 import { defaultMode, mysqlName } from '../lex/portable-text.ts';
 import { StatementText } from '../lex/statement-text.ts';
-import { TokenCursor } from '../lex/token-cursor.ts';
-import { quoteName } from '../print/fragment.ts';
 import { warnOfApproximations } from '../schema/schema-warnings.ts';
-import { TriggerBody } from '../schema/trigger-body.ts';
-import { planCreateView } from '../schema/views.ts';
+import { bodyText, storedBody } from '../schema/trigger-body.ts';
+import { cascadeGuards } from '../schema/triggers.ts';
 import { declaredTable } from '../session/show-create.ts';
 import { prefixDifference, refusal, remedies, type TableUse } from './refusal.ts';
 import { printed } from '../bind/typed-tree.ts';
@@ -33,18 +32,7 @@ function checkedText(text: string): StatementText {
 }
 
 const withoutSource = (kind: string): Error =>
-  refusal(
-    `a ${kind} without its MySQL text follows SQLite's rules`,
-    'create it again in the MySQL dialect, without database names',
-  );
-
-function checkView({ name, sql }: TableShape, shapeOf: ShapeLookup): readonly TableUse[] {
-  const { text } = splitSource(sql.slice(`CREATE VIEW ${quoteName(name)} `.length));
-  if (text === undefined) throw withoutSource('view');
-  const statement = checkedText(`CREATE VIEW v ${text}`);
-  planCreateView(statement, shapeOf);
-  return statement.uses;
-}
+  refusal(`a ${kind} without its MySQL text follows SQLite's rules`, remedies.again);
 
 const acceptedTables = new WeakSet<TableShape>();
 
@@ -82,16 +70,22 @@ const triggersOf = ({ attached }: TableShape, event: TableUse['event']): string[
     return trigger?.event === event ? [trigger.body] : [];
   });
 
+const storesAll = ({ attached }: TableShape, texts: readonly string[]): boolean =>
+  texts.every(text => attached.some(({ sql }) => sql.includes(text)));
+
 function checkCascades(parent: TableShape, event: TableUse['event'], shapeOf: ShapeLookup): TableUse[] {
   knownShapes(parent.referencedBy, shapeOf);
   const children = [parent, ...parent.referencedBy.flatMap(name => knownShape(name, shapeOf) ?? [])];
   return children.flatMap(child =>
-    child.foreignKeys.flatMap(({ table, onDelete, onUpdate }) => {
+    child.foreignKeys.flatMap(({ table, to, onDelete, onUpdate }) => {
       const action = event === 'DELETE' ? onDelete : onUpdate;
       if (table.toLowerCase() !== parent.name.toLowerCase() || !/CASCADE|SET/.test(action)) return [];
       const caused = action === 'CASCADE' ? event : 'UPDATE';
-      if (triggersOf(child, caused).length > 0)
-        throw refusal(`a cascade fires a trigger of '${child.name}'`, remedies.cascade);
+      if (
+        triggersOf(child, caused).length > 0 &&
+        !(to.length > 0 && storesAll(child, cascadeGuards(child, caused)))
+      )
+        throw refusal(`a cascade fires a trigger of '${child.name}'`, remedies.again);
       return [{ table: child.name, event: caused }];
     }),
   );
@@ -99,15 +93,23 @@ function checkCascades(parent: TableShape, event: TableUse['event'], shapeOf: Sh
 
 /** Returns the uses that this one causes. */
 function checkUse(shape: TableShape, event: TableUse['event'], shapeOf: ShapeLookup): readonly TableUse[] {
-  if (shape.view) return checkView(shape, shapeOf);
+  if (shape.view && viewSource(shape) === undefined) throw withoutSource('view');
+  if (shape.view) return [];
   const readsExpressions =
     shape.columns.some(({ generated }) => generated) ||
     shape.keys.some(({ columns }) => columns.some(({ name }) => name === null));
   if (readsExpressions || event === 'INSERT' || event === 'UPDATE') checkTable(shape, shapeOf);
   if (event === 'SELECT') return [];
   const fired = triggersOf(shape, event).flatMap(body => {
-    const statement = checkedText(`CREATE TRIGGER t FOR EACH ROW ${body}`);
-    void new TriggerBody(new TokenCursor(statement, 6), shapeOf, shape.name);
+    const statement = checkedText(bodyText(body));
+    const { steps } = storedBody(statement, shapeOf, shape.name);
+    if (
+      !storesAll(
+        shape,
+        steps.flatMap(({ conditions, sql }) => [...conditions, sql]),
+      )
+    )
+      throw refusal('a trigger was translated by an earlier release, or for other tables', remedies.again);
     return statement.uses;
   });
   return event === 'INSERT' ? fired : [...fired, ...checkCascades(shape, event, shapeOf)];

@@ -6,7 +6,7 @@ export const refusal = (what: string, remedy: string): ObError =>
   new ObError('OBS_SQL_DIFFERENCE_REFUSED', { what, remedy });
 
 export const remedies = {
-  cascade: 'drop the trigger or the cascade',
+  again: 'create it again in the MySQL dialect',
   collation: 'use COLLATE utf8mb4_0900_ai_ci or utf8mb4_0900_bin, with the character set utf8mb4',
   prefix: 'use a UNIQUE key on the prefix',
   stored: 'move the expression from the definition into your statements',

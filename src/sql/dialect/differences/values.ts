@@ -65,9 +65,6 @@ export function checkDestination(shape: TableShape, column: string): void {
 function checkTexts(values: readonly Value[]): void {
   if (values.some(({ type }) => type.collation?.origin === 'clause' || type.kind === 'binary')) return;
   for (const { type } of values) checkCollation(type.collation);
-  for (const { name, type, origin } of values.flatMap(outputsOf))
-    if (origin?.shape.view === true && type.kind === 'text' && type.collation === undefined)
-      throw refusal(`the view does not record the collation of '${name}'`, remedies.collation);
 }
 
 /** Checks a value that rows are sorted or grouped by. */

@@ -20,7 +20,7 @@ const isPlainName = (text: string): boolean =>
 
 export const anyKind: readonly ParameterKind[] = ['integer', 'double', 'decimal', 'numeral', 'text', 'bytes'];
 
-function comparableKinds(output: Output, isOfView: boolean): readonly ParameterKind[] {
+function comparableKinds(output: Output): readonly ParameterKind[] {
   const { type } = output;
   if (isLenientText(output)) return ['numeral', 'text', 'bytes'];
   if (isLenientNumber(output)) return anyKind.filter(kind => kind !== 'text');
@@ -29,8 +29,7 @@ function comparableKinds(output: Output, isOfView: boolean): readonly ParameterK
   if (type.kind === 'text')
     return /^(default|binary|nocase)$/.test(type.collation?.name ?? 'default') ? ['numeral', 'text'] : [];
   if (!isNumeric(type) || type.name === 'year' || type.name === 'float') return [];
-  // SQLite converts a text to a number only for a stored column.
-  return isOfView ? ['integer', 'double'] : ['integer', 'double', 'decimal', 'numeral'];
+  return ['integer', 'double', 'decimal', 'numeral'];
 }
 
 /** By declared name. A column without any kinds may be selected, but not compared or sorted. */
@@ -42,7 +41,7 @@ export function plainColumns(shape: TableShape): PlainColumns {
   const known = columnsByShape.get(shape);
   if (known !== undefined) return known;
   const named = outputsOfTable(shape).list.filter(({ name }) => isPlainName(shape.name) && isPlainName(name));
-  const columns = new Map(named.map(output => [output.name, comparableKinds(output, shape.view)]));
+  const columns = new Map(named.map(output => [output.name, comparableKinds(output)]));
   columnsByShape.set(shape, columns);
   return columns;
 }

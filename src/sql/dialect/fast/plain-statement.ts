@@ -16,6 +16,8 @@ import { storing, strictColumn } from '../print/column-values.ts';
 import { quoteCell, textOf } from '../print/fragment.ts';
 import { hasSpellings } from '../print/lenient-columns.ts';
 import { reading } from '../schema/reading.ts';
+import { uncountingUnchanged } from '../writes/affected-rows.ts';
+import { declaredTriggers } from '../writes/fired-triggers.ts';
 import { anyKind, type PlainColumns, plainColumns } from './plain-columns.ts';
 import { ObError } from '../../../base/errors.ts';
 
@@ -147,8 +149,11 @@ class Scanner {
   }
 }
 
-const shapeNamed = (context: DialectContext, name = ''): TableShape | null =>
-  knownShape(name, each => context.table(each));
+/** Null for a view too, whose query the translation puts in its place. */
+function shapeNamed(context: DialectContext, name = ''): TableShape | null {
+  const shape = knownShape(name, each => context.table(each));
+  return shape?.view === true ? null : shape;
+}
 
 function plainSelect(text: string, context: DialectContext): EnginePlan | null {
   const head = selectHead.exec(text);
@@ -170,7 +175,7 @@ function plainDelete(text: string, context: DialectContext): EnginePlan | null {
   const head = deleteHead.exec(text);
   const shape = head && shapeNamed(context, head[1]);
   const scanner = head && shape && new Scanner(head, shape);
-  if (scanner?.endsWrite() !== true) return null;
+  if (scanner?.endsWrite() !== true || declaredTriggers(shape).length > 0) return null;
   return {
     kind: 'engine',
     class: 'delete',
@@ -207,12 +212,15 @@ function assignedValue(shape: TableShape, column: string, value: string, operand
 function plainUpdate(text: string, context: DialectContext): EnginePlan | null {
   const head = updateHead.exec(text);
   const shape = head && shapeNamed(context, head[2]);
-  if (head === null || shape === null) return null;
+  if (head === null || shape === null || declaredTriggers(shape).length > 0) return null;
   const [, start = '', , column = '', value = '', operand] = head;
   const scanner = new Scanner(head, shape);
   if (!plainColumns(shape).has(column) || !scanner.endsWrite()) return null;
-  const assigned = assignedValue(shape, column, value, operand);
-  if (assigned === null) return null;
+  const stored = assignedValue(shape, column, value, operand);
+  if (stored === null) return null;
+  const changes = `${column} COLLATE BINARY IS NOT ${operand === undefined ? stored : value}`;
+  const assigned =
+    context.countsChangedRows === true ? textOf(uncountingUnchanged([stored], [changes])) : stored;
   const sql = assigned === value ? text : start + assigned + text.slice(start.length + value.length);
   return {
     kind: 'engine',

@@ -16,8 +16,13 @@ export const mysqlName = (text: string): string => `\`${text.replaceAll('`', '``
 export const mysqlString = (text: string): string =>
   `'${text.replaceAll('\\', '\\\\').replaceAll("'", "''").replaceAll('\0', '\\0')}'`;
 
-/** The tokens [from, to) without comments, and with single spaces. */
-export function portableText(statement: StatementText, from: number, to: number): string {
+/** The tokens [from, to) without comments, and with single spaces. `replaced` has texts by token index. */
+export function portableText(
+  statement: StatementText,
+  from: number,
+  to: number,
+  replaced?: ReadonlyMap<number, string>,
+): string {
   const written = ({ kind, text, bytes, start, end }: Token): string => {
     if (kind === 'string') return mysqlString(text);
     if (kind === 'quoted') return mysqlName(text);
@@ -27,6 +32,6 @@ export function portableText(statement: StatementText, from: number, to: number)
   };
   return statement.tokens
     .slice(from, to)
-    .map((token, at) => (token.spaced && at > 0 ? ' ' : '') + written(token))
+    .map((token, at) => (token.spaced && at > 0 ? ' ' : '') + (replaced?.get(from + at) ?? written(token)))
     .join('');
 }

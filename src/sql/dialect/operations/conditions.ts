@@ -126,8 +126,11 @@ const comparison = custom(
   condition,
   ({ args: [left, right], syntax: { name }, isCondition }, printer) => {
     const exact = compare(printer, left, name, right);
-    if (isCondition === true && name === '=')
-      return withNumeralRanges(printer, withNumeralRanges(printer, exact, left, [right]), right, [left]);
+    if (isCondition === true && name === '=') {
+      const narrowed = (condition: Fragment, value: Value, other: Value): Fragment =>
+        printer.indexes.withCaseRange(withNumeralRanges(printer, condition, value, [other]), value, other);
+      return narrowed(narrowed(exact, left, right), right, left);
+    }
     if (isCondition !== true || swapped(name) === name) return exact;
     const [low, high] = name.startsWith('<') ? [left, right] : [right, left];
     return withTimeRange(printer, withTimeRange(printer, exact, low, null, high), high, low, null);

@@ -23,6 +23,7 @@ import {
   time,
   unknown,
 } from '../bind/types.ts';
+import { zoned } from '../print/column-values.ts';
 import { asDate, asText } from '../print/conversions.ts';
 import { called, type Fragment, quoteText, sql } from '../print/fragment.ts';
 import type { Printer } from '../print/printer.ts';
@@ -79,8 +80,7 @@ const timed =
       : orNull(type(Math.max(...timed.map(digitsOf))));
   };
 
-const inZone = (value: Fragment, { zone }: Printer): Fragment =>
-  zone === undefined ? value : called(localFunction, value, quoteText(zone));
+const inZone = (value: Fragment, { zone }: Printer): Fragment => zoned(localFunction, value, zone);
 
 /** SQLite's clock has milliseconds, which are padded to microseconds if digits are requested. */
 function now(digits: number): Fragment {
@@ -224,12 +224,9 @@ function fromUnixTime({ args, type }: Call, printer: Printer): Fragment {
 function unixTimestamp({ args }: Call, printer: Printer): Fragment {
   const given = args.at(0);
   if (given === undefined) return ["unixepoch('now')"];
-  if (printer.isPortable) return called('unixepoch', printer.value(given));
-  const isUtc = printer.zone === undefined || (given.kind === 'column' && given.type.kind === 'timestamp');
-  return server(
-    'unix_timestamp',
-    isUtc ? printer.stored(given) : called(utcFunction, printer.value(given), quoteText(printer.zone ?? '')),
-  );
+  const isUtc = given.kind === 'column' && given.type.kind === 'timestamp';
+  const moment = isUtc ? printer.stored(given) : zoned(utcFunction, printer.value(given), printer.zone);
+  return printer.isPortable ? called('unixepoch', moment) : server('unix_timestamp', moment);
 }
 
 const secondsType: TypeRule = args => {

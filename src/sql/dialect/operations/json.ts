@@ -1,5 +1,5 @@
 /** JSON functions and operators. A value of the type is the text of its document. */
-import { type Call, type Value, wordOf } from '../bind/typed-tree.ts';
+import { type Call, isCall, type Value, wordOf } from '../bind/typed-tree.ts';
 import { bigint, boolean, json, orNull, type SqlType, text } from '../bind/types.ts';
 import { asDocument, asJsonValue, asText } from '../print/conversions.ts';
 import { called, type Fragment, infix, rank, sql } from '../print/fragment.ts';
@@ -7,6 +7,7 @@ import type { Printer } from '../print/printer.ts';
 import {
   custom,
   define,
+  filled,
   type Form,
   many,
   named,
@@ -40,14 +41,28 @@ const arrow: Exclude<Form, string> = (args, call, printer) =>
     ? extracted(args, call, printer)
     : infix(args[0], '->', args[1], rank.concatenation);
 
-const sqliteArrow: Form = ([document, path], { syntax }) =>
-  infix(document, syntax.name, path, rank.concatenation);
+const sqliteArrow: Form = ([document, path]) => infix(document, '->', path, rank.concatenation);
+
+/** In a table, `->>` of SQLite would give 1, 0 and NULL for `true`, `false` and `null`, and numbers as such. */
+const storedText = (document: Fragment, path: Fragment): Fragment =>
+  filled("iif(json_type({0}, {1}) = 'text', {0} ->> {1}, {0} -> {1})", [document, path]);
+
+const portableText: Form = (args, call, printer) =>
+  printer.binder.options.definesTable === true && wordOf(call.args[1]).startsWith('$')
+    ? storedText(args[0], args[1])
+    : infix(args[0], '->>', args[1], rank.concatenation);
 
 const unquoted = (document: Fragment): Fragment => server('json_unquote', document);
 
 /** A text that is not in quotes stays as it is. */
 function unquote({ args: [value] }: Call, printer: Printer): Fragment {
   if (value.type.kind === 'json' && !printer.isPortable) return unquoted(printer.value(value));
+  if (
+    printer.binder.options.definesTable === true &&
+    isCall(value, 'json_extract', '->') &&
+    value.args.length === 2
+  )
+    return storedText(printer.value(value.args[0]), printer.value(value.args[1]));
   const given = value.type.kind === 'json' ? printer.value(value) : asText(printer, value);
   if (value.kind === 'call' && value.syntax.name === 'json_extract') return sql`CAST(${given} AS TEXT)`;
   return sql`CASE WHEN ${given} GLOB '"*"' THEN json_extract(${given}, '$') ELSE CAST(${given} AS TEXT) END`;
@@ -93,7 +108,7 @@ const jsonType =
 export const jsonOperations: Operations = {
   json_extract: define('document any...', json, 'json_extract({*})', extracted),
   '->': define('document any', json, sqliteArrow, arrow),
-  '->>': define('document any', unquotedType, sqliteArrow, (args, call, printer) =>
+  '->>': define('document any', unquotedType, portableText, (args, call, printer) =>
     unquoted(arrow(args, call, printer)),
   ),
   json_unquote: custom(1, 1, () => unquotedType, unquote),

@@ -19,6 +19,8 @@ export interface Operation {
   readonly least: number;
   readonly most: number;
   readonly isAggregate?: true;
+  /** True for a function that only SQLite has. */
+  readonly isNative?: true;
   readonly type: TypeRule;
   readonly print: (call: Call, printer: Printer) => Fragment;
 }

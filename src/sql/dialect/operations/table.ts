@@ -47,17 +47,20 @@ const table: ReadonlyMap<string, Operation> = new Map(
 );
 
 /** SQLite evaluates the call as it stands, or refuses it. */
-const native = custom(
-  0,
-  many,
-  () => unknown,
-  (call, printer) =>
-    printer.call(
-      call.syntax.written === undefined ? call.syntax.name : nameSql(call.syntax.written),
-      call.args.map(arg => asNative(printer, arg)),
-      call.clauses,
-    ),
-);
+const native: Operation = {
+  isNative: true,
+  ...custom(
+    0,
+    many,
+    () => unknown,
+    (call, printer) =>
+      printer.call(
+        call.syntax.written === undefined ? call.syntax.name : nameSql(call.syntax.written),
+        call.args.map(arg => asNative(printer, arg)),
+        call.clauses,
+      ),
+  ),
+};
 const nativeAggregate: Operation = { ...native, isAggregate: true };
 const nativeAggregates = /^(total|string_agg|median|percentile\w*|jsonb?_group_(array|object))$/;
 

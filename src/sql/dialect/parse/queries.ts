@@ -100,12 +100,12 @@ export const parseCondition = (parser: Parser, clause: string): Expression | nul
   parser.take(clause) ? parseExpression(parser) : null;
 
 export function parseItem(parser: Parser): SelectItem {
-  if (parser.takeSymbol('*')) return { kind: 'star', table: null };
   const from = parser.at;
+  if (parser.takeSymbol('*')) return { kind: 'star', table: null, at: [from, parser.at] };
   const value = parseExpression(parser);
   if (value.kind === 'name' && parser.takeSymbol('.')) {
     parser.expectSymbol('*');
-    return { kind: 'star', table: value.path.at(-1) ?? null };
+    return { kind: 'star', table: value.path.at(-1) ?? null, at: [from, parser.at] };
   }
   const source = parser.statement.source(from, parser.at);
   return { kind: 'value', value, alias: parser.alias(), source };

@@ -108,7 +108,8 @@ export interface Select {
 }
 
 export type SelectItem =
-  | { readonly kind: 'star'; readonly table: Name | null }
+  /** `at` is the range of the item's tokens. */
+  | { readonly kind: 'star'; readonly table: Name | null; readonly at: readonly [number, number] }
   /** `source` is the item's text, which names the column unless it has an alias. */
   | {
       readonly kind: 'value';

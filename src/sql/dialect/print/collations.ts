@@ -8,6 +8,7 @@ import type { Value } from '../bind/typed-tree.ts';
 import { type Collation, ignoresCase, type SqlType } from '../bind/types.ts';
 import { bare, called, type Fragment, grouped, rank, sql } from './fragment.ts';
 import type { Printer } from './printer.ts';
+import { changesCase } from '../schema/schema-warnings.ts';
 import { checkCollation } from '../differences/values.ts';
 
 type SqliteCollation = 'BINARY' | 'NOCASE' | 'RTRIM';
@@ -60,6 +61,12 @@ export function collationKey(printer: Printer, sql: Fragment, value: Value): Fra
   return weights === undefined ? withCollation(sql, value) : called(collated('key', weights), sql);
 }
 
+/** Weights ignore case, so `LOWER(column)` compares as the column does, whose keys have indexes. */
+function withoutCaseChange(printer: Printer, value: Value | undefined): Fragment | undefined {
+  const column = value?.kind === 'call' && changesCase(value.syntax.name) ? value.args.at(0) : undefined;
+  return column?.kind === 'column' && column.type.kind === 'text' ? printer.value(column) : undefined;
+}
+
 /** The texts of `values`, so that SQLite compares the first with the others in `collation`. */
 export function comparableTexts(
   printer: Printer,
@@ -68,7 +75,10 @@ export function comparableTexts(
   collation: Collation | undefined,
 ): readonly Fragment[] {
   const weights = weightsIn(printer, collation);
-  if (weights !== undefined) return texts.map(text => called(collated('key', weights), text));
+  if (weights !== undefined)
+    return texts.map((text, at) =>
+      called(collated('key', weights), withoutCaseChange(printer, values[at]) ?? text),
+    );
   const [first] = values;
   if (first === undefined || collation === undefined || collation.origin === 'clause') return texts;
   if (collation.pads === true)

@@ -6,7 +6,13 @@
 import { ObError } from '../../../base/errors.ts';
 import { storedTable } from '../../../base/stored-schema.ts';
 import { storedValue } from '../../../builtins/values/coercion.ts';
-import { adjustFunction, storeFunction, zonedFunction } from '../../../builtins/values/value-functions.ts';
+import {
+  adjustFunction,
+  localFunction,
+  storeFunction,
+  utcFunction,
+  zonedFunction,
+} from '../../../builtins/values/value-functions.ts';
 import { type ValueType, valueType } from '../../../builtins/values/value-type.ts';
 import type { TableColumn, TableShape } from '../../plan.ts';
 import {
@@ -40,7 +46,7 @@ export interface TypedColumn {
   /** Under IGNORE, an invalid value is replaced by the nearest valid one, with a warning. */
   readonly adjusts?: boolean;
   /** The session's time zone, for a column whose values depend on it. */
-  readonly zone?: string;
+  readonly zone?: string | undefined;
 }
 
 const typedByShape = new WeakMap<TableShape, ReadonlyMap<string, TypedColumn>>();
@@ -81,6 +87,22 @@ export function strictColumn(
   if (typed?.strict !== true || typed.type.kind === 'any') return undefined;
   return adjusts ? { ...typed, adjusts } : typed;
 }
+
+/** In a trigger, this stands for the time zone of whichever session fires it. */
+export const firingZone = 'the zone of the write';
+
+/** Converts a datetime with `localFunction` or `utcFunction`. `zone` is undefined for UTC. */
+export function zoned(convert: string, value: Fragment, zone: string | undefined): Fragment {
+  if (zone === undefined) return value;
+  if (zone !== firingZone) return called(convert, value, quoteText(zone));
+  // The way back is ambiguous in the hour that daylight saving time repeats.
+  const [head, inner] = value;
+  return convert === utcFunction && head === `${localFunction}(` && value.length === 3
+    ? ['(', inner ?? '', ')']
+    : called(convert, value);
+}
+
+export const readsClock = (sql: string): boolean => /current_timestamp|'now'/i.test(sql);
 
 export const inZone = (typed: TypedColumn, zone: string | undefined): TypedColumn =>
   zone !== undefined && /^(datetime|timestamp)$/.test(typed.type.kind) ? { ...typed, zone } : typed;
@@ -136,6 +158,10 @@ function portableStoring(value: Fragment, type: ValueType): Fragment {
 /** SQLite holds a DOUBLE and a DECIMAL alike, but an integer column rounds their halves differently. */
 export function storing(value: Fragment, typed: TypedColumn, isDouble = false): Fragment {
   const { column, type, typeText, adjusts, zone } = typed;
+  if (zone === firingZone) {
+    const stored = type.kind === 'timestamp' ? zoned(utcFunction, value, zone) : value;
+    return storing(stored, { ...typed, zone: undefined }, isDouble);
+  }
   if (typed.portable) {
     const convert = (given: Fragment) => portableStoring(given, type);
     return adjusts === true ? convert(value) : checkedInTrigger(value, type, column.name, convert);
@@ -150,7 +176,8 @@ export function storing(value: Fragment, typed: TypedColumn, isDouble = false): 
 export function storedDefault(typed: TypedColumn): Fragment {
   const { column, zone, type } = typed;
   const value = column.autoIncrement ? 'NULL' : `(${column.defaultSql ?? 'NULL'})`;
-  const isUtc = type.kind === 'timestamp' || /current_timestamp|'now'/i.test(value);
+  const isUtc = type.kind === 'timestamp' || readsClock(value);
+  if (zone === firingZone) return storing(isUtc ? zoned(localFunction, [value], zone) : [value], typed);
   return storing([zone !== undefined && isUtc ? `${value} || 'Z'` : value], typed);
 }
 

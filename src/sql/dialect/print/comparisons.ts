@@ -42,6 +42,7 @@ import {
   rank,
   sql,
 } from './fragment.ts';
+import { readsUndeclared } from './indexes.ts';
 import { jsonKey } from './keys.ts';
 import type { Printer } from './printer.ts';
 import {
@@ -74,8 +75,8 @@ export const mayBeNumber = (value: Value): boolean =>
   (value.kind === 'string' && parseDecimal(value.text) !== null);
 
 /**
- * If one operand is indexed, all are printed with SQLite's functions, because both sides of `LOWER(a) =
- * LOWER(?)` must agree.
+ * If an undeclared column's operand is indexed, all are printed with SQLite's functions, because both sides of
+ * `LOWER(a) = LOWER(?)` must agree.
  */
 export function asIndexed(printer: Printer, operands: Operands): Operands {
   const indexed = operands.map(value => printer.indexes.find(value));
@@ -83,7 +84,7 @@ export function asIndexed(printer: Printer, operands: Operands): Operands {
   const original = operands[at];
   if (original?.kind !== 'call') return operands;
   const alike = (value: Value): Value =>
-    value.kind === 'call' && value.syntax.name === original.syntax.name
+    value.kind === 'call' && value.syntax.name === original.syntax.name && readsUndeclared(original)
       ? printed(
           printer.with({ isPortable: true }, () => printer.value(value)),
           indexed[at]?.type ?? value.type,
@@ -237,7 +238,7 @@ function asDates({ printer, operands, values }: Comparison): readonly Fragment[]
     const isComparable = hasDate(value.type)
       ? value.type.length === length
       : value.kind === 'null' || (isStored(value) && value.type.kind === 'unknown');
-    if (!isComparable && value.type.kind !== 'unknown') printer.warnIfStored('compares a date as text');
+    if (!isComparable && value.type.kind !== 'unknown') printer.approximates('compares a date as text');
     return isComparable || printer.isPortable
       ? printer.value(value)
       : called(momentFunction, printer.value(value), String(length));
@@ -248,6 +249,7 @@ function asDates({ printer, operands, values }: Comparison): readonly Fragment[]
 function asTimes({ printer, operands, values, isEquality }: Comparison): readonly Fragment[] {
   const [column, ...others] = values.filter(value => !isLiteral(value) && !isPlaceholder(value));
   const scale = column?.type.scale ?? 0;
+  if (!isEquality || others.length > 0) printer.approximates('compares a time as text');
   if (printer.isPortable || (isEquality && others.length === 0))
     return operands.map(value => {
       if (isLiteral(value)) return [quoteText(comparableTime(wordOf(value), scale) ?? wordOf(value))];
@@ -358,6 +360,7 @@ function numbersOf({ printer, operands, values }: Comparison): readonly Fragment
   const hasAffinity = (at: number): boolean => at > 0 && isStored(operands[0]);
   return operands.map((value, at) => {
     const { kind, holds } = value.type;
+    if (kind === 'text' && !mayBeNumber(value)) printer.approximates('takes any text for a number');
     if (kind === 'text' && printer.isPortable && value.kind === 'string')
       return withoutAffinity(sql`CAST(${printer.value(value)} AS NUMERIC)`);
     if (kind === 'text' && printer.isPortable) return sql`CAST(${printer.value(value)} AS NUMERIC)`;

@@ -156,7 +156,7 @@ export const asDate: Convert = (printer, value) => {
   const moment = isValid ? readMoment(value.text) : null;
   if (moment !== null) return [quoteText(momentText(moment) ?? '')];
   const isReadable = isTemporal(value.type) || (value.kind === 'column' && value.type.kind === 'unknown');
-  if (value.type.kind === 'text') printer.warnIfStored('reads a date only in the form 2024-01-31 10:00:00');
+  if (value.type.kind === 'text') printer.approximates('reads a date only in the form 2024-01-31 10:00:00');
   return printer.isPortable || isReadable
     ? printer.value(value)
     : called(`${functionPrefix}datetime`, printer.value(value));

@@ -1,16 +1,19 @@
 /**
  * Keeps the indexes of expressions in use. Such an index is defined with SQLite's own functions and without
  * the types of its columns, and SQLite uses it only for the same expression. So a comparison or a sort key is
- * printed as the index has it.
+ * printed as the index has it, if that gives the same result.
  */
 import { ObError } from '../../../base/errors.ts';
 import { partsOf } from '../../../base/stored-schema.ts';
 import type { TableShape } from '../../plan.ts';
+import { isPortableCall } from '../differences/portable-calls.ts';
 import { Binder } from '../bind/binder.ts';
 import { emptyScope } from '../bind/scope.ts';
-import { type Call, contains, printed, type Value } from '../bind/typed-tree.ts';
-import { isNumeric, unknown } from '../bind/types.ts';
-import { type Fragment, textOf } from './fragment.ts';
+import { type Call, contains, isCall, printed, type Value } from '../bind/typed-tree.ts';
+import { commonCollation, holdsText, ignoresCase, isNumeric, unknown } from '../bind/types.ts';
+import { server } from '../operations/operation.ts';
+import { changesCase } from '../schema/schema-warnings.ts';
+import { type Fragment, infix, rank, textOf } from './fragment.ts';
 import { Printer } from './printer.ts';
 
 /** Without comments, quotes around names, qualifiers, parentheses, spaces and letter case. */
@@ -30,6 +33,20 @@ function indexedExpressions(shape: TableShape): ReadonlySet<string> {
   return indexedExpressions(shape);
 }
 
+/** An index on such a value was made in SQLite, and statements keep its meaning. */
+export const readsUndeclared = (value: Value): boolean =>
+  contains(value, ({ kind, type }) => kind === 'column' && type.kind === 'unknown');
+
+/** A table's `->>` gives MySQL's text, and CAST takes a number from it. */
+function isExactInIndex(value: Value): boolean {
+  if (isCall(value, '->>')) return value.args[0].kind === 'column' && value.args[1].kind === 'string';
+  if (isCall(value, 'json_unquote') && isCall(value.args[0], 'json_extract'))
+    return value.args[0].args.every(({ kind }) => kind !== 'call');
+  if (value.kind !== 'call') return true;
+  const isNumberOfText = isCall(value, 'cast') && isNumeric(value.type) && value.args[0].type.kind === 'text';
+  return (isNumberOfText || isPortableCall(value)) && value.args.every(isExactInIndex);
+}
+
 export class ExpressionIndexes {
   readonly #printer: Printer;
 
@@ -41,9 +58,11 @@ export class ExpressionIndexes {
   find(value: Value): Value | null {
     if (value.kind !== 'call' || this.#printer.isPortable || (isNumeric(value.type) && value.type.scale > 0))
       return null;
-    const indexes = [...this.#printer.binder.indexedTables].map(indexedExpressions);
-    const sql = indexes.length === 0 ? null : this.#asDefined(value);
-    if (sql === null || !indexes.some(expressions => expressions.has(normalised(textOf(sql))))) return null;
+    if (this.#printer.binder.indexedTables.size === 0) return null;
+    const isDeclared = !readsUndeclared(value);
+    const sql = isDeclared && !isExactInIndex(value) ? null : this.#indexed(value, isDeclared);
+    if (sql === null) return null;
+    if (isDeclared) return printed(sql, value.type);
     // SQLite's own extraction gives a string or a number.
     const isExtracted = contains(value, ({ type }) => type.kind === 'json') || value.syntax.name === '->>';
     return printed(
@@ -52,14 +71,37 @@ export class ExpressionIndexes {
     );
   }
 
-  #asDefined(call: Call): Fragment | null {
+  /** Adds a range to `condition`, which equates the two values, if the first is an indexed LOWER or UPPER. */
+  withCaseRange(condition: Fragment, value: Value, other: Value): Fragment {
+    const isNarrowed =
+      !this.#printer.isPortable &&
+      value.kind === 'call' &&
+      changesCase(value.syntax.name) &&
+      value.args[0].kind === 'column' &&
+      value.args[0].type.kind === 'text' &&
+      (other.type.kind === 'text' || holdsText(other.type)) &&
+      !ignoresCase(commonCollation([value.type, other.type])) &&
+      !contains(other, ({ kind }) => kind === 'column' || kind === 'query');
+    const indexed = isNarrowed ? this.#indexed(value, true) : null;
+    if (indexed === null) return condition;
+    const bound = (side: string): Fragment => server('case_bound', this.#printer.value(other), side);
+    return infix([indexed, ' BETWEEN ', bound('0'), ' AND ', bound('1')], 'AND', condition, rank.and);
+  }
+
+  #indexed(call: Call, isDeclared: boolean): Fragment | null {
+    const indexes = [...this.#printer.binder.indexedTables].map(indexedExpressions);
+    const sql = indexes.length === 0 ? null : this.#asDefined(call, isDeclared);
+    return sql !== null && indexes.some(expressions => expressions.has(normalised(textOf(sql)))) ? sql : null;
+  }
+
+  #asDefined(call: Call, isDeclared: boolean): Fragment | null {
     const isSpecial = ({ kind, type }: Value): boolean =>
       kind === 'query' ||
       kind === 'item' ||
       kind === 'printed' ||
       (type.kind === 'timestamp' && this.#printer.zone !== undefined);
     if (contains(call, isSpecial)) return null;
-    const binder = new Binder(this.#printer.binder.statement, {});
+    const binder = new Binder(this.#printer.binder.statement, isDeclared ? { definesTable: true } : {});
     try {
       return new Printer(binder, true).value(binder.value(call.syntax, emptyScope));
     } catch (error) {

@@ -56,7 +56,7 @@ export function groupKey(printer: Printer, value: Value): Fragment {
 
 function sortKey(printer: Printer, value: Value): Fragment {
   const indexed = printer.indexes.find(value);
-  if (indexed !== null) return printer.value(indexed);
+  if (indexed !== null) return collationKey(printer, printer.value(indexed), indexed);
   const isNumbered = /^(enum|set|time)$/.test(value.type.kind) && needsSortKey(printer, value);
   return isNumbered ? asNumber(printer, value) : groupKey(printer, value);
 }

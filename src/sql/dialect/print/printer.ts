@@ -5,11 +5,11 @@ import { translationStepsMax } from '../../limits.ts';
 import type { Binder } from '../bind/binder.ts';
 import type { Value } from '../bind/typed-tree.ts';
 import type { CallClauses, Window } from '../parse/tree.ts';
+import { zoned } from './column-values.ts';
 import { settled } from './conversions.ts';
 import { losesDigits } from './decimals.ts';
 import {
   bare,
-  called,
   type Fragment,
   joined,
   listed,
@@ -46,7 +46,7 @@ export class Printer {
     this.#stepsLeft = translationStepsMax(binder.statement.tokens.length);
   }
 
-  /** The session's time zone; undefined for UTC, and in a stored definition. */
+  /** The session's time zone; undefined for UTC, and in a view or a table. */
   get zone(): string | undefined {
     return this.binder.options.zone;
   }
@@ -75,9 +75,11 @@ export class Printer {
     this.binder.statement.warnOnce(...warning);
   }
 
-  /** Warns of a difference that only a view or a trigger has. */
-  warnIfStored(difference: string): void {
-    if (this.binder.options.shapeOf?.portable === true)
+  /** Call where SQLite's own functions may give another result than MySQL. */
+  approximates(difference: string): void {
+    if (!this.isPortable) return;
+    this.binder.isApproximate = true;
+    if (this.binder.isOfTable)
       this.binder.statement.differs(`a stored definition ${difference}`, remedies.stored);
   }
 
@@ -85,7 +87,7 @@ export class Printer {
   value(value: Value): Fragment {
     const stored = this.stored(value);
     const isUtc = value.type.kind === 'timestamp' && value.kind !== 'item';
-    return isUtc && this.zone !== undefined ? called(localFunction, stored, quoteText(this.zone)) : stored;
+    return isUtc ? zoned(localFunction, stored, this.zone) : stored;
   }
 
   /** The same, except that a TIMESTAMP column stays in UTC. */

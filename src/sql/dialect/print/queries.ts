@@ -136,9 +136,14 @@ export function printScalarQuery(printer: Printer, query: Query): Fragment {
   const hasOneRow =
     body.kind === 'select' && (body.from === null || (body.isGrouped && body.group.length === 0));
   const isOneValue = body.outputs.isComplete && body.outputs.list.length === 1;
-  if (hasOneRow || !isOneValue || constantOf(limit?.count) === 1 || printer.isPortable) return sql`(${rows})`;
+  const isOfTrigger = printer.binder.options.triggerTable !== undefined;
+  if (hasOneRow || !isOneValue || constantOf(limit?.count) === 1 || (printer.isPortable && !isOfTrigger))
+    return sql`(${rows})`;
+  const failure = printer.isPortable
+    ? "RAISE(ABORT, 'Subquery returns more than 1 row')"
+    : `${manyRowsFunction}()`;
   // The value passes through as a column, so it keeps its affinity.
-  return sql`(SELECT c0 FROM (${reading(rows, 1, ['c0, count(*) OVER () AS n'])}) WHERE n = 1 OR ${manyRowsFunction}())`;
+  return sql`(SELECT c0 FROM (${reading(rows, 1, ['c0, count(*) OVER () AS n'])}) WHERE n = 1 OR ${failure})`;
 }
 
 /** SQLite sorts a compound query by its result columns only. */

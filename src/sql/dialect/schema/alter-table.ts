@@ -44,9 +44,10 @@ import {
 } from './table-changes.ts';
 import { draftOf, rebuildTable, sameName, zeroOf } from './table-rebuild.ts';
 import { knownShape, type ShapeLookup } from '../bind/shape-lookup.ts';
-import { existingShape, findKey, loadTableShape, renameTable } from './table-shape.ts';
+import { existingShape, findKey, loadTableShape } from './table-shape.ts';
 import { TokenCursor } from '../lex/token-cursor.ts';
 import { markStamps, retranslateTriggers } from './triggers.ts';
+import { renameKeepingDependents } from './rename.ts';
 import { retranslateViews } from './views.ts';
 import { constraintsSql } from './generated-names.ts';
 import { prefixDifference } from '../differences/refusal.ts';
@@ -86,7 +87,12 @@ export function planAlterTable(
     return { kind: 'engine', class: 'ddl', sql: vacuumSql };
   }
   const apply = async (query: SchemaQuery): Promise<void> => {
-    const alteration = new Alteration(query, await existingShape(query, table), checksForeignKeys);
+    const alteration = new Alteration(
+      query,
+      await existingShape(query, table),
+      checksForeignKeys,
+      statement.timeZone,
+    );
     for (const [from, to] of changes) await alteration.change(new TokenCursor(statement, from, to));
     await alteration.finish();
   };
@@ -99,6 +105,7 @@ const options =
 class Alteration {
   readonly #query: SchemaQuery;
   readonly #checksForeignKeys: boolean;
+  readonly #zone: string | undefined;
   #shape: TableShape;
   /** The edits that are waiting for a rebuild. */
   #pending: TableDefinition | null = null;
@@ -107,11 +114,12 @@ class Alteration {
   /** The table's schema before its first rebuild. */
   #rebuiltFrom: TableShape | null = null;
 
-  constructor(query: SchemaQuery, shape: TableShape, checksForeignKeys: boolean) {
+  constructor(query: SchemaQuery, shape: TableShape, checksForeignKeys: boolean, zone: string | undefined) {
     this.#query = query;
     this.#shape = shape;
     this.#original = shape;
     this.#checksForeignKeys = checksForeignKeys;
+    this.#zone = zone;
   }
 
   async change(cursor: TokenCursor): Promise<void> {
@@ -192,7 +200,7 @@ class Alteration {
   async #rebuild(): Promise<void> {
     if (this.#pending === null) return;
     if (this.#pending.columns.length === 0) throw new ObError('OBS_SQL_LAST_COLUMN');
-    await rebuildTable(this.#query, this.#shape, this.#pending, this.#dropped);
+    await rebuildTable(this.#query, this.#shape, this.#pending, this.#dropped, this.#zone);
     this.#rebuiltFrom ??= this.#shape;
     this.#pending = null;
     this.#dropped.clear();
@@ -200,10 +208,10 @@ class Alteration {
   }
 
   /** Runs statements on the table as the earlier changes have left it. */
-  async #inPlace(statements: (shape: TableShape) => readonly string[], newName?: string): Promise<void> {
+  async #inPlace(statements: (shape: TableShape) => readonly string[]): Promise<void> {
     await this.#rebuild();
     for (const sql of statements(this.#shape)) await this.#query(sql);
-    this.#shape = await existingShape(this.#query, newName ?? this.#shape.name);
+    this.#shape = await existingShape(this.#query, this.#shape.name);
   }
 
   async #options(cursor: TokenCursor, converts: boolean): Promise<void> {
@@ -244,6 +252,8 @@ class Alteration {
 
   async #addColumn(cursor: TokenCursor, ifNotExists: boolean): Promise<void> {
     const column = columnBeforePosition(cursor);
+    // Releases up to 0.7.0 stored a view's `*`, which must not gain the column.
+    await retranslateViews(this.#query, this.#shape.name);
     const { columns } = this.#pending ?? this.#shape;
     if (ifNotExists && columns.some(({ name }) => sameName(name, column.name))) {
       cursor.at = cursor.end;
@@ -356,12 +366,17 @@ class Alteration {
     });
   }
 
+  async #renameTable(name: string): Promise<void> {
+    await this.#rebuild();
+    await renameKeepingDependents(this.#query, this.#shape.name, name);
+    this.#shape = await existingShape(this.#query, name);
+  }
+
   #rename(cursor: TokenCursor): Promise<void> {
     const kind = cursor.takeOne('column', 'index', 'key');
     if (kind === undefined) {
       cursor.takeOne('to', 'as');
-      const { name } = cursor.qualifiedName();
-      return this.#inPlace(shape => renameTable(shape, name), name);
+      return this.#renameTable(cursor.qualifiedName().name);
     }
     const from = cursor.name();
     cursor.expect('to');

@@ -20,6 +20,8 @@ import type { Token } from '../lex/lexer.ts';
 import { TokenCursor } from '../lex/token-cursor.ts';
 import { typeConstraints } from '../print/type-checks.ts';
 import { collationOfCharacterSet } from './collation-warnings.ts';
+import type { KeyDefinition } from './indexes.ts';
+import { changesCase, checkCaseChanges } from './schema-warnings.ts';
 import { notSupported } from '../lex/statement-text.ts';
 
 export interface ColumnDefinition {
@@ -157,7 +159,9 @@ function typeAttributes(cursor: TokenCursor): boolean {
 
 /** SQLite text of the tokens [from, to). Session values are not allowed in a table's definition. */
 function definitionSql(cursor: TokenCursor, from: number, to: number): string {
-  const { sql, parameters } = finish(translateExpression(cursor.statement, [from, to]));
+  const { sql, parameters } = finish(
+    translateExpression(cursor.statement, [from, to], { definesTable: true }).fragment,
+  );
   if (parameters.length > 0) throw cursor.statement.errorAt(from);
   return cursor.statement.symbol(from) === '(' ? `(${sql})` : sql;
 }
@@ -180,6 +184,7 @@ const bringsFraction = ({ kind, text }: Token): boolean =>
 /** The expression of a generated column, rounded to the column's type: SQLite would keep every digit. */
 function generatedExpression(cursor: TokenCursor, typeText: string): string {
   const { statement, at } = cursor;
+  checkCaseChanges(statement, at, statement.partner(at));
   const type = valueType(typeText);
   const scale = type.kind === 'decimal' ? type.scale : 0;
   const isExact = type.kind === 'decimal' || type.kind === 'integer';
@@ -240,10 +245,19 @@ export function referenceClause(cursor: TokenCursor): string {
 }
 
 /** `(a, b(10) DESC, (lower(c)))` of a key: names, or expressions as SQL text. */
-export function keyColumns(cursor: TokenCursor): { readonly name: string; readonly sql: string }[] {
+export function keyColumns(cursor: TokenCursor): KeyDefinition['columns'] {
   return cursor.parts(...cursor.brackets()).map(part => {
     const direction = part.statement.word(part.end - 1) === 'desc' ? ' DESC' : '';
-    if (part.symbol() === '(') return { name: 'functional_index', sql: storedExpression(part) + direction };
+    if (part.symbol() === '(') {
+      const { statement, at, end } = part;
+      const isOfColumn = changesCase(part.word(1)) && part.symbol(4) === ')' && part.symbol(5) === ')';
+      return {
+        name: 'functional_index',
+        caseChanged: isOfColumn ? part.peek(3)?.text : undefined,
+        mustBeExact: () => checkCaseChanges(statement, at, end),
+        sql: storedExpression(part) + direction,
+      };
+    }
     const name = part.name();
     const prefix = part.takeSymbol('(') ? ` ${declarationComment({ prefix: part.integer() })}` : '';
     return { name, sql: `${quoteName(name)}${prefix}${direction}` };
@@ -405,6 +419,7 @@ function columnOption(cursor: TokenCursor, clauses: string[], type: string): boo
 }
 
 export function checkClause(cursor: TokenCursor): string {
+  checkCaseChanges(cursor.statement, cursor.at, cursor.statement.partner(cursor.at));
   const text = `CHECK ${storedExpression(cursor)}`;
   if (cursor.take('not', 'enforced')) throw notSupported('CHECK … NOT ENFORCED');
   cursor.take('enforced');

@@ -62,7 +62,7 @@ export const stampedColumns = (triggerSql: string): string[] =>
   );
 
 /** The current time with the fraction digits of a declared type. SQLite's clock has milliseconds. */
-function currentTimeAs(typeText = ''): string {
+export function currentTimeAs(typeText = ''): string {
   const type = valueType(typeText);
   if (!('digits' in type) || type.digits === 0) return "datetime('now')";
   return `substr(strftime('%Y-%m-%d %H:%M:%f', 'now') || '000', 1, ${20 + type.digits})`;

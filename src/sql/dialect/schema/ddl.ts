@@ -1,5 +1,5 @@
 /**
- * Translates CREATE of tables and indexes, DROP of tables and views, RENAME and TRUNCATE. A translation that
+ * Translates CREATE of tables and indexes, DROP of tables and views, and TRUNCATE. A translation that
  * consists of several SQLite statements runs as one unit.
  */
 import { ObError } from '../../../base/errors.ts';
@@ -12,7 +12,6 @@ import { dropSearchSql, fullTextKeys, searchTable } from './full-text-keys.ts';
 import { addKeySql } from './indexes.ts';
 import { knownShapes, type ShapeLookup } from '../bind/shape-lookup.ts';
 import { notSupported, type StatementText } from '../lex/statement-text.ts';
-import { renamedShape, renameTable } from './table-shape.ts';
 import { TokenCursor } from '../lex/token-cursor.ts';
 
 /** Plans CREATE or DROP DATABASE, ignoring the character set and other options. Null for other statements. */
@@ -45,8 +44,6 @@ export function rewriteDdl(
       return create(cursor, shapeOf, isDump, defaultCollation);
     case 'drop':
       return drop(cursor, shapeOf, checksForeignKeys);
-    case 'rename':
-      return cursor.word(1) === 'table' ? rename(cursor, shapeOf) : null;
     case 'truncate':
       return truncate(cursor, shapeOf, checksForeignKeys);
     default:
@@ -162,24 +159,6 @@ function childrenFirst(names: readonly string[], shapeOf: ShapeLookup): readonly
   };
   names.forEach(take);
   return ordered;
-}
-
-/** Translates RENAME TABLE a TO b, c TO d. A table renamed twice (a swap) is tracked by its new name. */
-function rename(cursor: TokenCursor, shapeOf: ShapeLookup): readonly string[] {
-  cursor.expect('rename', 'table');
-  const moved = new Map<string, string>();
-  const statements = cursor.list(() => {
-    const from = cursor.qualifiedName().name;
-    cursor.expect('to');
-    const to = cursor.qualifiedName().name;
-    const original = moved.get(from.toLowerCase()) ?? from;
-    const shape = shapeOrThrow(shapeOf, original);
-    moved.delete(from.toLowerCase());
-    moved.set(to.toLowerCase(), original);
-    return renameTable(original === from ? shape : renamedShape(shape, from), to);
-  });
-  cursor.expectEnd();
-  return statements.flat();
 }
 
 function truncate(cursor: TokenCursor, shapeOf: ShapeLookup, checksForeignKeys: boolean): readonly string[] {

@@ -21,7 +21,14 @@ export interface KeyDefinition {
   readonly fullText?: boolean;
   /** The key exists only because a foreign key needs one. */
   readonly isImplicit?: boolean;
-  readonly columns: readonly { readonly name: string; readonly sql: string }[];
+  readonly columns: readonly {
+    readonly name: string;
+    readonly sql: string;
+    /** The column of an expression such as `LOWER(column)`, which a `_ci` collation compares as that column. */
+    readonly caseChanged?: string | undefined;
+    /** Throws if SQLite may compute another value for the expression than MySQL. */
+    readonly mustBeExact?: () => void;
+  }[];
 }
 
 /** An unnamed unique key of whole columns. */
@@ -73,7 +80,8 @@ export function createKeySql(
   const weightsOf = (column: string): Weights | undefined =>
     allWeights.find(weights => weights === collations.get(column.toLowerCase()));
   const parts = (cutsPrefixes: boolean): readonly string[] =>
-    key.columns.map(({ name: column, sql }) => {
+    key.columns.map(({ name: own, sql, caseChanged }) => {
+      const column = caseChanged !== undefined && weightsOf(caseChanged) !== undefined ? caseChanged : own;
       const [length, weights] = [cutsPrefixes ? prefixOf(sql) : undefined, weightsOf(column)];
       const value = length === undefined ? quoteName(column) : `substr(${quoteName(column)}, 1, ${length})`;
       if (weights !== undefined)
@@ -82,7 +90,10 @@ export function createKeySql(
       const collation = collations.get(column.toLowerCase());
       return collation === undefined ? value : `${value} COLLATE ${collation}`;
     });
-  const hasWeights = key.columns.some(column => weightsOf(column.name) !== undefined);
+  const unweighted = key.columns.filter(column => weightsOf(column.caseChanged ?? column.name) === undefined);
+  // A statement uses the index of an expression only if that is exact, but a unique key always applies it.
+  if (key.unique) for (const column of unweighted) column.mustBeExact?.();
+  const hasWeights = unweighted.length < key.columns.length;
   const hasUniquePrefix = key.unique && hasPrefix(key);
   return [
     create(

@@ -25,32 +25,40 @@ export function checkDroppedOptions(statement: StatementText): void {
   }
 }
 
-const caseDifference = 'changes ASCII letters only';
 const fractionDifference = 'drops the fraction of a second';
-/** A stored definition calls SQLite's own functions, so that other programs can read the file. */
+/** A table and its keys call SQLite's own functions, so that other programs can read the file. */
 const approximations: ReadonlyMap<string, string> = new Map([
-  ...['upper', 'lower', 'ucase', 'lcase'].map(name => [name, caseDifference] as const),
   ...['interval', 'timestampadd', 'timediff', 'unix_timestamp', 'from_unixtime'].map(
     name => [name, fractionDifference] as const,
-  ),
-  ...['->>', 'json_unquote'].map(
-    name => [name, "gives 1, 0 and NULL for JSON's true, false and null"] as const,
-  ),
-  ...['->', 'json_extract'].map(
-    name => [name, "compares JSON's true, false and null as 1, 0 and NULL"] as const,
   ),
   ...['json_set', 'json_insert'].map(name => [name, 'creates the missing parents of a path'] as const),
   ['/', 'divides in floating point, and never fails over a zero'],
 ]);
 
 export function warnOfApproximations(statement: StatementText): void {
-  if (!/^(create|alter)$/.test(statement.word(0))) return;
+  if (!/^(table|index|unique)$/.test(statement.word(1))) return;
   const used = statement.tokens.map(({ lower }, at) =>
     statement.symbol(at + 1) === '(' || lower === 'interval' ? lower : statement.symbol(at),
   );
   for (const [name, difference] of approximations)
     if (used.includes(name))
       statement.differs(`${name.toUpperCase()} in a stored definition ${difference}`, remedies.stored);
+}
+
+export const changesCase = (name: string): boolean => /^(upper|lower|ucase|lcase)$/.test(name);
+
+/** Refuses UPPER and LOWER among the tokens [from, to) of a table's expression. Those of HEX are exact. */
+export function checkCaseChanges(statement: StatementText, from: number, to: number): void {
+  for (let at = from; at < to; at++)
+    if (
+      changesCase(statement.word(at)) &&
+      statement.symbol(at + 1) === '(' &&
+      statement.word(at + 2) !== 'hex'
+    )
+      statement.declaresDifference(
+        `${statement.word(at).toUpperCase()} in a table or a key changes ASCII letters only`,
+        'use a column with a _ci collation, or store the value from your statements',
+      );
 }
 
 const serverCall = new RegExp(String.raw`\b${functionPrefix}(\w+)\(`);

@@ -6,6 +6,7 @@
  */
 import { ObError } from '../../../base/errors.ts';
 import { partsOf, storedTable } from '../../../base/stored-schema.ts';
+import { localFunction, utcFunction } from '../../../builtins/values/value-functions.ts';
 import { isString, valueType } from '../../../builtins/values/value-type.ts';
 import type { SchemaQuery, TableColumn, TableShape } from '../../plan.ts';
 import {
@@ -16,7 +17,7 @@ import {
   refuseInvalidDefaults,
 } from './column-definition.ts';
 import { stampName, type TableDefinition, tableDefinition, tableStatements } from './create-table.ts';
-import { storedConstant, storingAs } from '../print/column-values.ts';
+import { readsClock, storedConstant, storingAs, zoned } from '../print/column-values.ts';
 import { decimalText } from '../print/decimals.ts';
 import { quoteName, quoteText, textOf } from '../print/fragment.ts';
 import { dropSearchSql, fullTextKeys } from './full-text-keys.ts';
@@ -51,16 +52,24 @@ export function draftOf(shape: TableShape, withForeignKeys = true): TableDefinit
 }
 
 /** What the existing rows get for a column; undefined leaves it to the new table. */
-function valueFor(column: ColumnDefinition, isKept: boolean): string | undefined {
+function valueFor(column: ColumnDefinition, isKept: boolean, zone: string | undefined): string | undefined {
   if (isGenerated(column)) return undefined;
   if (isKept) return column.autoIncrement ? `nullif(${quoteName(column.name)}, 0)` : quoteName(column.name);
   if (column.autoIncrement) return undefined;
-  return convertedDefault(column) ?? (column.notNull ? zeroOf(column) : undefined);
+  const given = convertedDefault(column);
+  if (given === null) return column.notNull ? zeroOf(column) : undefined;
+  const isLocalClock = readsClock(given) && column.declared.type?.startsWith('datetime') === true;
+  return isLocalClock ? textOf(zoned(localFunction, [given], zone)) : given;
 }
 
 /** The values of the column `old` as another type stores them. */
-function converted(value: string, old: TableColumn, type: string): string {
+function converted(stored: string, old: TableColumn, type: string, zone: string | undefined): string {
   const [from, to] = [valueType(old.mysqlType ?? ''), valueType(type)];
+  // Only a TIMESTAMP is stored in UTC. The zone of an undeclared column is not known, so it is left alone.
+  const shifts = old.mysqlType !== undefined && (from.kind === 'timestamp') !== (to.kind === 'timestamp');
+  const value = shifts
+    ? textOf(zoned(to.kind === 'timestamp' ? utcFunction : localFunction, [stored], zone))
+    : stored;
   const roundsToEven = from.kind === 'float' && to.kind === 'integer';
   if (!isString(to)) return textOf(storingAs([value], type, old.name, false, roundsToEven));
   // Text is passed as bytes, so that invalid UTF-8 is refused and not replaced.
@@ -81,6 +90,7 @@ export async function rebuildTable(
   shape: TableShape,
   draft: TableDefinition,
   dropped: ReadonlySet<string>,
+  zone: string | undefined,
 ): Promise<void> {
   refuseInvalidDefaults(draft.columns);
   const keys = [...draft.keys, ...(draft.primaryKey === null ? [] : [draft.primaryKey])];
@@ -100,11 +110,11 @@ export async function rebuildTable(
     if (losesNull && (await query(`SELECT 1 FROM ${table} WHERE ${name} IS NULL LIMIT 1`)).rows.length > 0)
       throw new ObError('OBS_SQL_COLUMN_HAS_NULL', { column: column.name });
     // An id of 0 is kept in a column that generated ids already.
-    const value = old?.autoIncrement === true ? name : valueFor(column, old !== undefined);
+    const value = old?.autoIncrement === true ? name : valueFor(column, old !== undefined, zone);
     if (value === undefined) continue;
     const { type } = column.declared;
     const converts = old !== undefined && type !== undefined && type !== old.mysqlType;
-    filled.push([name, converts ? converted(value, old, type) : value]);
+    filled.push([name, converts ? converted(value, old, type, zone) : value]);
   }
   const generates =
     draft.columns.some(column => column.autoIncrement) && shape.columns.some(old => old.autoIncrement);

@@ -206,7 +206,7 @@ export const findKey = (shape: TableShape, name: string): TableKey | undefined =
   shape.keys.find(key => key.name.toLowerCase() === name.toLowerCase());
 
 /** The shape as it is after `renameTable`. */
-export function renamedShape(shape: TableShape, name: string): TableShape {
+function renamedShape(shape: TableShape, name: string): TableShape {
   const [before, after] = [quoteName(shape.name), quoteName(name)];
   const attached = shape.attached.map(item => {
     const renamed = item.name.startsWith(`${shape.name}$`)

@@ -2,6 +2,8 @@
  * Flattens the body of a MySQL trigger into steps: SQLite statements, each with the conditions of the IFs
  * around it. Supports INSERT, REPLACE, UPDATE, DELETE, SET NEW.column, SIGNAL, BEGIN and IF. Anything else is
  * refused by name.
+ *
+ * A step uses only SQLite's own functions if they give MySQL's result, so that other programs can run it.
  */
 import type { ObError } from '../../../base/errors.ts';
 import { type Fragment, finish, quoteText } from '../print/fragment.ts';
@@ -14,7 +16,7 @@ import { TokenCursor } from '../lex/token-cursor.ts';
 
 export interface TriggerStep {
   readonly conditions: readonly string[];
-  /** A statement, or a value if `assigns` is set. */
+  /** A statement, or the value to store if `assigns` is set. */
   readonly sql: string;
   /** The column of SET NEW.column. */
   readonly assigns?: string;
@@ -45,14 +47,29 @@ export class TriggerBody {
   readonly steps: TriggerStep[] = [];
   readonly #cursor: TokenCursor;
   readonly #options: TranslationOptions;
+  readonly #shapeOf: ShapeLookup;
+  readonly #isForStatement: boolean;
   /** The columns that earlier steps may have assigned. SQLite's NEW still has their old values. */
   #assigned: readonly string[] = [];
 
-  /** Reads one statement at the cursor, for a trigger on `table`. */
-  constructor(cursor: TokenCursor, shapeOf: ShapeLookup, table: string) {
+  /**
+   * Reads one statement at the cursor, for a trigger on `table`. With `isForStatement`, only the assignments
+   * become steps, and they can run outside a trigger.
+   */
+  constructor(cursor: TokenCursor, shapeOf: ShapeLookup, table: string, isForStatement = false) {
     this.#cursor = cursor;
+    this.#shapeOf = shapeOf;
+    this.#isForStatement = isForStatement;
     this.#options = { shapeOf: portableLookup(shapeOf), triggerTable: table };
     this.#statement([]);
+  }
+
+  #exactly<Result extends { readonly isApproximate?: boolean }>(
+    translate: (options: TranslationOptions) => Result,
+  ): Result {
+    const portable = translate(this.#options);
+    const needsServer = portable.isApproximate === true || this.#isForStatement;
+    return needsServer ? translate({ ...this.#options, shapeOf: this.#shapeOf }) : portable;
   }
 
   #statement(conditions: readonly string[]): void {
@@ -102,9 +119,12 @@ export class TriggerBody {
       throw refusedInTrigger('a subquery in an IF around several statements');
   }
 
-  #expression(from: number, to: number): string {
+  #expression(from: number, to: number, column?: string): string {
     this.#mustNotReadAssigned(from, to);
-    return storedSql(translateExpression(this.#cursor.statement, [from, to], this.#options));
+    const { statement } = this.#cursor;
+    return storedSql(
+      this.#exactly(options => translateExpression(statement, [from, to], options, column)).fragment,
+    );
   }
 
   #mustNotReadAssigned(from: number, to: number): void {
@@ -117,11 +137,12 @@ export class TriggerBody {
     const verb = cursor.takeOne('insert', 'replace', 'update', 'delete', 'set', 'signal');
     if (verb === undefined)
       throw cursor.word() === '' ? cursor.error() : refusedInTrigger(cursor.word().toUpperCase());
+    if (this.#isForStatement && verb !== 'set') return;
     if (verb === 'signal') this.steps.push({ conditions, sql: signal(cursor) });
     else if (verb === 'set') for (const part of cursor.parts()) this.#assignment(part, conditions);
     else {
       this.#mustNotReadAssigned(at, end);
-      const { steps } = translateData(statement, this.#options, [at, end]);
+      const { steps } = this.#exactly(options => translateData(statement, options, [at, end]));
       this.steps.push(...steps.map(step => ({ conditions, sql: storedSql(step) })));
     }
   }
@@ -131,7 +152,7 @@ export class TriggerBody {
       throw refusedInTrigger('variables');
     const { name } = cursor.qualifiedName();
     if (!cursor.takeSymbol(':=')) cursor.expectSymbol('=');
-    this.steps.push({ conditions, assigns: name, sql: this.#expression(cursor.at, cursor.end) });
+    this.steps.push({ conditions, assigns: name, sql: this.#expression(cursor.at, cursor.end, name) });
     this.#assigned = [...this.#assigned, name.toLowerCase()];
   }
 }
@@ -147,3 +168,12 @@ function signal(cursor: TokenCursor): string {
     throw refusedInTrigger('SIGNAL with anything but a literal MESSAGE_TEXT');
   return `SELECT RAISE(ABORT, ${quoteText(cursor.string())})`;
 }
+
+/** Translates the body that a trigger's declaration keeps. */
+export const storedBody = (
+  statement: StatementText,
+  ...rest: [shapeOf: ShapeLookup, table: string, isForStatement?: boolean]
+): TriggerBody => new TriggerBody(new TokenCursor(statement, 6), ...rest);
+
+/** A stored body as a statement that the lexer reads as a trigger. */
+export const bodyText = (body: string): string => `CREATE TRIGGER t FOR EACH ROW ${body}`;

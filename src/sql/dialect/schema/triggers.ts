@@ -6,23 +6,26 @@
  * SQLite cannot assign to NEW, so SET NEW.column updates the row after it was written. Such an update, like
  * that of an ON UPDATE column, must not fire the client's UPDATE triggers: a row in `assigningTable` marks it
  * while it runs.
+ *
+ * SQLite's cascades fire triggers and MySQL's do not. A cascade runs once the parent row is gone, so a trigger
+ * skips a row without its parent, unless the statement itself changes that row.
  */
 import { ObError } from '../../../base/errors.ts';
 import { declarationComment, declarationOf } from '../../../base/stored-schema.ts';
 import type { AlterPlan, Privilege, SchemaQuery, TableShape } from '../../plan.ts';
-import { storing, strictColumn } from '../print/column-values.ts';
+import { cascadeFunction } from '../../../builtins/values/condition-functions.ts';
+import { declaredTriggers, type Trigger } from '../writes/fired-triggers.ts';
 import { stampedColumns, stampName } from './create-table.ts';
-import { quoteName, textOf } from '../print/fragment.ts';
+import { quoteName, quoteText } from '../print/fragment.ts';
 import { definitionAt, nativeStatements } from './native-definitions.ts';
 import { assigningTable } from './shadow-tables.ts';
-import { knownShape, type ShapeLookup } from '../bind/shape-lookup.ts';
+import type { ShapeLookup } from '../bind/shape-lookup.ts';
 import { defaultMode, mysqlName, portableText } from '../lex/portable-text.ts';
 import { warnOfServerFunction } from './schema-warnings.ts';
 import { notSupported, StatementText } from '../lex/statement-text.ts';
 import { existingShape, isStaleDefinition, withShapes } from './table-shape.ts';
 import { TokenCursor } from '../lex/token-cursor.ts';
-import { newColumns, refusedInTrigger, TriggerBody, type TriggerStep } from './trigger-body.ts';
-import { remedies } from '../differences/refusal.ts';
+import { bodyText, newColumns, refusedInTrigger, TriggerBody, type TriggerStep } from './trigger-body.ts';
 
 /** A trigger runs for every client that writes to its table. */
 export const triggerPrivileges: readonly Privilege[] = ['SELECT', 'INSERT', 'UPDATE', 'DELETE'];
@@ -58,9 +61,6 @@ export function planTrigger(statement: StatementText, shapeOf: ShapeLookup): Alt
   const assigns = steps.flatMap(step => step.assigns?.toLowerCase() ?? []);
   if (assigns.length > 0 && (timing === 'AFTER' || event === 'DELETE'))
     throw refusedInTrigger(`SET NEW ${timing} ${event}`);
-  const actions = knownShape(table, shapeOf)?.foreignKeys.flatMap(key => [key.onDelete, key.onUpdate]) ?? [];
-  if (event !== 'INSERT' && actions.some(action => /CASCADE|SET/.test(action)))
-    statement.differs("a foreign key's cascade fires triggers", remedies.cascade);
   warnOfServerFunction(statement, steps.flatMap(step => [...step.conditions, step.sql]).join(' '));
   const apply = async (query: SchemaQuery): Promise<void> => {
     if ((await storedTriggers(query, name)).length > 0) {
@@ -82,11 +82,15 @@ export function planTrigger(statement: StatementText, shapeOf: ShapeLookup): Alt
   return { kind: 'alter', alsoNeeds: triggerPrivileges, apply };
 }
 
-/** Retranslates the triggers that may write to a table, since they convert and check by its column types. */
-export async function retranslateTriggers(query: SchemaQuery, changed: string): Promise<void> {
+/** Retranslates the triggers that name a table, since they depend on its column types and foreign keys. */
+export async function retranslateTriggers(
+  query: SchemaQuery,
+  changed: string,
+  formerName = changed,
+): Promise<void> {
   const { rows } = await query(
-    "SELECT name, tbl_name, sql FROM sqlite_schema WHERE type = 'trigger' AND instr(lower(sql), lower(?)) > 0 ORDER BY rowid",
-    [changed],
+    "SELECT name, tbl_name, sql FROM sqlite_schema WHERE type = 'trigger' AND (instr(lower(sql), lower(?)) OR instr(lower(sql), lower(?))) ORDER BY rowid",
+    [changed, formerName],
   );
   for (const [name = '', table = '', sql = ''] of rows.map(row => row.map(String))) {
     const { trigger } = declarationOf(sql);
@@ -119,22 +123,18 @@ function firingStatement({ name, columns }: TableShape, event: string): string {
   return event === 'UPDATE' ? `UPDATE ${table} SET ${column} = ${column}` : `DELETE FROM ${table}`;
 }
 
-type Trigger = NonNullable<ReturnType<typeof declarationOf>['trigger']>;
-
-const stampedOf = (shape: TableShape): readonly string[] =>
+export const stampedOf = (shape: TableShape): readonly string[] =>
   stampedColumns(shape.attached.find(item => item.name === stampName(shape.name))?.sql ?? '');
 
 /** Refuses what would not run as in MySQL beside the table's other triggers. */
 function mustFitTable(shape: TableShape, trigger: Trigger): void {
-  const others = shape.attached
-    .flatMap(item => declarationOf(item.sql).trigger ?? [])
-    .filter(other => other.event === trigger.event);
+  const others = declaredTriggers(shape).filter(other => other.event === trigger.event);
   if (others.some(other => other.timing === trigger.timing))
     throw notSupported(`a second ${trigger.timing} ${trigger.event} trigger on one table`);
   const stamped = trigger.event === 'UPDATE' ? stampedOf(shape).map(name => name.toLowerCase()) : [];
   const late = [...stamped, ...[trigger, ...others].flatMap(other => other.assigns)];
   for (const { timing, body } of [trigger, ...others]) {
-    const text = new StatementText(`CREATE TRIGGER t FOR EACH ROW ${body}`, defaultMode);
+    const text = new StatementText(bodyText(body), defaultMode);
     for (const column of newColumns(text, 0, text.tokens.length)) {
       if (!shape.columns.some(({ name }) => name.toLowerCase() === column))
         throw new ObError('OBS_SQL_NO_SUCH_COLUMN', { column });
@@ -144,28 +144,55 @@ function mustFitTable(shape: TableShape, trigger: Trigger): void {
   }
 }
 
+/** The conditions that keep a trigger from firing for the actions of its table's foreign keys. */
+export function cascadeGuards({ name, foreignKeys }: TableShape, event: string): string[] {
+  return foreignKeys.flatMap(({ table, from, to, onDelete, onUpdate }) => {
+    const acts =
+      event === 'DELETE'
+        ? onDelete === 'CASCADE'
+        : event === 'UPDATE' && (onDelete.startsWith('SET') || /CASCADE|SET/.test(onUpdate));
+    // A key of the SQLite dialect may omit its parent's columns.
+    if (!acts || to.length === 0) return [];
+    const row = (version: string, columns = from): string =>
+      `(${columns.map(column => `${version}.${quoteName(column)}`).join(', ')})`;
+    const isOwn = table.toLowerCase() === name.toLowerCase();
+    const hasNoParent = [
+      ...from.map(column => `OLD.${quoteName(column)} NOT NULL`),
+      ...(event === 'UPDATE' ? [`${row('OLD')} IS NOT ${row('NEW')}`] : []),
+      ...(isOwn ? [`${row('OLD')} IS NOT ${row('OLD', to)}`] : []),
+      `NOT EXISTS (SELECT 1 FROM ${quoteName(table)} AS parent WHERE ${row('parent', to)} = ${row('OLD')})`,
+    ].join(' AND ');
+    // A statement on a table that references itself cascades within that table.
+    return isOwn
+      ? `NOT (${hasNoParent})`
+      : `NOT ${cascadeFunction}(${hasNoParent}, ${quoteText(name.toLowerCase())})`;
+  });
+}
+
 function stepSql(
   shape: TableShape,
   { timing, event }: Trigger,
   { conditions, sql, assigns }: TriggerStep,
 ): string {
   const table = quoteName(shape.name);
-  const all = event === 'UPDATE' ? [`NOT EXISTS (SELECT 1 FROM ${marks})`, ...conditions] : conditions;
+  const all = [
+    ...(event === 'UPDATE' ? [`NOT EXISTS (SELECT 1 FROM ${marks})`] : []),
+    ...cascadeGuards(shape, event),
+    ...conditions,
+  ];
   const head = `${event} ON ${table}${all.length === 0 ? '' : ` WHEN ${all.join(' AND ')}`}`;
   if (assigns === undefined) return `${timing} ${head} BEGIN ${sql}; END`;
   // Assigning an ON UPDATE column to itself prevents its automatic update. A column's last assignment wins.
   const kept = stampedOf(shape)
     .map(name => `${quoteName(name)} = ${quoteName(name)}, `)
     .join('');
-  const typed = strictColumn(shape, assigns);
-  const value = typed === undefined ? sql : textOf(storing([sql], { ...typed, portable: true }));
-  const update = `UPDATE ${table} SET ${kept}${quoteName(assigns)} = ${value} WHERE rowid = NEW.rowid`;
+  const update = `UPDATE ${table} SET ${kept}${quoteName(assigns)} = ${sql} WHERE rowid = NEW.rowid`;
   return `AFTER ${head} BEGIN ${marked(update)}; END`;
 }
 
 /** Makes a table's ON UPDATE triggers mark their updates, if the table has UPDATE triggers of a client. */
 export async function markStamps(query: SchemaQuery, shape: TableShape): Promise<void> {
-  if (!shape.attached.some(item => declarationOf(item.sql).trigger?.event === 'UPDATE')) return;
+  if (!declaredTriggers(shape).some(({ event }) => event === 'UPDATE')) return;
   for (const { kind, name, sql } of shape.attached) {
     if (kind !== 'trigger' || !name.startsWith(stampName(shape.name)) || sql.includes(marks)) continue;
     await query(`DROP TRIGGER ${quoteName(name)}`);

@@ -1,17 +1,26 @@
 /**
  * Runs CREATE VIEW. A view is translated for the column types of its tables, and records those of its own
  * columns. So it is translated again when ALTER TABLE changes them, or when a view that it reads is replaced.
+ * As in MySQL, a `*` stands for the columns that exist when the view is created.
  */
 import { allWeights } from '../../../base/collations.ts';
-import { splitSource, withSource } from '../../../base/stored-schema.ts';
+import { withSource } from '../../../base/stored-schema.ts';
 import type { AlterPlan, SchemaQuery } from '../../plan.ts';
-import type { Query } from '../bind/typed-tree.ts';
+import { isSystemDatabase } from '../../database-names.ts';
+import { resultValues } from '../bind/queries.ts';
+import { viewSource } from '../bind/view-queries.ts';
+import type { Query, SelectItem } from '../bind/typed-tree.ts';
 import { dialectNestingMax } from '../../limits.ts';
 import { finish, quoteName } from '../print/fragment.ts';
 import { definitionAt, mustCreate, nativeStatements } from './native-definitions.ts';
 import { reading } from './reading.ts';
 import { defaultMode, mysqlName, portableText } from '../lex/portable-text.ts';
-import { definedColumns, translateQuery } from '../data-statements.ts';
+import {
+  definedColumns,
+  type TokenRange,
+  type TranslationOptions,
+  translateQuery,
+} from '../data-statements.ts';
 import { warnOfServerFunction } from './schema-warnings.ts';
 import { portableLookup, type ShapeLookup } from '../bind/shape-lookup.ts';
 import { notSupported, StatementText } from '../lex/statement-text.ts';
@@ -25,32 +34,57 @@ const optionsMax = 12;
 /** A dump first creates each view as a row of constants, whose types are not those of its columns. */
 const isPlaceholder = ({ body }: Query): boolean => body.kind === 'select' && body.from === null;
 
-function viewBody(statement: StatementText, from: number, shapeOf: ShapeLookup): string {
-  const cursor = new TokenCursor(statement, from);
+/** The columns of a `*` in MySQL's syntax. Empty if they are not known. */
+const starColumns = (items: readonly SelectItem[]): string[] =>
+  resultValues(items).map(({ name, value }) => {
+    const isQualified = value.kind === 'column' && value.sql !== quoteName(name);
+    const table = isQualified ? value.field?.source.name?.text : undefined;
+    return `${table === undefined ? '' : `${mysqlName(table)}.`}${mysqlName(name)}`;
+  });
+
+/** Translates the text from a view's column list or AS on. */
+function translateView(statement: StatementText, [from, to]: TokenRange, options: TranslationOptions) {
+  const cursor = new TokenCursor(statement, from, to);
   const names = cursor.symbol() === '(' ? `(${statement.source(...cursor.brackets())}) ` : '';
   cursor.expect('as');
-  let end = definitionAt(statement, cursor.at);
-  if (statement.word(end - 1) === 'option' && statement.word(end - 2) === 'check') {
-    end = statement.find(cursor.at + 1, end, 'with');
-    statement.warnOnce('OBS_SQL_NOT_KEPT', { what: 'WITH CHECK OPTION' });
-  }
-  const { fragment, query } = translateQuery(statement, { shapeOf: portableLookup(shapeOf), isView: true }, [
-    cursor.at,
-    end,
-  ]);
+  const { fragment, query } = translateQuery(statement, { ...options, isView: true }, [cursor.at, to]);
   const { sql, parameters } = finish(fragment);
   if (parameters.length > 0) throw notSupported('parameters and session values in a view');
+  return { names, sql, query };
+}
+
+/** The MySQL text to keep: with the columns of each `*`, and without the database, which a copy may lack. */
+function keptText(statement: StatementText, from: number, shapeOf: ShapeLookup): string {
+  let end = definitionAt(statement, from);
+  if (statement.word(end - 1) === 'option' && statement.word(end - 2) === 'check') {
+    end -= statement.word(end - 3) === 'with' ? 3 : 4;
+    statement.warnOnce('OBS_SQL_NOT_KEPT', { what: 'WITH CHECK OPTION' });
+  }
+  const replaced = new Map<number, string>();
+  const replace = ([start, after]: TokenRange, text: string): void => {
+    for (let at = start; at < after; at++) replaced.set(at, at === start ? text : '');
+  };
+  for (const { database, from: at } of tableReferences(statement))
+    if (database !== null && !isSystemDatabase(database)) replace([at, at + 2], '');
+  translateView(statement, [from, end], {
+    shapeOf,
+    onStar({ at }, items) {
+      const columns = starColumns(items);
+      // EXISTS reads no column, and would keep every one of them from being dropped.
+      if (columns.length > 0 && statement.word(at[0] - 3) !== 'exists') replace(at, columns.join(', '));
+    },
+  });
+  return portableText(statement, from, end, replaced);
+}
+
+function viewBody(declared: StatementText, from: number, given: ShapeLookup): string {
+  const shapeOf = portableLookup(given);
+  const text = keptText(declared, from, shapeOf);
+  const statement = new StatementText(`CREATE VIEW v ${text}`, defaultMode);
+  const { names, sql, query } = translateView(statement, [3, statement.tokens.length], { shapeOf });
   const columns = isPlaceholder(query) ? [] : definedColumns(query);
-  const computed = columns.find(({ type, origin }) => origin === undefined && type?.startsWith('decimal'));
-  if (computed !== undefined)
-    statement.warnOnce('OBS_SQL_DIFFERS', {
-      what: `the view returns '${computed.name}' as a DOUBLE, without trailing zeros`,
-    });
-  // A qualified table name would not be found by a copy with another database name.
-  const isPortable = tableReferences(statement).every(
-    ({ database, use }) => database === null || use === 'create',
-  );
-  if (!isPortable) return `${names}AS ${sql}`;
+  // A view of system tables is left to SQLite.
+  if (tableReferences(statement).some(({ database }) => database !== null)) return `${names}AS ${sql}`;
   const types = columns.flatMap(({ name, type }) =>
     type === undefined || names !== '' ? [] : [[name.toLowerCase(), type] as const],
   );
@@ -59,7 +93,7 @@ function viewBody(statement: StatementText, from: number, shapeOf: ShapeLookup):
       .filter(known => known === type.collation?.name)
       .map(known => [name.toLowerCase(), known] as const),
   );
-  return withSource(portableText(statement, from, end), `${names}AS ${sql}`, {
+  return withSource(text, `${names}AS ${sql}`, {
     types: Object.fromEntries(types),
     columnWeights: Object.fromEntries(weights),
   });
@@ -109,7 +143,7 @@ export async function retranslateViews(query: SchemaQuery, table: string, depth 
   );
   for (const [name = '', sql = ''] of rows.map(row => row.map(String))) {
     const head = `CREATE VIEW ${quoteName(name)} `;
-    const { text } = splitSource(sql.slice(head.length));
+    const text = viewSource({ name, sql });
     if (text === undefined) continue;
     const statement = new StatementText(`CREATE VIEW ${mysqlName(name)} ${text}`, defaultMode);
     const renewed = head + (await withShapes(query, shapeOf => viewBody(statement, 3, shapeOf)));

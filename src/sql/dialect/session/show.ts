@@ -209,7 +209,7 @@ class ShowPlanner {
       return sql` WHERE ${quoteName(name)} LIKE ${quoteText(pattern)} ESCAPE '\\'`;
     }
     if (cursor.word() === 'where')
-      return sql` WHERE ${translateExpression(cursor.statement, [cursor.at + 1, cursor.end])}`;
+      return sql` WHERE ${translateExpression(cursor.statement, [cursor.at + 1, cursor.end]).fragment}`;
     cursor.expectEnd();
     return [];
   }

@@ -1,6 +1,7 @@
 /**
  * MySQL counts a row twice if REPLACE replaces it or ON DUPLICATE KEY UPDATE changes it. SQLite counts it
- * once, so these conditions add the rest.
+ * once, so these conditions add the rest. Unless the client has CLIENT_FOUND_ROWS, they also subtract the rows
+ * that an assignment leaves as they were.
  */
 import { countFunction } from '../../../builtins/values/value-functions.ts';
 import type { TableShape } from '../../plan.ts';
@@ -10,16 +11,22 @@ import { unknown } from '../bind/types.ts';
 import { comparableTexts } from '../print/collations.ts';
 import { bare, type Fragment, joined, quoteName, sql } from '../print/fragment.ts';
 import type { Printer } from '../print/printer.ts';
-import type { StoredAssignment } from './assignments.ts';
+import type { Binder } from '../bind/binder.ts';
+import { assignmentList, changesRow, type StoredAssignment, withLocalStamps } from './assignments.ts';
+import { hasDeleteTrigger } from './fired-triggers.ts';
+
+/** The writes of a trigger do not count. */
+export const countsRows = ({ options }: Binder): boolean => options.triggerTable === undefined;
 
 /** For the WHERE of an upsert; always true. */
-export function countingChanged(assignments: readonly StoredAssignment[]): Fragment {
-  const differences = assignments.map(
-    ({ columns, value }) =>
-      sql`${columns.length === 1 ? `${quoteName(columns.join())} COLLATE BINARY` : `(${columns.map(quoteName).join(', ')})`} IS NOT (${bare(value)})`,
-  );
-  return sql`${countFunction}(${joined(differences, ' OR ')})`;
+export function countingChanged({ options }: Binder, assignments: readonly StoredAssignment[]): Fragment {
+  const changes = changesRow(assignments);
+  return sql`${countFunction}(${options.countsChangedRows === true ? sql`iif(${changes}, 1, -1)` : changes})`;
 }
+
+/** `value`, which an UPDATE computes once for each row, and which uncounts the row unless `changes` holds. */
+export const uncountingUnchanged = (value: Fragment, changes: Fragment): Fragment =>
+  sql`CASE WHEN ${countFunction}(iif(${changes}, 0, -1)) THEN ${bare(value)} END`;
 
 /** The same rows of REPLACE, which count the rows that they replace. `names`: the columns of their values. */
 export function countingReplaced(
@@ -43,10 +50,30 @@ export function countingReplaced(
     .filter(key => key.length > 0 && key.every(isGiven))
     .map(key => joined(key.map(isSame), ' AND '));
   if (matches.length === 0) return rows;
-  // MySQL counts once where a row is replaced by its equal.
+  // MySQL counts once where a row is replaced by its equal, unless a trigger needs it to be deleted.
   const columns = shape.columns.filter(({ generated }) => !generated).map(({ name }) => name);
   const old = columns.map(name => `old.${quoteName(name)} COLLATE BINARY`).join(', ');
-  const differs = columns.every(isGiven) ? ` AND (${old}) IS NOT (${columns.map(valueOf).join(', ')})` : '';
+  const differs =
+    columns.every(isGiven) && !hasDeleteTrigger(shape)
+      ? ` AND (${old}) IS NOT (${columns.map(valueOf).join(', ')})`
+      : '';
   const replaced = sql`(SELECT count(*) FROM ${quoteName(shape.name)} AS old WHERE (${joined(matches, ' OR ')})${differs})`;
   return sql`WITH "new rows"(${names.map((_, at) => `c${at}`).join(', ')}) AS MATERIALIZED (${rows}) SELECT * FROM "new rows" AS new WHERE ${countFunction}(${replaced})`;
+}
+
+/** The SET list of an UPDATE, which counts as the client asks and sets the local ON UPDATE columns. */
+export function updateList(
+  printer: Printer,
+  shape: TableShape | null,
+  given: readonly StoredAssignment[],
+  table = '',
+): Fragment {
+  const assignments = withLocalStamps(printer, shape, given, table);
+  // Of two assignments to a column, SQLite evaluates only the last.
+  const last = assignments.at(-1);
+  if (printer.binder.options.countsChangedRows !== true || last?.columns.length !== 1)
+    return assignmentList(assignments);
+  return assignmentList(
+    assignments.with(-1, { ...last, value: uncountingUnchanged(last.value, changesRow(given, table)) }),
+  );
 }

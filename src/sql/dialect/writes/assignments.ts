@@ -3,12 +3,17 @@
  * `SET a = a + 1, b = a`, `b` gets the new value of `a`. SQLite evaluates all assignments on the old row, so
  * a column that was assigned before is replaced by its expression.
  */
+import { localFunction } from '../../../builtins/values/value-functions.ts';
 import { rememberingFunction } from '../../../tenant/remembered-id.ts';
 import { assignedTextMax } from '../../limits.ts';
+import type { TableShape } from '../../plan.ts';
 import type { Scope } from '../bind/scope.ts';
 import { printed, type Source } from '../bind/typed-tree.ts';
 import type { Assignment, WrittenValue } from '../parse/tree.ts';
 import { bare, type Fragment, joined, quoteName, sql, textOf } from '../print/fragment.ts';
+import { strictColumn, zoned } from '../print/column-values.ts';
+import { currentTimeAs } from '../schema/create-table.ts';
+import { stampedOf } from '../schema/triggers.ts';
 import { readBack } from '../print/lenient-columns.ts';
 import type { Printer } from '../print/printer.ts';
 import { destinationOf, orZero, writtenValue } from './stored-values.ts';
@@ -44,6 +49,38 @@ function single({
 const literals = /'(?:[^']|'')*'/g;
 /** Evaluating these twice would give two different values, or store a value twice. */
 const changing = new RegExp(`\\b(?:random|randomblob|${rememberingFunction})\\(`, 'i');
+
+/** The condition that the assignments change their row. `table` qualifies the columns, with its point. */
+export function changesRow(assignments: readonly StoredAssignment[], table = ''): Fragment {
+  const last = new Map(assignments.map(each => [each.columns.join().toLowerCase(), each]));
+  const differences = [...last.values()].map(({ columns, value }) => {
+    const names = columns.map(name => `${table}${quoteName(name)} COLLATE BINARY`).join(', ');
+    return sql`${columns.length === 1 ? names : `(${names})`} IS NOT (${bare(value)})`;
+  });
+  return joined(differences, ' OR ');
+}
+
+/**
+ * Adds the assignments of the table's ON UPDATE CURRENT_TIMESTAMP columns that hold the session's local time.
+ * The table's own triggers set the others, and all of them in UTC.
+ */
+export function withLocalStamps(
+  { zone }: Printer,
+  shape: TableShape | null,
+  assignments: readonly StoredAssignment[],
+  table = '',
+): readonly StoredAssignment[] {
+  if (zone === undefined || shape === null) return assignments;
+  const assigned = new Set(assignments.flatMap(({ columns }) => columns.map(name => name.toLowerCase())));
+  const stamps = stampedOf(shape).flatMap(name => {
+    const typed = strictColumn(shape, name);
+    if (typed?.type.kind !== 'datetime' || assigned.has(name.toLowerCase())) return [];
+    const now = zoned(localFunction, [currentTimeAs(typed.typeText)], zone);
+    const value = sql`iif(${changesRow(assignments, table)}, ${now}, ${table}${quoteName(name)})`;
+    return { columns: [name], value, readsItself: false };
+  });
+  return [...assignments, ...stamps];
+}
 
 export interface AssignmentOptions {
   readonly target: Source;

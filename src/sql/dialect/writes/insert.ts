@@ -16,7 +16,8 @@ import { called, type Fragment, joined, listed, quoteName, quoteText, sql } from
 import type { Printer } from '../print/printer.ts';
 import { columnsOf, printQuery, reading } from '../print/queries.ts';
 import { raising } from '../print/type-checks.ts';
-import { countingReplaced } from './affected-rows.ts';
+import { countingReplaced, countsRows } from './affected-rows.ts';
+import { contextFor } from './fired-triggers.ts';
 import { areGiven, firstUsedId, type GeneratedId, generatedId, markSuppliedId } from './generated-ids.ts';
 import {
   convertedValue,
@@ -30,7 +31,6 @@ import {
 } from './stored-values.ts';
 import { upsertClauses } from './upsert.ts';
 import { returningClause, tableSql, type Write } from './write.ts';
-import { declarationOf } from '../../../base/stored-schema.ts';
 
 interface Target {
   readonly printer: Printer;
@@ -209,18 +209,12 @@ export function translateInsert(printer: Printer, given: Insert, scope: Scope, r
   const returning = returningClause(printer, insert.returning, source, scope);
   const hasTail = upsert.length + returning.length > 0;
 
-  if (
-    insert.verb === 'replace' &&
-    shape?.attached.some(item => declarationOf(item.sql).trigger?.event === 'DELETE')
-  )
-    printer.binder.statement.differs('REPLACE fires no DELETE trigger', 'use DELETE and INSERT');
-
   const needs: Privilege[] = resolution === 'REPLACE' || mayCommandFullText(target) ? ['DELETE'] : [];
   if (insert.onDuplicate.length > 0 || insert.onConflict.some(({ assignments }) => assignments.length > 0))
     needs.push('UPDATE');
   const head = `${resolution === 'REPLACE' ? 'REPLACE' : resolution === null ? 'INSERT' : `INSERT OR ${resolution}`} INTO ${tableSql(insert.table)}`;
   const written = (rest: Fragment): Write => ({
-    steps: [[head, rest, upsert, returning]],
+    steps: [[head, rest, upsert, returning, contextFor(printer, shape, insert.verb === 'replace')]],
     needs,
     ids: id?.sources,
   });
@@ -242,7 +236,8 @@ export function translateInsert(printer: Printer, given: Insert, scope: Scope, r
   if (hasTail)
     return written([columns, origin.kind === 'rows' ? rows : sql`SELECT * FROM (${rows}) WHERE true`]);
   if (reported !== undefined) return written([columns, rows, firstUsedId(reported)]);
-  if (insert.verb !== 'replace' || shape === null || printer.isPortable) return written([columns, rows]);
+  if (insert.verb !== 'replace' || shape === null || !countsRows(printer.binder))
+    return written([columns, rows]);
   if (origin.kind === 'rows' || id === undefined)
     return written([columns, countingReplaced(printer, rows, shape, names)]);
   // The session derives the first generated id from the count.

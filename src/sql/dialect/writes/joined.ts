@@ -14,6 +14,8 @@ import type { Assignment, Delete, Update } from '../parse/tree.ts';
 import { called, type Fragment, joined, listed, quoteName, sql } from '../print/fragment.ts';
 import type { Printer } from '../print/printer.ts';
 import { clause, printFrom } from '../print/queries.ts';
+import { updateList } from './affected-rows.ts';
+import { contextFor } from './fired-triggers.ts';
 import { translateAssignments } from './assignments.ts';
 import type { Write } from './write.ts';
 import { notSupported } from '../lex/statement-text.ts';
@@ -46,12 +48,13 @@ function targetOf(
   };
 }
 
-function deletion(source: Source | undefined, name: string): Change {
+function deletion(printer: Printer, source: Source | undefined, name: string): Change {
   const { shape, keys, keyValues } = targetOf(source, name);
   return {
     shape,
     values: keyValues,
-    statement: rows => sql`DELETE FROM ${quoteName(shape.name)} WHERE (${keys.join(', ')}) IN (${rows})`,
+    statement: rows =>
+      sql`DELETE FROM ${quoteName(shape.name)} WHERE (${keys.join(', ')}) IN (${rows})${contextFor(printer, shape)}`,
   };
 }
 
@@ -69,16 +72,20 @@ function update(
     ignores: resolution === 'IGNORE',
     readsOldRow: true,
   });
-  const sets = assignments
-    .map(({ columns }, at) => `${quoteName(columns.join())} = changed.v${keys.length + at}`)
-    .join(', ');
   const table = quoteName(shape.name);
+  const read = assignments.map((each, at) => ({ ...each, value: [`changed.v${keys.length + at}`] }));
+  const sets = updateList(printer, shape, read, `${table}.`);
+  // SQLite computes the assignments for every joined row, and a row must be counted once.
+  const once = (rows: Fragment): Fragment =>
+    printer.binder.options.countsChangedRows === true
+      ? sql`SELECT * FROM (${rows}) GROUP BY ${keys.map((_, at) => `v${at}`).join(', ')}`
+      : rows;
   const matches = keys.map((key, at) => `${table}.${key} = changed.v${at}`).join(' AND ');
   return {
     shape,
     values: [...keyValues, ...assignments.map(({ value }) => value)],
     statement: rows =>
-      sql`UPDATE${resolution === null ? '' : ` OR ${resolution}`} ${table} SET ${sets} FROM (${rows}) AS changed WHERE ${matches}`,
+      sql`UPDATE${resolution === null ? '' : ` OR ${resolution}`} ${table} SET ${sets} FROM (${once(rows)}) AS changed WHERE ${matches}${contextFor(printer, shape)}`,
   };
 }
 
@@ -124,6 +131,7 @@ export function translateJoinedWrite(printer: Printer, statement: Update | Delet
       : childrenFirst(
           statement.targets.map(name =>
             deletion(
+              printer,
               tables.sources.find(source => source.name !== null && lower(source.name) === lower(name)),
               name.text,
             ),

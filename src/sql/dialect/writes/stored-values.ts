@@ -6,7 +6,7 @@ import { isString, type ValueType } from '../../../builtins/values/value-type.ts
 import type { TableColumn, TableShape } from '../../plan.ts';
 import type { Scope } from '../bind/scope.ts';
 import { isDouble, type Value } from '../bind/typed-tree.ts';
-import { isNumeric, isTemporal, unknown } from '../bind/types.ts';
+import { isNumeric, isTemporal, type SqlType, unknown } from '../bind/types.ts';
 import type { WrittenValue } from '../parse/tree.ts';
 import {
   inZone,
@@ -112,13 +112,22 @@ function withoutZeroDate(printer: Printer, stored: Fragment, typed: TypedColumn)
   );
 }
 
+/** SQLite's own functions round the nearest double, and do not normalise a document. */
+function isStoredExactly(from: SqlType, to: ValueType): boolean {
+  if (to.kind === 'json') return from.kind === 'json' || from.kind === 'null';
+  if (to.kind === 'decimal' && from.scale > to.scale) return false;
+  if ('digits' in to && isTemporal(from) && from.scale > to.digits) return false;
+  return from.kind !== 'double' || to.kind === 'float';
+}
+
 export function convertedValue(printer: Printer, value: Value, { typed, column }: Destination): Fragment {
   if (typed === undefined) {
     const holdsText = /char|text|json/i.test(column?.declaredType ?? '');
     return lenientValue(holdsText ? printer.value(value) : asNative(printer, value), value, column);
   }
   if (printer.binder.statement.refusesDifferences && typed.type.kind === 'integer')
-    checkRounding(value, printer.isPortable);
+    checkRounding(value, false);
+  if (typed.portable && !isStoredExactly(value.type, typed.type)) printer.binder.isApproximate = true;
   const stored = storing(
     printer.with({ checksOperands: !printer.isPortable }, () => forType(printer, value, typed.type)),
     typed,

@@ -9,6 +9,8 @@ import { type Fragment, quoteName, sql } from '../print/fragment.ts';
 import { sortKeys } from '../print/keys.ts';
 import type { Printer } from '../print/printer.ts';
 import { clause, printFrom, printLimit } from '../print/queries.ts';
+import { updateList } from './affected-rows.ts';
+import { contextFor } from './fired-triggers.ts';
 import { assignmentList, type StoredAssignment, translateAssignments } from './assignments.ts';
 import { rowIdKey } from './stored-values.ts';
 import { returningClause, tableSql, type Write } from './write.ts';
@@ -38,7 +40,7 @@ export function translateDelete(printer: Printer, statement: Delete, table: Tabl
   const target = storedSource(printer.binder, table);
   return {
     steps: [
-      sql`DELETE FROM ${tableSql(table)}${selection(printer, statement, target, { outer, sources: [target] })}`,
+      sql`DELETE FROM ${tableSql(table)}${selection(printer, statement, target, { outer, sources: [target] })}${contextFor(printer, target.shape)}`,
     ],
     needs: [],
   };
@@ -57,6 +59,9 @@ export function translateUpdate(printer: Printer, update: Update, table: TableNa
     ignores: resolution === 'IGNORE',
   });
   const { shape } = target;
+  // SQLite's UPDATE … FROM computes the values for every joined row, and keeps SQLite's count.
+  const list = others === null ? updateList(printer, shape, assignments) : assignmentList(assignments);
+  const context = contextFor(printer, shape);
   const isOrdered =
     update.order.length > 0 && resolution === null && others === null && update.returning.length === 0;
   if (isOrdered && shape !== null && dependsOnOrder(shape, assignments)) {
@@ -66,7 +71,7 @@ export function translateUpdate(printer: Printer, update: Update, table: TableNa
     const rows = sql`SELECT ${names} FROM ${tableSql(table)}${selection(printer, { ...update, where: update.where ?? { kind: 'true' } }, target, scope)}`;
     return {
       steps: [
-        sql`INSERT INTO ${tableSql({ ...table, hint: '' })} (${names}) ${rows} ON CONFLICT DO UPDATE SET ${assignmentList(assignments)}`,
+        sql`INSERT INTO ${tableSql({ ...table, hint: '' })} (${names}) ${rows} ON CONFLICT DO UPDATE SET ${list}${context}`,
       ],
       needs: [],
     };
@@ -74,9 +79,7 @@ export function translateUpdate(printer: Printer, update: Update, table: TableNa
   const from = clause('FROM', others && printFrom(printer, others.from));
   const head = `UPDATE${resolution === null ? '' : ` OR ${resolution}`} ${tableSql(table)}`;
   return {
-    steps: [
-      sql`${head} SET ${assignmentList(assignments)}${from}${selection(printer, update, target, scope)}`,
-    ],
+    steps: [sql`${head} SET ${list}${from}${selection(printer, update, target, scope)}${context}`],
     needs: resolution === 'REPLACE' ? ['DELETE'] : [],
   };
 }

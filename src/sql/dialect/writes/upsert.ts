@@ -7,8 +7,9 @@ import { type Fragment, sql } from '../print/fragment.ts';
 import { sortKeys } from '../print/keys.ts';
 import { Printer } from '../print/printer.ts';
 import { clause } from '../print/queries.ts';
-import { countingChanged } from './affected-rows.ts';
-import { assignmentList, translateAssignments } from './assignments.ts';
+import { countingChanged, countsRows } from './affected-rows.ts';
+import { assignmentList, translateAssignments, withLocalStamps } from './assignments.ts';
+import { assignedBeforeInsert } from './fired-triggers.ts';
 import { foundId, type GeneratedId } from './generated-ids.ts';
 import { printCondition } from '../print/filters.ts';
 
@@ -27,12 +28,18 @@ export function upsertClauses(
   const scope: Scope = {
     outer,
     sources: [target],
-    newRow: { source: sourceOf(newRow?.name ?? null, target.outputs), renamed },
+    newRow: {
+      source: sourceOf(newRow?.name ?? null, target.outputs),
+      renamed,
+      assigned: assignedBeforeInsert(printer, target.shape),
+    },
   };
   if (onDuplicate.length === 0) return onConflict.map(each => conflictClause(printer, each, target, scope));
   const assignments = translateAssignments(printer, onDuplicate, { target, scope, ignores: false });
-  const conditions = printer.isPortable ? [] : sql` WHERE ${countingChanged(assignments)}${foundId(id)}`;
-  return sql` ON CONFLICT DO UPDATE SET ${assignmentList(assignments)}${conditions}`;
+  const conditions = countsRows(printer.binder)
+    ? sql` WHERE ${countingChanged(printer.binder, assignments)}${foundId(id)}`
+    : [];
+  return sql` ON CONFLICT DO UPDATE SET ${assignmentList(withLocalStamps(printer, target.shape, assignments))}${conditions}`;
 }
 
 /** Its assignments all read the old row, but obey strict mode like any other. */

@@ -102,14 +102,18 @@ test.each([
   expect(plan?.kind === 'error' && plan.error.message.includes('only_full_group_by')).toBe(isUngrouped);
 });
 
-test.each(['LOWER(name)', "doc->>'$.s'", 'DATE(name)'])('an index of %s stays in use', async expression => {
+test.each([
+  ['LOWER(name)', '<expr>>? AND <expr><?'],
+  ["doc->>'$.s'", '<expr>=?'],
+  ['LEFT(name, 2)', '<expr>=?'],
+])('an index of %s stays in use', async (expression, search) => {
   await session.run(`CREATE INDEX x ON t ((${expression}))`);
   const [sql] = await session.translated(`SELECT id FROM t WHERE ${expression} = 'x'`);
   expect(JSON.stringify(session.database.prepare(`EXPLAIN QUERY PLAN ${sql}`).all())).toContain(
-    't$x (<expr>=?)',
+    `t$x (${search})`,
   );
   const plan = await session.run(`EXPLAIN DELETE FROM t WHERE ${expression} = 'x'`);
-  expect(plan.rows.join()).toContain('t$x (<expr>=?)');
+  expect(plan.rows.join()).toContain(`t$x (${search})`);
   await session.run('DROP INDEX x ON t');
 });
 

@@ -76,7 +76,7 @@ test.each([
   }
 });
 
-test('a view is shown as it was declared, until a rename changes it', async () => {
+test('a view is shown as it was declared, until the rename of a column changes it', async () => {
   const view =
     "CREATE VIEW `v` AS SELECT GROUP_CONCAT(DISTINCT s ORDER BY s SEPARATOR '; ') AS joined FROM t";
   const { run, rows, show } = await sessionWith(
@@ -85,7 +85,7 @@ test('a view is shown as it was declared, until a rename changes it', async () =
     view,
   );
   expect(await show('v')).toBe(view);
-  await run('RENAME TABLE t TO u');
+  await run('ALTER TABLE t RENAME COLUMN s TO r');
   const renamed = await show('v');
   await run('DROP VIEW v');
   await run(renamed);

@@ -1,0 +1,71 @@
+/** Makes a write fire its table's triggers as MySQL does. */
+import { type Declaration, declarationOf } from '../../../base/stored-schema.ts';
+import { triggerContextComment } from '../../../builtins/values/trigger-context.ts';
+import type { TableShape } from '../../plan.ts';
+import { defaultMode } from '../lex/portable-text.ts';
+import { StatementText } from '../lex/statement-text.ts';
+import { quoteName } from '../print/fragment.ts';
+import type { Printer } from '../print/printer.ts';
+import { bodyText, storedBody } from '../schema/trigger-body.ts';
+
+export type Trigger = NonNullable<Declaration['trigger']>;
+
+const triggersByShape = new WeakMap<TableShape, readonly Trigger[]>();
+
+/** The table's triggers that were created in this dialect. */
+export function declaredTriggers(shape: TableShape | null): readonly Trigger[] {
+  if (shape === null) return [];
+  const triggers =
+    triggersByShape.get(shape) ?? shape.attached.flatMap(({ sql }) => declarationOf(sql).trigger ?? []);
+  triggersByShape.set(shape, triggers);
+  return triggers;
+}
+
+export const hasDeleteTrigger = (shape: TableShape | null): boolean =>
+  declaredTriggers(shape).some(({ event }) => event === 'DELETE');
+
+/** The comment that ends a write to the table. A write inside a trigger has the context of the outermost one. */
+export function contextFor({ binder, zone }: Printer, shape: TableShape | null, isReplace = false): string {
+  const triggers = declaredTriggers(shape);
+  if (shape === null || triggers.length === 0 || binder.options.triggerTable !== undefined) return '';
+  const replaces =
+    (isReplace && hasDeleteTrigger(shape)) || triggers.some(({ body }) => /\breplace\s+[^(\s]/i.test(body));
+  return triggerContextComment({ zone, table: shape.name.toLowerCase(), replaces });
+}
+
+/**
+ * SET NEW.column takes effect after the row is written, so the row that an upsert could not insert lacks the
+ * values. Returns the SQLite text that computes them, by lower-case column name.
+ */
+export function assignedBeforeInsert(
+  { binder }: Printer,
+  shape: TableShape | null,
+): ReadonlyMap<string, string> {
+  const values = new Map<string, string>();
+  const trigger = declaredTriggers(shape).find(
+    ({ event, assigns }) => event === 'INSERT' && assigns.length > 0,
+  );
+  const { shapeOf } = binder.options;
+  if (shape === null || trigger === undefined || shapeOf === undefined) return values;
+  // A trigger with this upsert is translated again with the server's functions.
+  binder.isApproximate = true;
+  if (shapeOf.portable === true) return values;
+  const { steps } = storedBody(
+    new StatementText(bodyText(trigger.body), defaultMode),
+    shapeOf,
+    shape.name,
+    true,
+  );
+  const row = shape.columns.map(({ name }) => `excluded.${quoteName(name)} AS ${quoteName(name)}`).join(', ');
+  for (const [column, assignments] of Map.groupBy(steps, ({ assigns = '' }) => assigns.toLowerCase())) {
+    // The last assignment that runs wins.
+    const cases = assignments
+      .toReversed()
+      .map(({ conditions, sql }) => `WHEN ${conditions.join(' AND ') || '1'} THEN ${sql}`);
+    values.set(
+      column,
+      `(SELECT CASE ${cases.join(' ')} ELSE NEW.${quoteName(column)} END FROM (SELECT ${row}) AS NEW)`,
+    );
+  }
+  return values;
+}
