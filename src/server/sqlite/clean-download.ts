@@ -1,6 +1,6 @@
 /**
- * Cleans the database that the HTTP API hands out, like the copy of a template. Its table of users stays, with
- * no rows, because an adoption recognizes a tenant's file by it.
+ * Cleans the database that the HTTP API hands out, like the copy of a template. Its table of users stays,
+ * with no rows, because an adoption recognizes a tenant's file by it.
  */
 import { createWriteStream } from 'node:fs';
 import { open, rm } from 'node:fs/promises';
