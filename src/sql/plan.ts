@@ -289,13 +289,13 @@ type Action =
 export interface TableColumn {
   readonly name: string;
   readonly declaredType: string;
-  /** The declared MySQL type in lower case. Absent for native columns and those from earlier releases. */
+  /** The declared MySQL type in lower case. Absent for lenient columns, which include all native ones. */
   readonly mysqlType?: string;
   /** True if the column or its table declares a binary collation, so that LIKE is case-sensitive too. */
   readonly bytewise?: boolean;
   /** True if the column or its table is declared with a `_ci` collation. */
   readonly caseless?: boolean;
-  /** The weights of a `_ci` column. Absent if it ignores only ASCII case, as in releases up to 0.2.0. */
+  /** The weights of a `_ci` column. Absent from a stored column that ignores only ASCII case. */
   readonly weights?: Weights;
   /** MySQL's name of the collation, if one is declared. */
   readonly collation?: string;

@@ -76,8 +76,8 @@ export const groupsVersion = 1_001;
 export const coldVersion = 1_004;
 
 /**
- * Tables that earlier releases can ignore. They do not raise the version, so a server that is not upgraded
- * yet can still lead the sys tenant. Every new leader runs these statements.
+ * Tables that the previous release can ignore. They do not raise the version, so a server that is not
+ * upgraded yet can still lead the sys tenant. Every new leader runs these statements.
  */
 export const sysAdditions: readonly string[] = [
   // This must come first: a site that has user tenants but lacks `__obs_waiver` binds whole doubles as

@@ -4,8 +4,8 @@ import { longestMember, type ValueType } from '../../../builtins/values/value-ty
 import type { TypedColumn } from '../print/column-values.ts';
 
 /**
- * `unknown`: a bound string, a column of an earlier release, or the result of a function of SQLite; it may be
- * any value. `number`: the result of arithmetic on such a value.
+ * `unknown`: a bound string, a lenient column, or the result of a function of SQLite; it may be any value.
+ * `number`: the result of arithmetic on such a value.
  */
 type Kind =
   | 'null'
@@ -301,7 +301,7 @@ function declaredType(type: ValueType, declaration: string): SqlType {
   }
 }
 
-/** An earlier release's column may hold anything, unless it is an ENUM. A view does not record collations. */
+/** A lenient column may hold anything, unless it is an ENUM. A view does not record collations. */
 export function columnType(
   { column, type, typeText, strict, pads }: TypedColumn,
   isOfView: boolean,

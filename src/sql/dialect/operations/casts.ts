@@ -64,7 +64,7 @@ const moment = (kind: 'datetime' | 'time'): Target => ({
       : server(`cast_${kind}`, printer.value(value), String(scale)),
 });
 
-/** The names after the first of a row are SQLite's, which earlier releases accepted. */
+/** The names after the first of a row are SQLite's, which are accepted too. */
 const targetRows: readonly (readonly [names: string, target: Target])[] = [
   ['signed', { type: () => bigint, print: whole }],
   [

@@ -74,8 +74,8 @@ const swapped = (operator: string): string =>
   );
 
 /**
- * A column from an earlier release may hold one datetime in several formats, so a literal becomes the first,
- * the last or all of them.
+ * A lenient column may hold one datetime in several formats, so a literal becomes the first, the last or all
+ * of them.
  */
 function compareSpellings(
   printer: Printer,

@@ -6,7 +6,7 @@ import type { Name, TableName } from './tree.ts';
 
 export const wordSet = (words: string): ReadonlySet<string> => new Set(words.trim().split(/\s+/));
 
-/** Reserved in both MySQL and SQLite. Any other word may be a name, as it could in earlier releases. */
+/** Reserved in both MySQL and SQLite. Any other word may be a name. */
 const reserved = wordSet(`
   all and as between case collate default distinct else except exists from group having in intersect into is join limit not null on or
   order select set table then union using values when where`);

@@ -27,7 +27,7 @@ import {
 } from './fragment.ts';
 import { checkedInTrigger } from './type-checks.ts';
 
-/** The type of a column of an earlier release. Only an ENUM's members are known, from its CHECK. */
+/** The type of a lenient column. Only an ENUM's members are known, from its CHECK. */
 function earlierType(shape: TableShape, column: TableColumn): string {
   const [, choices = ''] = shape.sql.split(`CHECK (${quoteName(column.name)} COLLATE BINARY IN (`);
   const members = /^(?:'(?:[^']|'')*'(?:, )?)+/.exec(choices)?.[0];
@@ -38,10 +38,10 @@ export interface TypedColumn {
   readonly column: TableColumn;
   readonly type: ValueType;
   readonly typeText: string;
-  /** All stored values have the canonical form of `type`. An earlier release's column may hold anything. */
+  /** All stored values have the canonical form of `type`. A lenient column may hold anything. */
   readonly strict: boolean;
   readonly portable: boolean;
-  /** SQLite ignores the column's trailing spaces. Releases up to 0.7.0 created no such columns. */
+  /** SQLite ignores the column's trailing spaces. A stored `_bin` column may heed them. */
   readonly pads: boolean;
   /** Under IGNORE, an invalid value is replaced by the nearest valid one, with a warning. */
   readonly adjusts?: boolean;

@@ -364,7 +364,7 @@ function numbersOf({ printer, operands, values }: Comparison): readonly Fragment
     if (kind === 'text' && printer.isPortable && value.kind === 'string')
       return withoutAffinity(sql`CAST(${printer.value(value)} AS NUMERIC)`);
     if (kind === 'text' && printer.isPortable) return sql`CAST(${printer.value(value)} AS NUMERIC)`;
-    // A column of an earlier release may be text, so a string is left to its affinity.
+    // A lenient column may be text, so a string is left to its affinity.
     if (
       (value.kind === 'string' || isPlaceholder(value)) &&
       isStored(operands[0]) &&

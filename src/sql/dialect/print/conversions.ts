@@ -147,7 +147,7 @@ export const asText: Convert = (printer, value) => {
   return mayBeReal && !printer.isPortable ? called(textFunction, printer.value(value)) : printer.value(value);
 };
 
-/** Converts to the stored form for SQLite's date functions. An earlier release's column is left as it is. */
+/** Converts to the stored form for SQLite's date functions. A lenient column is left as it is. */
 export const asDate: Convert = (printer, value) => {
   const isValid =
     value.kind === 'string' &&

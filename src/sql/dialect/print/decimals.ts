@@ -29,7 +29,7 @@ export const decimalCall = (
   mayBeText = false,
 ): Fragment => called(decimalFunction, `'${operators}'`, String(scale), mayBeText ? '1' : '0', ...operands);
 
-/** Whether SQLite's operator could lose digits. A parameter is exact; an earlier release's column is not. */
+/** Whether SQLite's operator could lose digits. A parameter is exact; a lenient column is not. */
 function isDecimalOperation(value: Value): value is Call {
   if (!isCall(value, '+', '-', '*', '/', '%')) return false;
   if (value.type.kind === 'decimal') return value.type.scale > 0;

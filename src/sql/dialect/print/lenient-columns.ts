@@ -1,7 +1,7 @@
 /**
- * Values for the columns of earlier releases and of native SQLite, which store whatever they are given.
- * Drivers send '2024-01-31 10:00:00.000', and such a column may hold the same datetime without the fraction
- * or without the time.
+ * Values for lenient columns: those that are stored without a declared MySQL type, as all of native SQLite
+ * are. They store whatever they are given. Drivers send '2024-01-31 10:00:00.000', and such a column may hold
+ * the same datetime without the fraction or without the time.
  */
 import type { TableColumn } from '../../plan.ts';
 import { contains, isCall, type Output, type Value } from '../bind/typed-tree.ts';

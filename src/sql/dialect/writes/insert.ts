@@ -55,7 +55,7 @@ function withoutGeneratedValues(
   const { source } = insert;
   if (source.kind !== 'rows' || shape?.columns.some(column => column.generated) !== true) return insert;
   const columns = insert.columns?.map(name => typedColumns(shape).get(lower(name))?.column) ?? shape.columns;
-  // Earlier releases took a row without the generated columns.
+  // A row may leave out the generated columns.
   if (source.rows.some(row => row.length !== columns.length)) return insert;
   const isDump = statement.noAutoValueOnZero && statement.parameterCount === 0;
   const isKept = (value: WrittenValue, at: number): boolean => {
