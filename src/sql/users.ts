@@ -14,6 +14,7 @@ import { doubleHash } from '../mysql/scrambles.ts';
 import type { Random } from '../platform/random.ts';
 import type { EngineSession, TenantEngine } from '../tenant/engine.ts';
 import { accountOf, anyHost, hostSeparator } from './accounts.ts';
+import { refuseActingKeys } from './acting-keys.ts';
 import { inWriteTransaction, withInternalSession } from './internal-session.ts';
 import { passwordLengthMax, rememberedUsersMax, scramIterations, userNameLengthMax } from './limits.ts';
 import { type DialectName, readTenantDialect, storeDialectSql } from './native/tenant-dialect.ts';
@@ -107,8 +108,10 @@ export async function createInitialUsers(
     // In the same commit, so that no copy of a new tenant can be taken for one of an earlier release.
     await initializeWholeDoubles(session, 'auto');
     // The command stores the dialect before it uploads a file, but other callers of the API do not.
-    if (isAdopted && !(await hasTable(session, '__obs_dialect')))
+    if (isAdopted && !(await hasTable(session, '__obs_dialect'))) {
+      await refuseActingKeys(session);
       for (const sql of storeDialectSql('sqlite')) await run(session, sql, []);
+    }
     await storeUser(session, rootWith(credentials));
   });
 }

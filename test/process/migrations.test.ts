@@ -34,6 +34,16 @@ const everywhere = (state: string, exitCode = 0) => ({
   copy: 'skipped',
 });
 
+/** Adopts a file through the API alone. */
+async function upload(name: string, script: string): Promise<void> {
+  const path = join(temporaryDirectory(), 'upload.db');
+  new Database(path).exec(`PRAGMA journal_mode = WAL; ${script}`).close();
+  const bytes = readFileSync(path);
+  const begun = await site.api.beginUpload(bytes.length);
+  await site.api.uploadChunk(begun.id, 0, bytes);
+  await site.api.call('tenant-adopt', { name, upload: begun });
+}
+
 describe('a created tenant, its restored copy and an uploaded file', { tags: 'shard2' }, () => {
   beforeAll(async () => {
     site = await startSite({ tenants: ['created'] });
@@ -43,12 +53,7 @@ describe('a created tenant, its restored copy and an uploaded file', { tags: 'sh
     await site.api.call('archive-start', { name });
     await site.api.call('backup', { name });
     await site.api.call('restore', { name: 'copy', from: `${archive}?tenant=created` });
-    const path = join(directory, 'upload.db');
-    new Database(path).exec(`PRAGMA journal_mode = WAL; ${schema}`).close();
-    const bytes = readFileSync(path);
-    const upload = await site.api.beginUpload(bytes.length);
-    await site.api.uploadChunk(upload.id, 0, bytes);
-    await site.api.call('tenant-adopt', { name: 'uploaded', upload });
+    await upload('uploaded', schema);
   });
   afterAll(endAll);
 
@@ -108,6 +113,25 @@ describe('a created tenant, its restored copy and an uploaded file', { tags: 'sh
     await sql('open*', '-e', "SET GLOBAL ob_sql_dialect = 'sqlite'");
     expect(await migrate('open*')).toEqual({ exitCode: 0, open: 'done', 'open-customer': 'done' });
     expect(await cityOf('open-customer')).toBe('Rome, Italy');
+  });
+
+  test('neither the API nor the command turns cascades on unasked', async () => {
+    const keyed = `CREATE TABLE p (id INTEGER PRIMARY KEY); CREATE TABLE c (p REFERENCES p ON DELETE CASCADE);
+      INSERT INTO p VALUES (1); INSERT INTO c VALUES (1)`;
+    await expect(upload('off', keyed)).rejects.toMatchObject({ code: 'OBS_ADOPT_FOREIGN_KEYS' });
+    const path = join(directory, 'keyed.db');
+    new Database(path).exec(keyed).close();
+    const create = (...words: string[]) =>
+      obstandby(site, 'tenant', 'create', ...words, '--from-sqlite', path);
+    expect((await create('on')).body).toMatchObject({ error: { code: 'OBS_ADOPT_FOREIGN_KEYS' } });
+    for (const [name, left] of [
+      ['on', 0],
+      ['off', 1],
+    ] as const) {
+      expect(await create(name, '--foreign-keys', name)).toMatchObject({ exitCode: 0 });
+      const script = { name, sql: 'REPLACE INTO p VALUES (1); SELECT count(*) FROM c' };
+      expect((await site.api.call('tenant-sql', script)).results[0].rows).toEqual([[left]]);
+    }
   });
 
   test('an operator needs no password for a customer, and can replace that of root@sys', async () => {

@@ -5,19 +5,14 @@
 import Database from 'better-sqlite3';
 import { ObError } from '../../base/errors.ts';
 import { doubleQuoted } from '../../base/sqlite-script.ts';
+import { childTablesSql } from '../../sql/acting-keys.ts';
 import { listed } from './adoption-differences.ts';
 import { serverTablesOf } from './closed-database.ts';
 
-const keysSql = `SELECT t.name, max(f.on_delete NOT IN ('NO ACTION', 'RESTRICT') OR f.on_update NOT IN ('NO ACTION', 'RESTRICT')) AS acts
-  FROM sqlite_schema AS t JOIN pragma_foreign_key_list(t.name) AS f WHERE t.type = 'table' GROUP BY t.name`;
-
 const childrenOf = (copy: Database.Database) =>
-  copy.prepare<[], { name: string; acts: number }>(keysSql).all();
+  copy.prepare<[], { name: string; acts: number }>(childTablesSql).all();
 
-/**
- * The tables whose keys would delete or change rows. Other keys can only make a statement fail, which the
- * application sees. An export has none, because it brings its tenant's setting.
- */
+/** The tables whose keys act. An export has none, because it brings its tenant's setting. */
 export const tablesNeedingChoice = (copy: Database.Database): string[] =>
   serverTablesOf(copy).length > 0
     ? []
