@@ -213,7 +213,13 @@ function pushCaptured(flat: unknown[], { tenant, sequence, body, bytes, storage 
   let text = '';
   for (const part of body) text += Buffer.from(part.buffer, part.byteOffset, part.length).toString('latin1');
   flat.push(mark.captured, tenant, sequence, text, bytes);
-  flat.push(storage.pageBytes, storage.databasePages, storage.walBytes, storage.usage);
+  flat.push(
+    storage.pageBytes,
+    storage.databasePages,
+    storage.walBytes,
+    storage.usage,
+    storage.mayHaveOutcomeRows,
+  );
 }
 
 const readCaptured = (values: Values): Reply<'captured'> => ({
@@ -227,6 +233,7 @@ const readCaptured = (values: Values): Reply<'captured'> => ({
     databasePages: values.number(),
     walBytes: values.number(),
     usage: values.next() as TenantUsage | undefined,
+    mayHaveOutcomeRows: values.next() as boolean | undefined,
   },
 });
 

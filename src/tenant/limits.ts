@@ -166,6 +166,8 @@ export const requestSlotIdleMs = 86_400_000;
 /** The slots for the outcomes of proxies' writes, and the size of the results that one stores. */
 export const outcomeSlotsMax = 2_000;
 export const outcomeBytesMax = 16_384;
+/** The rows and warnings in an outcome stay at least this long, and at most twice as long. */
+export const outcomeRowsMs = 120_000;
 export const familiesPerTenantMax = 10_000;
 /** Cells that one statement of the expiry job deletes. */
 export const expiryBatchCells = 1_000;

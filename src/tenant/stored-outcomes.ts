@@ -9,11 +9,13 @@
  * Unlike the client library, a proxy chooses its slots, so that a first write needs no commit of its own. A
  * missing row therefore proves nothing by itself. Slot 0 has the highest number that was ever evicted, and
  * stands for every missing row.
+ *
+ * Returned rows and warnings show users' data, so they expire. The outcome itself stays known.
  */
 import type { Cell } from '../base/cell.ts';
 import { ObError } from '../base/errors.ts';
 import type { EngineSession, OutcomeId, StatementResult } from './engine.ts';
-import { outcomeBytesMax, outcomeSlotsMax, requestSlotIdleMs } from './limits.ts';
+import { outcomeBytesMax, outcomeRowsMs, outcomeSlotsMax, requestSlotIdleMs } from './limits.ts';
 import { isSqliteError } from './sqlite-errors.ts';
 import { bindable, resultBytes } from './worker/cells.ts';
 import type { SqlConnection } from './worker/sql-connection.ts';
@@ -21,6 +23,7 @@ import type { SqlConnection } from './worker/sql-connection.ts';
 /** Without row ids, an insert leaves SQLite's last row id alone. NULL `results` mean `not committed`. */
 const createTable = `CREATE TABLE IF NOT EXISTS __obs_outcome (slot INTEGER PRIMARY KEY, sequence INTEGER NOT NULL,
   used_ms INTEGER NOT NULL, results TEXT) WITHOUT ROWID`;
+const findTable = "SELECT 1 FROM sqlite_schema WHERE name = '__obs_outcome'";
 const update =
   'UPDATE __obs_outcome SET sequence = ?, used_ms = ?, results = ? WHERE slot = ? AND sequence < ?';
 const replace = 'REPLACE INTO __obs_outcome (sequence, used_ms, results, slot) VALUES (?, ?, ?, ?)';
@@ -32,10 +35,37 @@ const noteEvicted = `REPLACE INTO __obs_outcome (slot, sequence, used_ms) SELECT
   FROM __obs_outcome WHERE slot = 0 OR (${isEvicted}) HAVING max(slot) > 0`;
 const evict = `DELETE FROM __obs_outcome WHERE ${isEvicted}`;
 
-/** Stored in place of results that exceed `outcomeBytesMax`. */
+/** Stored in place of results that exceed `outcomeBytesMax`, or have expired. */
 const tooLarge = 'too large';
 /** Stored for a statement that failed and may have kept some changes, as INSERT OR FAIL does. */
 const partial = 'partial';
+
+/** JSON escapes the quotes in a value, so only the results' own fields can match. */
+const dataMarks = ['"rows":[[', '"warnings":[{'];
+const showsData = `(${dataMarks.map(mark => `instr(results, '${mark}')`).join(' OR ')})`;
+const findRows = `SELECT 1 FROM __obs_outcome WHERE ${showsData} LIMIT 1`;
+/** A clock that was set back must not keep them either. */
+const expireRows = `UPDATE __obs_outcome SET results = '${tooLarge}'
+  WHERE abs(unixepoch('subsec') * 1000 - used_ms) >= ${outcomeRowsMs} AND ${showsData}`;
+
+export function hasOutcomeRows({ connection }: SqlConnection): boolean {
+  try {
+    return connection.prepare(findRows).get() !== undefined;
+  } catch (error) {
+    // Most tenants lack the table, and damage is reported by the statements that need the page.
+    if (isSqliteError(error)) return false;
+    throw error;
+  }
+}
+
+/** Call in an internal session. Returns false if rows are left that have not expired yet. */
+export async function expireOutcomeRows(session: EngineSession): Promise<boolean> {
+  const run = async (sql: string): Promise<readonly Cell[]> =>
+    firstRowOf(await session.execute({ sql, parameters: [], rowsMax: 1 }));
+  if ((await run(findTable)).length === 0) return true;
+  await run(expireRows);
+  return (await run(findRows)).length === 0;
+}
 
 /** Runs a write in the writer's open transaction, and stores its outcome if it has changed anything. */
 export function runAndStore(
@@ -67,6 +97,7 @@ export const storeOutcome = (
 ): boolean => store(writer, id, encodeResults(results));
 
 function store(writer: SqlConnection, id: OutcomeId, results: string): boolean {
+  writer.mayHaveOutcomeRows ||= dataMarks.some(mark => results.includes(mark));
   try {
     // A full tenant must still be able to delete rows.
     return writer.sizeLimit.lifted(() => !updateSlot(writer, id, results) && addSlot(writer, id, results));
@@ -91,7 +122,7 @@ function updateSlot(writer: SqlConnection, { slot, sequence }: OutcomeId, result
 function addSlot(writer: SqlConnection, { slot, sequence }: OutcomeId, results: string): boolean {
   const run = (sql: string, kind: 'read' | 'write' | 'schema', ...values: Cell[]): readonly Cell[] =>
     firstRowOf(writer.statement(sql, kind).run(bindable(values), 1));
-  const isNew = run("SELECT 1 FROM sqlite_schema WHERE name = '__obs_outcome'", 'read').length === 0;
+  const isNew = run(findTable, 'read').length === 0;
   if (isNew) run(createTable, 'schema');
   const last = Number(run(readSlot, 'read', slot)[0] ?? 0);
   if (last >= sequence) throw new ObError('OBS_REQUEST_DECIDED', { last });

@@ -63,6 +63,8 @@ export interface StorageState {
   readonly databasePages: number;
   readonly walBytes: number;
   readonly usage?: TenantUsage | undefined;
+  /** Stored outcomes may hold returned rows. Known on a leader, and while the database is suspended. */
+  readonly mayHaveOutcomeRows?: boolean | undefined;
 }
 
 export interface AppliedState {

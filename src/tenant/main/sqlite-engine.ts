@@ -34,6 +34,7 @@ import type { Movable } from '../isolation/placement.ts';
 import { engineSessionsMax, gatherWritersMin, rewindSliceBytes } from '../limits.ts';
 import { feedLog, type RecoveryOptions, recoverFile } from './log-feed.ts';
 import type { LongRead, LongReadOrder } from './long-reads.ts';
+import { OutcomeExpiry } from './outcome-expiry.ts';
 import { PageScrub } from './page-scrub.ts';
 import { writePastState } from './rewind.ts';
 import { SuspendableChannel } from './suspendable-channel.ts';
@@ -92,6 +93,7 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
   readonly #checkpoints: CheckpointSchedule;
   readonly #ticker: IdleTicker;
   readonly #scrub: PageScrub;
+  readonly #outcomes: OutcomeExpiry;
   readonly #gate = new ApplyGate();
   readonly #unsubscribe: () => void;
   #mode: EngineMode = 'closed';
@@ -189,6 +191,9 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
       clock,
       onFailure: error => this.#backgroundFailure(error, 'page check'),
     });
+    this.#outcomes = new OutcomeExpiry(this, clock, error =>
+      this.#backgroundFailure(error, 'expiry of outcomes'),
+    );
     this.#unsubscribe = log.onCommitted(end => this.#logAdvanced(end));
   }
 
@@ -203,6 +208,7 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
     }
     this.#ticker.start();
     this.#scrub.start();
+    this.#noteOutcomes();
     this.#options.budget?.opened(this.#ticker);
     return this;
   }
@@ -278,6 +284,7 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
     this.#mode = 'leader';
     this.modeChanges += 1;
     this.#checkpoints.resume();
+    this.#noteOutcomes();
     if (this.#outrun) this.leadershipEnded();
   }
 
@@ -374,6 +381,7 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
     this.#ticker.stop();
     this.#options.budget?.closed(this.#ticker);
     this.#scrub.stop();
+    this.#outcomes.stop();
     this.#unsubscribe();
     await this.#checkpoints.pause();
     await Promise.all([...this.#sessions].map(session => session.close()));
@@ -485,6 +493,11 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
     this.#storage = captured.storage;
     this.pipeline.captured(captured);
     this.#checkpoints.grown(captured.storage.walBytes);
+    this.#noteOutcomes();
+  }
+
+  #noteOutcomes(): void {
+    if (this.#storage.mayHaveOutcomeRows === true) this.#outcomes.schedule();
   }
 
   #logAdvanced(end: LogPosition): void {

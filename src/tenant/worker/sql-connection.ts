@@ -25,6 +25,8 @@ export const openReadOnly = (path: string): Connection =>
 export class SqlConnection {
   readonly connection: Connection;
   readonly sizeLimit: SizeLimit;
+  /** See `StorageState`. */
+  mayHaveOutcomeRows = false;
   readonly #statements: StatementCache;
   readonly #triggers: CheckedTriggers;
   readonly #schemaVersion: Database.Statement;

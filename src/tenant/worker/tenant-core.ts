@@ -39,6 +39,7 @@ import { RedoReader } from './redo-reader.ts';
 import type { SizeLimit } from './size-limit.ts';
 import { openReadOnly, SqlConnection } from './sql-connection.ts';
 import { isSqliteError } from '../sqlite-errors.ts';
+import { hasOutcomeRows } from '../stored-outcomes.ts';
 import { StatementRunner } from './statement-runner.ts';
 import { TransactionLimit } from './transaction-limit.ts';
 import { UndoMarks } from './undo-marks.ts';
@@ -260,6 +261,7 @@ export class TenantCore {
     // SQLite trusts the settings in page 1, and would turn an empty or missing file into a new database.
     verifyClosedFile(this.#path, this.#meta.record?.pageBytes ?? pageBytes, table, [1, table.highest]);
     this.#serve(mode === 'leader' ? null : recovery.reader, pageBytes, sizeBytesMax);
+    if (mode === 'leader') this.#findOutcomeRows();
     return this.#applied(recovery.reader);
   }
 
@@ -464,6 +466,7 @@ export class TenantCore {
     serving.injector = undefined;
     serving.redo = undefined;
     serving.runner.serveFromWriter(true);
+    this.#findOutcomeRows();
     return this.storage();
   }
 
@@ -617,6 +620,7 @@ export class TenantCore {
     readMarks.release();
     // A cold tenant reports this, also after a promotion or a change of the server's limit.
     writer.sizeLimit.forget();
+    this.#findOutcomeRows();
     const last = this.storage();
     const storage = { ...last, walBytes: 0, usage: writer.sizeLimit.measure(last, 'always') };
     const mayHaveFamilies = mayHaveFamilyTable(writer.connection);
@@ -648,6 +652,11 @@ export class TenantCore {
     this.#meta.close();
   }
 
+  #findOutcomeRows(): void {
+    const { writer } = this.#served();
+    writer.mayHaveOutcomeRows = hasOutcomeRows(writer);
+  }
+
   storage(): StorageState {
     const { files, capture, injector, writer } = this.#served();
     const source = must(capture ?? injector, 'an open database is captured or injected');
@@ -655,6 +664,7 @@ export class TenantCore {
       pageBytes: files.pageBytes,
       databasePages: source.position.databasePages,
       walBytes: source.walBytes,
+      mayHaveOutcomeRows: writer.mayHaveOutcomeRows,
     };
     const usage = capture && writer.sizeLimit.measure(size, 'if-limited');
     return usage === undefined ? size : { ...size, usage };
