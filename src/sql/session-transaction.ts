@@ -50,9 +50,9 @@ export class SessionTransaction {
     return this.#core.isOpen;
   }
 
-  /** The client has been told that its transaction was rolled back, and has not ended it. */
-  get hasFailed(): boolean {
-    return this.#core.phase === 'failed';
+  /** It was rolled back, and the client has not ended it. */
+  get isRolledBack(): boolean {
+    return this.#core.isRolledBack;
   }
 
   get statusFlags(): number {
@@ -218,6 +218,11 @@ export class SessionTransaction {
       });
     }
     this.#followEngine();
+    // A snapshot holds no lock.
+    if (plan.locking === true && this.isReading)
+      throw new ObError(core.terms.askedToRead ? 'OBS_TENANT_READ_TRANSACTION' : 'OBS_TENANT_READ_ONLY', {
+        tenant: this.#state.tenant,
+      });
     if (!core.lacksWriter) return true;
     if (plan.class === 'savepoint' && this.#savepoints.run(plan)) return false;
     await this.#perform(this.#step({ kind: 'statement', use: this.#useOf(plan) }));

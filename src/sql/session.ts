@@ -44,7 +44,7 @@ import {
 } from './plan-parameters.ts';
 import { commitsFirst, mayWrite } from './plan-writes.ts';
 import { type PreparedStatement, PreparedStatements } from './prepared-statements.ts';
-import { mustAllow, mustHold } from './privileges.ts';
+import { holds, mustAllow, mustHold } from './privileges.ts';
 import { withReals, withTypes } from './result-types.ts';
 import { areSteps, runSteps } from './write-steps.ts';
 import { mayNameTable, mayVary } from '../tenant/statement-guard.ts';
@@ -473,10 +473,13 @@ export class Session {
         return plan.foundRows === undefined
           ? this.#runEngine(plan, parameters)
           : this.#runCounted(plan, plan.foundRows, parameters);
+      case 'lock-tables':
+        if (!holds(this.owner.privileges, 'UPDATE') && !holds(this.owner.privileges, 'DELETE'))
+          this.#mustHold('INSERT');
+        return this.#transaction.run(plan).then(() => plainOk);
       case 'begin':
       case 'commit':
       case 'rollback':
-      case 'lock-tables':
       case 'unlock':
         await this.#transaction.run(plan);
         return plainOk;

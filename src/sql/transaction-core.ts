@@ -3,7 +3,7 @@
  * engine, and whether the client is owed an error. The status flags, and the flags for a proxy, follow from
  * this state alone. `session-transaction.ts` drives it.
  *
- * Must never acknowledge a COMMIT of writes that were rolled back (S1). Must never run a statement of a
+ * Must never acknowledge a COMMIT of writes that were rolled back (K8). Must never run a statement of a
  * rolled-back transaction outside it, unless the client has had an error that ends transactions in MySQL.
  */
 import { unreachable } from '../base/assert.ts';
@@ -23,7 +23,7 @@ export type Phase =
   | 'writing'
   /** The engine has rolled it back, and the client does not know yet. */
   | 'lost'
-  /** The client has had that error, but has not ended the transaction. */
+  /** The client has had an error that says so, but has not ended the transaction. */
   | 'failed';
 
 export interface BeginRequest extends Omit<BeginPlan, 'kind'> {
@@ -212,7 +212,7 @@ export class TransactionCore {
     // A driver that turns autocommit off may only read, and never end its transaction.
     if (loss.mysql?.number === 1213 || (saysRolledBack && !autocommit && !this.#tookWriter)) this.#clear();
     else {
-      this.#phase = 'failed';
+      if (saysRolledBack) this.#phase = 'failed';
       this.#loss = saysRolledBack
         ? new ObError(loss.code, { ...loss.details, nextStep: 'Send ROLLBACK, then retry the transaction.' })
         : new ObError('OBS_SQL_TRANSACTION_FAILED', { why: loss.message });

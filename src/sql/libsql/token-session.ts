@@ -102,7 +102,7 @@ export class TokenSession {
     const { inTransaction, owner, parts } = this.#session;
     if (sql === 'COMMIT' && !inTransaction) throw sqliteError('cannot commit - no transaction is active');
     if (!/^(BEGIN|START)/.test(sql)) return sql;
-    if (inTransaction && !parts.transaction().hasFailed)
+    if (inTransaction && !parts.transaction().isRolledBack)
       throw sqliteError('cannot start a transaction within a transaction');
     // The client's next statements would commit one by one, and its ROLLBACK would undo none.
     if (isLastUse)

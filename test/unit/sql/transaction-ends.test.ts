@@ -58,9 +58,14 @@ describe.each([
     expect([await isOpen(), await balance(client)]).toEqual([false, 100]);
   });
 
-  test.each(['ROLLBACK', 'BEGIN'])('ends at %s', async end => {
-    await client.query(`${end}; UPDATE account SET n = n + 5; COMMIT`);
+  test('ends at ROLLBACK', async () => {
+    await client.query('ROLLBACK; UPDATE account SET n = n + 5');
     expect(await balance()).toBe(105);
+  });
+
+  test('fails a BEGIN, which would commit it', async () => {
+    await expect(client.query('BEGIN')).rejects.toMatchObject(refusal);
+    expect([await isOpen(), await balance()]).toEqual([false, 100]);
   });
 });
 
@@ -128,6 +133,12 @@ describe('LOCK TABLES … WRITE', () => {
     await other.query(statement);
   });
 
+  test('is refused to a user who may only read', async () => {
+    await client.query("CREATE USER reader IDENTIFIED BY 'secret'; GRANT SELECT ON *.* TO reader");
+    await other.changeUser({ user: 'reader@acme', password: 'secret' });
+    await expect(other.query('LOCK TABLES account WRITE')).rejects.toThrow('OBS_SQL_PRIVILEGE');
+  });
+
   test('waits for an open transaction', async () => {
     await client.query('BEGIN');
     await expect(other.query('LOCK TABLES account WRITE')).rejects.toMatchObject(timedOut);
@@ -153,6 +164,11 @@ describe('LOCK TABLES … WRITE', () => {
     await expect(client.query('UPDATE account SET n = 101')).rejects.toThrow('OBS_SQL_LOCKS_LOST');
     expect(await balance()).toBe(150);
   });
+});
+
+test('a locking read is refused in a read-only transaction, where it would lock nothing', async () => {
+  await client.query('START TRANSACTION READ ONLY');
+  await expect(client.query('SELECT n FROM account FOR UPDATE')).rejects.toMatchObject({ errno: 1792 });
 });
 
 test('a read lock keeps its snapshot through a COMMIT', async () => {

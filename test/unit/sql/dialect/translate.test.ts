@@ -250,7 +250,7 @@ test.each([
   ['/* nothing */ -- at all', [{ kind: 'ok' }]],
   ['/*M!100100 SET @x = 1 */', [{ kind: 'ok' }]],
   ['', [{ kind: 'ok' }]],
-  ['LOCK TABLES t READ, `u` WRITE', [{ kind: 'unlock', locksAgain: true }]],
+  ['LOCK TABLES t READ, `u` WRITE', [{ kind: 'lock-tables' }]],
   [
     'LOCK TABLES `t` READ /*!32311 LOCAL */, u AS v READ',
     [{ kind: 'begin', readOnly: true, locksTables: true }],
