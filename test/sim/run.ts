@@ -28,6 +28,7 @@
  * `mistaken` is messages that seem to come from another site, or to name a rival (`role/mistaken.ts`).
  * `observer` is automatic failover between two sites (`observer/world.ts`), and `manual` an operator's
  * failovers beside it.
+ * `sessions` is histories of SQL sessions at both ports (`sessions/world.ts`).
  * `overload` is hundreds of real streams on processors that take time (`overload/world.ts`).
  *
  * `--until-failure` stops at the first failing seed; `--jobs 2` shares the seeds among processes.

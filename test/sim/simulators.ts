@@ -76,6 +76,8 @@ export const simulators = {
   pruning: async seed => new (await import('./pruning/world.ts')).PruningWorld(seed).run(),
   'idle-archives': async (seed, { trace } = {}) =>
     new (await import('./idle-archives/world.ts')).IdleArchiveWorld(seed, trace).run(),
+  sessions: async (seed, { trace } = {}) =>
+    new (await import('./sessions/world.ts')).SessionWorld(seed, trace).run(),
   // The rest are whole sites. Nothing may run beside one: it takes over the console, the exit code and all
   // file archives, and watches every pending immediate.
   clusters: twoSites(async (seed, trace, isReversed) =>

@@ -215,6 +215,18 @@ const situations: Record<SwarmName, Counts> = {
     'failovers',
   ),
   'two-of-three': once(reversedSituation, 'clusters', 'cold tenants', 'warm tenants'),
+  sessions: once(
+    'committed writes',
+    'committed reads',
+    'table locks',
+    'closed connections',
+    'event schema',
+    'event outage',
+    'error 1213',
+    'error 4038',
+    'error 6002',
+    'libSQL OBS_SQL_TRANSACTION_FAILED',
+  ),
   'half-failures': once('events during a half-failure'),
 };
 

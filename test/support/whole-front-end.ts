@@ -9,6 +9,7 @@ import type { MysqlFrontEndOptions } from '../../src/sql/front-end.ts';
 import { createStatementServices } from '../../src/sql/statement-services.ts';
 import { createInitialUsers } from '../../src/sql/users.ts';
 import type { EngineLimits } from '../../src/tenant/engine-limits.ts';
+import type { WorkerPool } from '../../src/tenant/main/worker-pool.ts';
 import { rootPassword, startTestFrontEnd, type TestFrontEnd } from './front-end.ts';
 import { TenantSite } from './tenant-site.ts';
 
@@ -22,8 +23,9 @@ export interface WholeFrontEnd extends TestFrontEnd {
 export async function startWholeFrontEnd(
   options: Partial<MysqlFrontEndOptions> = {},
   limits: Partial<EngineLimits> = {},
+  pool?: WorkerPool,
 ): Promise<WholeFrontEnd> {
-  const site = await TenantSite.open({ engine: { limits } });
+  const site = await TenantSite.open({ engine: { limits }, pool });
   const session = site.engine.openSession({ internal: true });
   await createInitialUsers(session, rootPassword, nodeRandom);
   await session.close();

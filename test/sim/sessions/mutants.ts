@@ -1,0 +1,135 @@
+/** Mistakes in sessions, each with a seed whose history shows it. */
+import type { Column } from '../../../src/base/cell.ts';
+import { RoutedSession } from '../../../src/proxy/routed-session.ts';
+import { SessionContinuity } from '../../../src/proxy/session-continuity.ts';
+import { SessionTransaction } from '../../../src/sql/session-transaction.ts';
+import { TableLock } from '../../../src/sql/table-lock.ts';
+import { TransactionCore } from '../../../src/sql/transaction-core.ts';
+import type { EngineSession } from '../../../src/tenant/engine.ts';
+import { TenantSession } from '../../../src/tenant/main/engine-session.ts';
+import { misreport, type Patch, together, wrap } from '../patch.ts';
+import { readShape } from './history.ts';
+
+interface SessionMutant {
+  readonly mistake: string;
+  readonly patch: Patch;
+  readonly caughtBy: RegExp;
+  readonly seed: number;
+}
+
+const lastColumns = new WeakMap<TenantSession, readonly Column[]>();
+const restarted = new WeakSet<EngineSession>();
+
+export const sessionMutants: readonly SessionMutant[] = [
+  {
+    mistake: 'the first result after a schema change has the old column names',
+    patch: wrap(
+      TenantSession.prototype,
+      it => it.execute,
+      async function (real, request) {
+        const result = await real(request);
+        if (result.kind !== 'rows' || !request.sql.endsWith(readShape)) return result;
+        const old = lastColumns.get(this) ?? [];
+        lastColumns.set(this, result.columns);
+        return { ...result, columns: result.columns.map((column, at) => old[at] ?? column) };
+      },
+    ),
+    caughtBy: /^K10:/,
+    seed: 1,
+  },
+  {
+    mistake: 'the proxy keeps a connection whose SET or ROLLBACK it has failed',
+    patch: wrap(
+      RoutedSession.prototype,
+      it => it.run,
+      function (real, ...parameters) {
+        return real(...parameters).finally(() => (this.endReason = undefined));
+      },
+    ),
+    caughtBy: /^K8:/,
+    seed: 1,
+  },
+  {
+    mistake: 'the status flags do not show a transaction that was lost',
+    patch: misreport(
+      SessionTransaction.prototype,
+      it => it.statusFlags,
+      (real, it) => (it.isRolledBack || it.engine.owesNotice ? 0 : real),
+    ),
+    caughtBy: /^K8:/,
+    seed: 1,
+  },
+  {
+    mistake: 'a transaction is over for the server at any error that has rolled it back',
+    patch: wrap(
+      TransactionCore.prototype,
+      it => it.step,
+      (real, input) => {
+        const effect = real(input);
+        if (input.kind === 'tell') real({ kind: 'ended' });
+        return effect;
+      },
+    ),
+    caughtBy: /^K8:/,
+    seed: 1,
+  },
+  {
+    mistake: 'without autocommit, a read begins no transaction',
+    patch: wrap(
+      SessionTransaction.prototype,
+      it => it.runsAlone,
+      (real, plan) => real(plan, true),
+    ),
+    caughtBy: /^K9:/,
+    seed: 1,
+  },
+  {
+    mistake: 'turning foreign keys off frees the writer',
+    patch: together(
+      wrap(
+        TenantSession.prototype,
+        it => it.setForeignKeys,
+        function (real, on, restarts) {
+          if (restarts === true) restarted.add(this);
+          return real(on, restarts);
+        },
+      ),
+      wrap(
+        SessionTransaction.prototype,
+        it => it.setForeignKeys,
+        async function (real, on) {
+          await real(on);
+          if (!restarted.delete(this.engine)) return;
+          await this.end('rollback');
+          this.resume();
+        },
+      ),
+    ),
+    caughtBy: /^K9:/,
+    seed: 1,
+  },
+  {
+    mistake: 'a table lock excludes no statement',
+    patch: wrap(
+      TableLock.prototype,
+      it => it.lock,
+      async function (real, ...parameters) {
+        await real(...parameters);
+        this.release();
+      },
+    ),
+    caughtBy: /^K(9|11):/,
+    seed: 1,
+  },
+  {
+    mistake: 'a transaction with a locking read is replayed',
+    patch: wrap(
+      SessionContinuity.prototype,
+      it => it.answered,
+      (real, request, ...rest) =>
+        real({ ...request, classification: { ...request.classification, mayLock: false } }, ...rest),
+    ),
+    caughtBy: /^K11:/,
+    seed: 1,
+  },
+];
