@@ -1,13 +1,15 @@
 /** Decides which plans a read-only session or transaction refuses: all but those known to write nothing. */
 import { databaseNameVariable } from './database-names.ts';
 import { isSessionDefault } from './isolation.ts';
+import { localZoneVariable } from './native/local-zone.ts';
 import { dialectVariable } from './native/tenant-dialect.ts';
 import type { Plan } from './plan.ts';
 import { wholeDoublesVariable } from './whole-doubles.ts';
 
 /** Whether the tenant stores the variable's global value. */
 export const isStoredVariable = (name: string): boolean =>
-  [databaseNameVariable, dialectVariable, wholeDoublesVariable].includes(name) || isSessionDefault(name);
+  [databaseNameVariable, dialectVariable, localZoneVariable, wholeDoublesVariable].includes(name) ||
+  isSessionDefault(name);
 
 export function mayWrite(plan: Plan): boolean {
   switch (plan.kind) {

@@ -10,6 +10,7 @@ import { databaseNameVariable, parseDatabaseName } from './database-names.ts';
 import { storeDatabaseName } from './database-statements.ts';
 import { writeInternally } from './internal-session.ts';
 import { isSessionDefault, storeSessionDefault } from './isolation.ts';
+import { localZoneVariable, parseLocalZone, storeLocalZone } from './native/local-zone.ts';
 import { dialectVariable, parseDialect, storeTenantDialect } from './native/tenant-dialect.ts';
 import type { Assignment } from './plan.ts';
 import { mustHold } from './privileges.ts';
@@ -49,11 +50,20 @@ export async function assign(
     state.storedWholeDoubles = rule;
     return;
   }
-  if (assignment.name === databaseNameVariable && assignment.scope !== 'user') {
-    if (assignment.scope !== 'global')
-      throw new ObError('OBS_SQL_NOT_SUPPORTED', {
-        what: `${databaseNameVariable} for one session; use SET GLOBAL`,
-      });
+  const isOnlyGlobal = assignment.name === databaseNameVariable || assignment.name === localZoneVariable;
+  if (isOnlyGlobal && assignment.scope !== 'user' && assignment.scope !== 'global')
+    throw new ObError('OBS_SQL_NOT_SUPPORTED', {
+      what: `${assignment.name} for one session; use SET GLOBAL`,
+    });
+  if (assignment.scope === 'global' && assignment.name === localZoneVariable) {
+    const zone = parseLocalZone(assignment.value);
+    await transaction.commitOpen();
+    await tenant.admit();
+    await state.shapes.change(() => storeLocalZone(tenant.engine, zone));
+    state.localZone = zone;
+    return;
+  }
+  if (assignment.scope === 'global' && assignment.name === databaseNameVariable) {
     const name = parseDatabaseName(assignment.value);
     await transaction.commitOpen();
     await tenant.admit();

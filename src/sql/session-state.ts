@@ -15,6 +15,7 @@ import type { TenantAccess } from './directory.ts';
 import { type CommandRunner, plainRunner } from './identified-command.ts';
 import { warningsMax } from './limits.ts';
 import { type DialectName, dialectVariable } from './native/tenant-dialect.ts';
+import { localZoneVariable } from './native/local-zone.ts';
 import { obeysLate } from './native/client-escapes.ts';
 import type { DialectContext, EnginePlan, IdSource, RowsAnswer, TableShape } from './plan.ts';
 import type { PrivilegeSet } from './privileges.ts';
@@ -96,6 +97,8 @@ export class SessionState implements DialectContext {
   storedWholeDoubles: WholeDoubles | undefined;
   /** Likewise. */
   tenantDialect: DialectName = 'mysql';
+  /** Likewise, or as a statement has found it. */
+  localZone: string | undefined;
 
   constructor(
     owner: SessionOwner,
@@ -202,6 +205,7 @@ export class SessionState implements DialectContext {
     if (name === wholeDoublesVariable) return this.wholeDoubles;
     if (name === `global.${wholeDoublesVariable}`) return this.#tenantWholeDoubles;
     if (name === `global.${dialectVariable}`) return this.tenantDialect;
+    if (name.endsWith(localZoneVariable)) return this.localZone ?? '';
     if (name.endsWith(databaseNameVariable)) return this.databases.stored ?? '';
     if (name.endsWith('max_allowed_packet')) return this.#limits.statementBytesMax;
     if (name === 'sqlite.total_changes') return this.totalChanges;

@@ -11,6 +11,7 @@ import { readDatabaseInfo } from './database-statements.ts';
 import { isNestedTooDeeply } from './dialect/print/fragment.ts';
 import { largeTextMin, tableRequestsMax } from './limits.ts';
 import { NativeDialect } from './native/dialect.ts';
+import { readLocalZone, requireLocalZone, takeZoneOfServer, usesLocalTime } from './native/local-zone.ts';
 import { dialectVariable, readTenantDialect } from './native/tenant-dialect.ts';
 import type { Dialect, Plan, SchemaQuery, StatementServices, TableShape } from './plan.ts';
 import type { SessionState } from './session-state.ts';
@@ -85,6 +86,24 @@ export class StatementTranslator {
     sent: StatementText,
     parameters?: ClientParameters,
     reads?: SchemaRead[],
+  ): readonly Plan[] | Promise<readonly Plan[]> {
+    const state = this.#state;
+    if (
+      state.settings.dialect !== 'sqlite' ||
+      state.localZone !== undefined ||
+      !usesLocalTime(sent.text, parameters)
+    )
+      return this.#translate(sent, parameters, reads);
+    return requireLocalZone(state.owner.tenant).then(zone => {
+      state.localZone = zone;
+      return this.#translate(sent, parameters, reads);
+    });
+  }
+
+  #translate(
+    sent: StatementText,
+    parameters: ClientParameters | undefined,
+    reads: SchemaRead[] | undefined,
   ): readonly Plan[] | Promise<readonly Plan[]> {
     this.#state.planFor(reads ?? this.#state.shapes.assumedSchemaVersion);
     const source = decoded(sent, this.#state.settings.clientCharacterSet);
@@ -188,6 +207,9 @@ export class StatementTranslator {
     if (!this.#state.sys) {
       const { engine } = this.#state.owner.tenant;
       const [tenant, wholeDoubles] = await Promise.all([readTenantDialect(engine), readWholeDoubles(engine)]);
+      const local = tenant.mayHaveZone ? await readLocalZone(engine) : undefined;
+      if (local?.isNeeded === true) void takeZoneOfServer(this.#state.owner.tenant);
+      this.#state.localZone = local?.zone;
       this.#state.storedWholeDoubles = wholeDoubles;
       this.#isUtf16 = tenant.isUtf16;
       this.#state.tenantDialect = tenant.dialect;

@@ -44,6 +44,7 @@ export const hiddenTables: Readonly<Record<string, HiddenTable>> = {
   __obs_optimistic: ofTheTenant,
   __obs_refuse_differences: ofTheTenant,
   __obs_foreign_keys_off: ofTheTenant,
+  __obs_local_zone: ofTheTenant,
   // A tenant that is made from an export must not apply its migrations again.
   __obs_migration: ofTheData,
   __obs_rewind: ofTheHistory,

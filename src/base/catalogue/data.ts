@@ -22,6 +22,12 @@ export const dataErrors = {
     hint: 'Send it before BEGIN.',
     mysql: { number: 1568, sqlState: '25001' },
   },
+  OBS_SQL_NO_LOCAL_ZONE: {
+    message:
+      "tenant '{tenant}' has no zone for the modifiers 'localtime' and 'utc' yet, and this server cannot give it one",
+    hint: "At the primary, run SET GLOBAL ob_local_time_zone = 'Europe/Rome', with your application's zone.",
+    mysql: { number: 1298, sqlState: 'HY000' },
+  },
   OBS_MIGRATION_DOWN_SECTION: {
     message: 'the migration has a down section, whose statements would undo it',
     hint: 'Nothing was changed. Give only the statements of the up section. If the comment "{marker}" starts no down section, reword it.',

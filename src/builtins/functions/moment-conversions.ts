@@ -94,7 +94,7 @@ function fixedOffsetMs(text: string): number {
 }
 
 /** A zone's offset at a moment; NaN for an unknown zone. */
-function offsetMs(zone: string, ms: number): number {
+export function offsetMs(zone: string, ms: number): number {
   if (/^[+-]/.test(zone) || Number.isNaN(ms)) return fixedOffsetMs(zone);
   const timeZone = zone.toLowerCase().replace(/^system$/, 'utc');
   let format = zoneFormats.get(timeZone);

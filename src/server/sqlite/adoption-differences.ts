@@ -1,12 +1,9 @@
-/**
- * Finds what will behave differently once a database is a tenant, as far as the file shows it. The manual
- * lists these differences in `docs/applications/differences.md`.
- */
+/** Makes the definitions of an adopted database mean in a tenant what they meant in the file. */
 import type Database from 'better-sqlite3';
 import { isObError, ObError } from '../../base/errors.ts';
-import { type SqliteToken, sqliteTokens, tokenName } from '../../base/sqlite-script.ts';
 import { withNestedJson } from '../../sql/native/json-subqueries.ts';
-import { editSchema, schemaOf } from './closed-database.ts';
+import { createZoneSql, usesLocalTime, zoneOfProcess } from '../../sql/native/local-zone.ts';
+import { editSchema, schemaOf, serverTablesOf } from './closed-database.ts';
 
 /** A warning names this many objects, and counts the others. */
 const namedMax = 5;
@@ -34,52 +31,18 @@ export function adaptDefinitions(copy: Database.Database, source: string): void 
   editSchema(copy, adapted);
 }
 
-/** Returns a warning for each kind of difference, with its remedy. */
-export function findDifferences(copy: Database.Database): string[] {
-  const objects = schemaOf(copy);
-  const having = (test: (sql: string) => boolean): string[] =>
-    objects.filter(({ sql }) => test(sql)).map(({ type, name }) => `${type} ${name}`);
-  const warnings: string[] = [];
-  const local = having(usesLocalTime);
-  if (local.length > 0)
-    warnings.push(
-      `the modifier 'localtime' or 'utc' is used in ${listed(local)}. It takes the time zone of the server that leads the tenant; start the servers of all sites with the application's TZ, or store UTC`,
-    );
-  return warnings;
+/**
+ * The application's local time is most likely that of the machine that has its file. Stores that zone if the
+ * schema uses one and the file brings none, and returns a warning that names it.
+ */
+export function settleLocalZone(copy: Database.Database): string[] {
+  const users = schemaOf(copy).filter(({ sql }) => usesLocalTime(sql));
+  if (users.length === 0 || serverTablesOf(copy).includes('__obs_local_zone')) return [];
+  const zone = zoneOfProcess();
+  if (zone !== undefined) copy.exec(createZoneSql(zone));
+  const objects = listed(users.map(({ type, name }) => `${type} ${name}`));
+  const whose = zone === undefined ? "that of the tenant's server" : `${zone}, as on this machine`;
+  return [
+    `the zone of the modifier 'localtime' or 'utc' in ${objects} will be ${whose}. If the application has another, run SET GLOBAL ob_local_time_zone = 'ZONE'`,
+  ];
 }
-
-/** An open parenthesis. */
-interface Bracket {
-  /** The word before it, which may be a function. */
-  readonly name: string;
-  readonly isQuery: boolean;
-  /** The number of the current argument, from 0. */
-  argument: number;
-}
-
-/** Calls `visit` for each token, with the parentheses around it, innermost last, until it returns true. */
-function someToken(sql: string, visit: (token: SqliteToken, around: readonly Bracket[]) => boolean): boolean {
-  const tokens = [...sqliteTokens(sql)];
-  const around: Bracket[] = [];
-  return tokens.some((token, at) => {
-    const inner = around.at(-1);
-    if (token.text === '(') {
-      const isQuery = /^(select|with|values)$/.test(tokens[at + 1]?.text ?? '');
-      around.push({ name: tokens[at - 1]?.text ?? '', isQuery, argument: 0 });
-    } else if (token.text === ')') around.pop();
-    else if (token.text === ',' && inner !== undefined) inner.argument++;
-    return visit(token, around);
-  });
-}
-
-const timeFunctions = /^(date|time|datetime|julianday|unixepoch|strftime)$/;
-
-const usesLocalTime = (sql: string): boolean =>
-  /localtime|utc/i.test(sql) &&
-  someToken(
-    sql,
-    (token, around) =>
-      token.text === "'" &&
-      /^(localtime|utc)$/.test(tokenName(sql, token)) &&
-      around.some(({ name }) => timeFunctions.test(name)),
-  );

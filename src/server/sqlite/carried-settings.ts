@@ -7,6 +7,7 @@
 import Database from 'better-sqlite3';
 import { bytesText } from '../../base/quantities.ts';
 import { doubleQuoted } from '../../base/sqlite-script.ts';
+import { isZone } from '../../sql/native/local-zone.ts';
 import { type DialectName, storeDialectSql } from '../../sql/native/tenant-dialect.ts';
 import { schemaOf } from './closed-database.ts';
 
@@ -17,6 +18,7 @@ const validity: Readonly<Record<string, string>> = {
   __obs_isolation: "count(*) = 1 AND rowid = 1 AND typeof(level) = 'text'",
   __obs_whole_doubles: "count(*) = 1 AND rule IN ('auto', 'integer', 'real')",
   __obs_collation: "count(*) = 1 AND rowid = 1 AND name <> '' AND name NOT GLOB '*[^0-9A-Za-z_]*'",
+  __obs_local_zone: 'count(*) = 1 AND is_zone(name)',
   __obs_database: "count(*) <= 1 AND total(typeof(name) <> 'text') = 0",
   __obs_family:
     "total(NOT coalesce(table_name <> '' AND family <> '' AND max_versions >= 0 AND ttl_seconds >= 0, 0)) = 0",
@@ -51,6 +53,9 @@ export function settleForExport(database: Database.Database): void {
 /** Call before the server's other tables are dropped. Stores the dialect, and returns warnings. */
 export function settleForAdoption(database: Database.Database, wanted: DialectName | undefined): string[] {
   const warnings: string[] = [];
+  database.function('is_zone', { directOnly: true }, (name: unknown) =>
+    Number(typeof name === 'string' && isZone(name)),
+  );
   for (const [table, condition] of Object.entries(validity)) {
     if (!has(database, table) || isTrue(database, `SELECT ${condition} FROM ${table}`)) continue;
     database.exec(`DROP TABLE ${table}`);

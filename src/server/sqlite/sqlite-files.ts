@@ -16,7 +16,7 @@ import type { DialectName } from '../../sql/native/tenant-dialect.ts';
 import { createUserTable, upsertUser } from '../../sql/users.ts';
 import { hiddenTables } from '../../tenant/hidden-tables.ts';
 import { mustNeedNoChoice, orphanWarnings, storeForeignKeys, tablesNeedingChoice } from './adopted-keys.ts';
-import { adaptDefinitions, findDifferences } from './adoption-differences.ts';
+import { adaptDefinitions, settleLocalZone } from './adoption-differences.ts';
 import { settleForAdoption, settleForExport, settleWholeDoubles } from './carried-settings.ts';
 import { editSchema, schemaOf, serverTablesOf, withDatabase } from './closed-database.ts';
 import { dropUnusedSpace, forgetDeletedRows } from './living-rows.ts';
@@ -121,7 +121,7 @@ export function prepareCopy(
         ...ofSettings,
         ...found,
         ...orphanWarnings(database),
-        ...findDifferences(database),
+        ...settleLocalZone(database),
         ...settleWholeDoubles(database),
       ];
     });

@@ -14,6 +14,7 @@ import { schemaNeedsOf } from '../privileges.ts';
 import { misreadValue } from './client-escapes.ts';
 import { followsTable, tableListSql, withoutHiddenObjects } from './hidden-objects.ts';
 import { withNestedJson } from './json-subqueries.ts';
+import { refuseStoredClock } from './local-zone.ts';
 import { planSessionPragma, readPragma } from './pragmas.ts';
 import { dialectVariable } from './tenant-dialect.ts';
 
@@ -121,9 +122,10 @@ function planOf(sql: string, words: readonly string[], context: DialectContext):
     case 'explain':
       return { kind: 'engine', class: 'select', sql };
     case 'create':
+    case 'alter':
+      refuseStoredClock(sql);
       return schemaPlan(withNestedJson(sql), words);
     case 'drop':
-    case 'alter':
     case 'reindex':
     case 'analyze':
     case 'attach':

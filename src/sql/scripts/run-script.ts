@@ -12,6 +12,7 @@ import { shownRows } from '../../mysql/result-set.ts';
 import type { TenantAccess } from '../directory.ts';
 import { scriptPartLength, scriptResultBytesMax, statementsPerTurn } from '../limits.ts';
 import { misreadValue } from '../native/client-escapes.ts';
+import { readLocalZone, takeZoneOfServer, usesLocalTime } from '../native/local-zone.ts';
 import { dialectVariable } from '../native/tenant-dialect.ts';
 import { Session } from '../session.ts';
 import type { SessionHost } from '../session-host.ts';
@@ -37,6 +38,9 @@ export async function runScript(
   // A standby gets the migration from its primary.
   const isStandby = !tenant.writable() && tenant.info().role === 'STANDBY';
   if (isStandby && (await hasApplied(tenant, migration, recorded))) return alreadyApplied;
+  // The migration's session would store the zone beside its statements, in the one transaction that they share.
+  const local = await readLocalZone(tenant.engine);
+  if (local.isNeeded || (local.zone === undefined && usesLocalTime(sql))) await takeZoneOfServer(tenant);
   const refuse = (): never => {
     throw new ObError('OBS_SQL_NOT_SUPPORTED', { what: 'administration statements in a migration' });
   };

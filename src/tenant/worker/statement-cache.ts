@@ -35,6 +35,7 @@ import {
   triggerContextIn,
   withTriggerContext,
 } from '../../builtins/values/trigger-context.ts';
+import { LocalTime } from './local-time.ts';
 import { VirtualTables } from './virtual-tables.ts';
 
 /** Writes that give a row id: only their results carry one, since the connection is shared. */
@@ -364,6 +365,7 @@ export class StatementCache {
   readonly #virtualTables: VirtualTables;
   readonly #declaredTypes: DeclaredTypes;
   readonly #kept = new Map<string, PreparedStatement>();
+  readonly #localTime: LocalTime;
   /** The most recently used statement. */
   #last: PreparedStatement | undefined;
   /** The texts that have been seen once. */
@@ -372,6 +374,7 @@ export class StatementCache {
   constructor(connection: Connection) {
     this.#connection = connection;
     registerFunctions(connection);
+    this.#localTime = new LocalTime(connection);
     this.loopCatalog = new LoopCatalog(connection);
     this.#remembered = new RememberedId(connection);
     this.#virtualTables = new VirtualTables(connection);
@@ -380,6 +383,7 @@ export class StatementCache {
 
   /** The statement for a text that passed the guard as `kind`. Throws SQLite's errors of preparing it. */
   get(sql: string, kind: StatementKind): PreparedStatement {
+    this.#localTime.beginStatement();
     if (this.#last?.sql === sql) return this.#last;
     const kept = this.#kept.get(sql);
     if (kept !== undefined) {
@@ -417,6 +421,7 @@ export class StatementCache {
     this.#seen.clear();
     this.#virtualTables.forget();
     this.#declaredTypes.forget();
+    this.#localTime.forget();
     this.loopCatalog.forget();
   }
 }

@@ -97,6 +97,7 @@ export const systemVariables: ReadonlyMap<string, Cell> = new Map<string, Cell>(
   ['ob_columnstore_scn', 0],
   ['ob_compatibility_mode', 'MYSQL'],
   ['ob_database_name', ''],
+  ['ob_local_time_zone', ''],
   ['ob_optimistic_transactions', 0],
   ['ob_query_timeout', 10000000],
   ['ob_read_consistency', 'STRONG'],

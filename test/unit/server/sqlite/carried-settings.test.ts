@@ -44,6 +44,7 @@ test('every stored setting reads back, and survives an export and an adoption', 
     ['ob_refuse_differences', 1],
     ['foreign_key_checks', 0],
     ['ob_whole_doubles', 'integer'],
+    ['ob_local_time_zone', 'Europe/Rome'],
     ['ob_sql_dialect', 'sqlite'],
     ['ob_sql_dialect', 'mysql'],
   ]) {
@@ -79,6 +80,7 @@ test('every stored setting reads back, and survives an export and an adoption', 
     family: ['t', 'f', 3, 0],
     foreign_keys_off: [],
     isolation: ['REPEATABLE-READ'],
+    local_zone: ['Europe/Rome'],
     optimistic: [],
     refuse_differences: [],
     size_limit: [1_048_576],
@@ -100,6 +102,7 @@ test('a tenant that never chose a dialect keeps that of MySQL, unless the operat
 test.each([
   ['CREATE TABLE __obs_dialect (other)', '__obs_dialect is left out'],
   ["CREATE TABLE __obs_size_limit AS SELECT 'much' AS bytes", '__obs_size_limit is left out'],
+  ["CREATE TABLE __obs_local_zone AS SELECT 'Mars/Base' AS name", '__obs_local_zone is left out'],
   ['CREATE TABLE t (a INT /*mysql {"type":"int"}*/)', 'defined in the MySQL dialect'],
 ])('adopting %s warns', (sql, warning) => {
   const path = fileWith(sql);

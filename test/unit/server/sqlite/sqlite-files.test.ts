@@ -226,7 +226,10 @@ test.each<[RegExp, string, [string, string]?]>([
     /^$/,
     'CREATE TABLE __obs_foreign_keys_off (unused); CREATE TABLE c (id PRIMARY KEY, p REFERENCES c ON DELETE CASCADE)',
   ],
-  [/^the modifier .* in table t\. .*TZ/, "CREATE TABLE t (at DEFAULT (datetime('now', 'LocalTime')))"],
+  [
+    /^the zone of the modifier .* in table t will be .*, as on this machine/,
+    "CREATE TABLE t (at DEFAULT (datetime('now', 'LocalTime')))",
+  ],
   [/^$/, "CREATE TABLE t (zone DEFAULT 'UTC' CHECK (zone IN ('utc', 'localtime')), at DEFAULT (datetime()))"],
 ])('accepts a schema with the warnings %s', async (warnings, schema, edit) => {
   expect((await prepareAdoption(applicationFile(schema, edit), newPath(), 'sqlite')).join()).toMatch(
