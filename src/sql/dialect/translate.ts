@@ -34,6 +34,7 @@ import {
   templateVariantsMax,
 } from '../limits.ts';
 import type { Dialect, DialectContext, LexicalMode, Plan, PlanParameter, ResultType } from '../plan.ts';
+import { schemaNeedsOf } from '../privileges.ts';
 import { bytesOf } from '../session-settings.ts';
 import { mentionedViews } from '../views/view-names.ts';
 import { planAlterTable } from './schema/alter-table.ts';
@@ -190,7 +191,7 @@ export class MysqlDialect implements Dialect {
     };
     const shapeOf: ShapeLookup = name => assume(`table ${name}`, readTable(name));
     if (!isDataStatement(statement)) {
-      const plans = planOther(statement, shapeOf, context);
+      const plans = withSchemaNeeds(planOther(statement, shapeOf, context), statement);
       checkDefinitions(statement, shapeOf);
       return withWarnings(plans, statement.warnings);
     }
@@ -291,6 +292,16 @@ function withSessionValues(template: Template, context: DialectContext): readonl
 
 const withWarnings = (plans: readonly Plan[], warnings: readonly ObError[]): readonly Plan[] =>
   warnings.length === 0 ? plans : plans.map((plan, index) => (index === 0 ? { ...plan, warnings } : plan));
+
+function withSchemaNeeds(plans: readonly Plan[], statement: StatementText): readonly Plan[] {
+  const changesSchema = (plan: Plan): boolean =>
+    plan.kind === 'alter' || (plan.kind === 'engine' && plan.class === 'ddl');
+  if (!plans.some(changesSchema)) return plans;
+  const schemaNeeds = schemaNeedsOf(
+    statement.tokens.map((_, at) => statement.word(at) || statement.symbol(at)),
+  );
+  return plans.map(plan => (changesSchema(plan) ? { ...plan, schemaNeeds } : plan));
+}
 
 /** Whether it takes no value from the session. */
 const isFixed = ({ parameters }: Template): boolean => parameters.every(({ kind }) => kind !== 'session');

@@ -147,7 +147,7 @@ const schemaChanges = [
   ['DROP', 'DROP TABLE child'],
 ] as const;
 
-test.each(['sqlite'])('each change of the schema needs its own privileges: %s', async dialect => {
+test.each(['mysql', 'sqlite'])('each change of the schema needs its own privileges: %s', async dialect => {
   const rows = 'SELECT, INSERT, UPDATE, DELETE';
   const run = async (name: string, text: string): Promise<void> => {
     const user = await connect(name, 'pw');
