@@ -10,7 +10,6 @@ import { decodeEntries } from '../codec/clog-entry.ts';
 import { decodeManifest } from '../codec/manifest.ts';
 import { decodeSegment, type SegmentHeader } from '../codec/segment.ts';
 import { decodeFormat } from './archive-format.ts';
-import { flagTexts } from './conversions.ts';
 import { type ArchiveKey, keyIdOf } from './encryption.ts';
 import { decodeStamp } from './identity/stamps.ts';
 import { sha256 } from './segment-file.ts';
@@ -72,7 +71,7 @@ function dumpText(bytes: Uint8Array): Dumped | undefined {
   const stamp = decodeStamp(bytes);
   if (stamp !== undefined) return { kind: 'stamp', stamp };
   const text = new TextDecoder().decode(bytes);
-  if (Object.values<string>(flagTexts).includes(text)) return { kind: 'flag', text: text.trim() };
+  if (/^(Manifests|Purges) here may .*\n$/.test(text)) return { kind: 'flag', text: text.trim() };
   if (idPattern.test(text)) return { kind: 'archive-id', id: text.trim() };
   return headPattern.test(text) ? { kind: 'head', manifest: Number(text) } : undefined;
 }

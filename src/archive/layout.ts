@@ -5,7 +5,7 @@
  *     archive-id, archive-id.<id>                      see `identity/id-object.ts`
  *     stamps/<site>.<paired site>                      see `identity/stamps.ts`
  *     standbys/<site>                                  see `site-reports.ts`
- *     inline-log, prune-manifests                      see `conversions.ts`
+ *     inline-log, prune-manifests                      unused flags, which some locations have
  *     tenants/<name>/<incarnation>                     pointer for lookup by name
  *     tenant-<incarnation>/format                      tenant identity and format version
  *     tenant-<incarnation>/head                        hint: number of a recent manifest
@@ -64,8 +64,6 @@ export const keyPartText = (part: string): string => {
   return new TextDecoder().decode(Uint8Array.from(bytes));
 };
 
-export const inlineLogKey = 'inline-log';
-export const pruneManifestsKey = 'prune-manifests';
 export const directoriesPrefix = 'tenant-';
 export const tenantsPrefix = 'tenants/';
 export const tenantPointerKey = (name: string, incarnation: string): string =>

@@ -99,9 +99,9 @@ export const archiverStopMs = 5_000;
 // --- billed requests ---
 /** A segment of up to this size may be stored inside its manifest. Readers of the chain download it too. */
 export const inlineBytesMax = 65_536;
-/** With inline log, the head hint is written after this many batches. */
+/** The head hint is written after this many batches. */
 export const inlineHintBatches = 16;
-/** With inline log, a tenant that commits at shorter intervals than this does not go quiet in between. */
+/** A tenant that commits at shorter intervals than this does not go quiet in between. */
 export const slowQuietMs = 8_000;
 /** Under the longer lag, the newest objects are inspected after this many times that lag. */
 export const longLagInspections = 5;

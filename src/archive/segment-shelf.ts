@@ -27,9 +27,11 @@ export class SegmentShelf {
   readonly #store: ObjectStore;
   readonly #layout: TenantLayout;
   readonly #log: ArchivedLog;
+  readonly #inlineBytesMax: number;
   readonly #unwritten = new WeakMap<SegmentRecord, Uint8Array>();
 
-  constructor(store: ObjectStore, layout: TenantLayout, log: ArchivedLog) {
+  constructor(store: ObjectStore, layout: TenantLayout, log: ArchivedLog, inlineMax = inlineBytesMax) {
+    this.#inlineBytesMax = inlineMax;
     this.#store = store;
     this.#layout = layout;
     this.#log = log;
@@ -53,7 +55,7 @@ export class SegmentShelf {
       end: end.lsn,
       sha256: packed.sha256,
     });
-    const isInline = inManifest !== null && packed.bytes.length <= inlineBytesMax;
+    const isInline = inManifest !== null && packed.bytes.length <= this.#inlineBytesMax;
     const stored = { key, sha256: packed.sha256, storedBytes: packed.bytes.length, ...where, start, end };
     const record = isInline ? { ...stored, inManifest } : stored;
     if (isInline) this.#unwritten.set(record, new Uint8Array(packed.bytes));

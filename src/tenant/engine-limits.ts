@@ -5,13 +5,8 @@ export interface EngineLimits {
   readonly lockWaitMs: number;
   /** A transaction that is idle for longer is rolled back. */
   readonly idleInTransactionMs: number;
-  /** An idle leader appends a keep-alive this often, so that its SCN follows the clock. */
+  /** The interval of an engine's periodic work, and of keep-alives while a leader is held awake. */
   readonly keepAliveMs: number;
-  /**
-   * Keep-alives stop this long after the last other entry; 0: never. The default leaves time for one, whose
-   * group records that the last write was durable (L10). Only replicas before 0.5.0 need that.
-   */
-  readonly quiesceAfterMs: number;
   /** A checkpoint is due when the WAL reaches this size. */
   readonly checkpointWalBytes: number;
   /**
@@ -44,18 +39,12 @@ export interface EngineLimits {
   readonly closeAfterMs: number;
   /** Clients cannot grow the database beyond this, unless it has a limit of its own; 0 means no limit. */
   readonly sizeBytesMax: number;
-  /**
-   * A statement fails as soon as its explicit transaction exceeds a log entry. Otherwise only COMMIT does, so
-   * a transaction that ends in ROLLBACK has no limit.
-   */
-  readonly stopsTransactionsAtLimit: boolean;
 }
 
 export const engineLimitsDefault: EngineLimits = {
   lockWaitMs: 10_000,
   idleInTransactionMs: 30_000,
   keepAliveMs: 500,
-  quiesceAfterMs: 1,
   checkpointWalBytes: 4_194_304,
   checkpointSpacingMs: 30_000,
   checkpointIntervalMs: 300_000,
@@ -68,5 +57,4 @@ export const engineLimitsDefault: EngineLimits = {
   restFromBytes: 2_097_152,
   closeAfterMs: 240_000,
   sizeBytesMax: 0,
-  stopsTransactionsAtLimit: true,
 };

@@ -155,8 +155,6 @@ export interface WorkerOperations {
       session: SessionHandle;
       access: ReadAccess | 'write' | 'upgrade';
       foreignKeys: boolean;
-      /** See `EngineLimits.stopsTransactionsAtLimit`. */
-      stopsAtLimit?: boolean;
     };
     answer: TransactionStart;
   };

@@ -86,6 +86,12 @@ async function expectSiteRecords(sites: Deployment, { token, records: { events, 
 const selected = inShards('releases', releases());
 
 describe.each(selected)('release %s', release => {
+  test('a site without a retention window gets none', async () => {
+    const { sites } = await open(release, 'sites', ['single']);
+    const { defaults } = await until(() => sites.api('single').call('jobs', {}));
+    expect(defaults.find(({ kind }) => kind === 'retention')).toMatchObject({ schedule: { when: 'off' } });
+  });
+
   test('a single server and a cluster keep their rows and roles, take writes, and switch over', async () => {
     const { sites, expected } = await open(release, 'sites', allServers);
     for (const [tenant, primary, replicas] of [

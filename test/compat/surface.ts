@@ -89,7 +89,8 @@ function configNames(checkout: string, command: string): string[] {
     if (typeof value !== 'object' || value === null) return [`config ${command} ${path.slice(1)}`];
     return Object.entries(value).flatMap(([key, inner]) => paths(inner, `${path}.${key}`));
   };
-  return paths(parse(execFileSync(process.execPath, parameters, { encoding: 'utf8' })), '');
+  const sample = execFileSync(process.execPath, parameters, { encoding: 'utf8' });
+  return paths(parse(sample.replaceAll(/^( *)#(?=\w+: )/gm, '$1')), '');
 }
 
 async function argumentNames(checkout: string): Promise<string[]> {

@@ -19,6 +19,7 @@ import {
   temporaryDirectory,
   upTo,
   writeNotes,
+  writeSegment,
 } from '../support/lone-site.ts';
 import { until } from '../support/wait.ts';
 
@@ -67,9 +68,7 @@ async function archived(site: LocalSite): Promise<void> {
 /** A is a primary that archived and ended; B its standby, which has read the early notes alone. */
 beforeAll(async () => {
   directory = temporaryDirectory();
-  // The tests damage segments and manifests separately, so the log must not be inline.
-  const settings = { role: { restartFencing: 'off' }, archive: { batchInDirectories: false } };
-  a = newSite({ name: 'site-a', settings }, directory);
+  a = newSite({ name: 'site-a' }, directory);
   b = newSite({ name: 'site-b' }, directory);
   await Promise.all([a.start(), b.start()]);
   await createTenant(a, 'orders');
@@ -89,6 +88,8 @@ beforeAll(async () => {
   );
   await setSource('');
   const known = new Set(filesOf('whole', /stream-/));
+  await writeSegment(a, 'orders');
+  await archived(a);
   await writeNotes(a, 'orders', late - early, early + 1);
   await archived(a);
   await a.kill();
@@ -153,7 +154,7 @@ test('a forked log is refused, never merged', async () => {
   await a.stop();
   // The same tenant twice, as a restored disk image makes it: two histories from here on.
   cpSync(a.dataDirectory, join(directory, 'site-c', 'data'), { recursive: true });
-  const c = newSite({ name: 'site-c', settings: { role: { restartFencing: 'off' } } }, directory);
+  const c = newSite({ name: 'site-c' }, directory);
   await Promise.all([a.start(), c.start()]);
   for (const site of [a, c]) {
     await until(

@@ -86,23 +86,19 @@ function rewrite(tenant: Tenant, change: (bytes: Buffer, block: Block) => void):
 }
 
 beforeAll(async () => {
-  // Keep-alives provide a last group that carries no client's change.
-  site = await startSite({ tenants, settings: { log: { quiesceAfterMs: 0 } } });
+  site = await startSite({ tenants });
   for (const tenant of tenants) await writeNotes(site, tenant, count);
   for (const tenant of tenants) {
-    const { log } = await infoOf(site, tenant);
-    await until(
-      'a group follows the last acknowledged one',
-      () => infoOf(site, tenant),
-      info => info.log.endLsn > log.endLsn,
-    );
+    const connection = await connect(site, tenant);
+    await connection.query('CREATE TABLE last (n INT)');
+    await connection.end();
   }
   await site.kill();
   for (const tenant of tenants) blocks.set(tenant, await readBlock(tenant));
 
   // A write that was really torn would not be in the server's record.
   for (const copy of [0, 1]) rmSync(join(site.dataDirectory, `durable-ends-${copy}`), { force: true });
-  // The last group carries no client's change, and nothing after it proves that it was ever whole.
+  // The last group carries no note, and nothing after it proves that it was ever whole.
   truncateSync(blockOf('cut').path, blockOf('cut').at(blockOf('cut').last.endLsn) - 1);
   rewrite('hollow', (bytes, { at, last }) => bytes.fill(0, at(last.startLsn) + 40, at(last.endLsn)));
   whole = readFileSync(blockOf('flipped').path);

@@ -12,6 +12,7 @@ import { CliCommand } from '../../src/cli/cli-command.ts';
 import { addEveryCommand } from '../../src/cli/every-command.ts';
 import { operations } from '../../src/api/operations.ts';
 import type { LocalSite } from '../../src/lab/local-site.ts';
+import { writeSegment } from '../support/lone-site.ts';
 import { credentials, infoOf, password, startTwoSites, tenant, type TwoSites } from '../support/two-sites.ts';
 import { deadlineMs, until } from '../support/wait.ts';
 
@@ -54,8 +55,7 @@ async function json(
 }
 
 beforeAll(async () => {
-  // Some tests need a segment that is an object of its own.
-  sites = await startTwoSites({ settings: { archive: { batchInDirectories: false } } });
+  sites = await startTwoSites();
   archive = join(sites.directory, 'archive');
 });
 
@@ -141,6 +141,7 @@ describe('commands with --json', () => {
       ['archive', 'enable', tenant],
     ])
       expect(await json(a, ...command)).toMatchObject({ exitCode: 0, body: { ok: true, tenant } });
+    await writeSegment(a, tenant);
     expect((await json(a, 'backup', tenant)).body).toMatchObject({
       ok: true,
       tenant,
@@ -505,7 +506,6 @@ describe('dump', () => {
       catalogue: /\/catalogue\/.+$/,
       head: /\/head$/,
       format: /\/format$/,
-      flag: /\/prune-manifests$/,
       'archive-id': /\/archive-id[^/]*$/,
     };
     const all = filesBelow(archive);

@@ -6,14 +6,14 @@ import { mustBeRestorable } from '../../src/archive/inspection.ts';
 import { must } from '../../src/base/assert.ts';
 import { lsn } from '../../src/base/scalars.ts';
 import { MemoryClog } from '../support/memory-clog.ts';
-import { ArchiveWorld, differences, holdIsCovered, tenant } from './archive-scenario.ts';
+import { ArchiveWorld, differences, holdIsCovered, tenant, ownObjects } from './archive-scenario.ts';
 
 /** An archive of eight batches, and a copy of it from after the third. */
 async function archived(seed = 1) {
   const world = new ArchiveWorld(seed);
   const log = new MemoryClog();
   const store = world.store('a');
-  const archiver = world.archiver(log, store);
+  const archiver = world.archiver(log, store, ownObjects);
   archiver.start();
   const write = async (batches: number) => {
     for (let n = 0; n < batches; n += 1)
@@ -52,11 +52,11 @@ async function goOn(archive: Archived, how: string) {
   let { archiver } = archive;
   if (how === 'restarted') {
     archiver.close();
-    archiver = world.archiver(log, world.store('b'));
+    archiver = world.archiver(log, world.store('b'), ownObjects);
     archiver.start();
   }
   if (how === 'busy') await archive.write(6);
-  await world.time.run(how === 'idle' ? 75_000 : 12_000);
+  await world.time.run(how === 'restarted' ? 12_000 : 75_000);
   return archiver;
 }
 
@@ -133,7 +133,7 @@ test('a hole in the manifests is bridged by the archiver that knows the state, a
   const archive = await archived();
   const { world, log } = archive;
   remove(archive, '/manifest/', -4, -2);
-  const other = world.archiver(log, world.store('b'));
+  const other = world.archiver(log, world.store('b'), ownObjects);
   other.start();
   await world.time.run(1_000);
   expect(other.status()).toMatchObject({ state: 'INTERRUPTED', fault: 'corrupt' });

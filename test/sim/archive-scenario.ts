@@ -24,6 +24,9 @@ import { VirtualTime } from '../support/sim/virtual-time.ts';
 
 export const tenant = { name: 't', incarnation: 'c0ffee', stream: logStreamId(1001) };
 
+/** Gives even a small segment an object of its own, for tests that damage or count segments. */
+export const ownObjects = { inlineBytesMax: 0 };
+
 export class ArchiveWorld {
   readonly time = new VirtualTime();
   readonly medium = new SimulatedMedium();

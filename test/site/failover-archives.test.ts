@@ -162,7 +162,7 @@ test('an empty mount point is fenced after a restart, once the archive is back',
 });
 
 test('the archive of an idle primary shows that a standby without contact lacks nothing', async () => {
-  const settings = { engine: { keepAliveMs: 50, quiesceAfterMs: 1 } };
+  const settings = { engine: { keepAliveMs: 50 } };
   const here = await TenantNodes.start({ site: 'here', count: 1, settings });
   sites.push(here);
   await archiveTo(here, makeArchivePlace(join(here.root, 'archive')));
@@ -183,7 +183,7 @@ test('the archive of an idle primary shows that a standby without contact lacks 
 });
 
 test('an idle primary that misses the probe is heard on its subscription, and then in its archive', async () => {
-  const settings = { engine: { keepAliveMs: 50, quiesceAfterMs: 1 } };
+  const settings = { engine: { keepAliveMs: 50 } };
   const here = await TenantNodes.start({ site: 'here', count: 1, settings });
   sites.push(here);
   const directory = makeArchivePlace(join(here.root, 'archive'));

@@ -24,7 +24,7 @@ let copies = 0;
 beforeAll(async () => {
   cluster = await TenantNodes.start({
     count: 1,
-    settings: { engine: { keepAliveMs: 20, quiesceAfterMs: 100 } },
+    settings: { engine: { keepAliveMs: 20 } },
   });
   node = await cluster.writable();
   const registry = { get: () => node.userTenant } as unknown as TenantRegistry;

@@ -22,8 +22,8 @@ const insert = (count: number, bytes = 300): string =>
 const overwrite = 'UPDATE item SET body = randomblob(300)';
 
 /** A database of four times the limit, whose leader has logged none of its pages in this term. */
-async function open(stopsTransactionsAtLimit = false) {
-  const leader = await TenantSite.open({ engine: { limits: { stopsTransactionsAtLimit } } });
+async function open() {
+  const leader = await TenantSite.open();
   const follower = await TenantSite.open({ mode: 'follower' });
   onTestFinished(async () => {
     await Promise.all([leader.close(), follower.close()]);
@@ -108,19 +108,13 @@ test('a statement that never ends is stopped when it has grown the database by t
   await expectEverywhere(6_000, 0);
 });
 
-test.each([
-  [true, tooLarge],
-  [false, 'done'],
-])(
-  'with stopsTransactionsAtLimit %s, an oversized statement in a transaction is %s',
-  async (stops, outcome) => {
-    const { session, expectEverywhere } = await open(stops);
-    await session.begin('write');
-    expect(await outcomeOf(run(session, insert(20_000)))).toBe(outcome);
-    await session.rollback();
-    await expectEverywhere(6_000, 0);
-  },
-);
+test('an oversized statement in a transaction is stopped', async () => {
+  const { session, expectEverywhere } = await open();
+  await session.begin('write');
+  expect(await outcomeOf(run(session, insert(20_000)))).toBe(tooLarge);
+  await session.rollback();
+  await expectEverywhere(6_000, 0);
+});
 
 test('an update of more than the page cache is stopped before its last row', async () => {
   const { leader, session } = await open();

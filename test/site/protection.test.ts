@@ -214,11 +214,12 @@ test('maximum availability degrades, records the interval and resynchronizes', a
 
 test('a bounded RPO holds commits once the standby is that far behind', async () => {
   // Keep-alives make the lag grow.
-  const settings = { engine: { keepAliveMs: 50, quiesceAfterMs: 0 } };
+  const settings = { engine: { keepAliveMs: 50 } };
   const { here, there } = await startSites(1, {}, { settings });
   await protect(here, { mode: 'maximum-performance', maxLagMs: 200 });
   const [primary, standby] = [await here.writable(), await there.led()];
   await run(primary, 'INSERT INTO t VALUES (1)');
+  primary.userTenant.engine.keepAwake();
   await standby.userTenant.pull.stop();
   // The standby may be complete up to the primary's end, although its own last entry is much older.
   const endScn = () => primary.userTenant.log.state().end.scn;

@@ -9,7 +9,7 @@ import { tenantInfo } from '../../src/replica/status/replica-state.ts';
 import { Subscription } from '../../src/standby/network/subscription.ts';
 import { type NodesOptions, run, type TenantNode, TenantNodes, weakly } from '../support/tenant-nodes.ts';
 
-const settings = { engine: { keepAliveMs: 50, quiesceAfterMs: 100 } };
+const settings = { engine: { keepAliveMs: 50 } };
 const timeout = 60_000;
 
 async function startSite(options: NodesOptions): Promise<TenantNodes> {

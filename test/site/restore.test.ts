@@ -261,10 +261,11 @@ async function withSegments(count: number): Promise<string[]> {
   const leader = await (await start({ site: 'here' })).writable();
   const { archive, log } = leader.userTenant;
   await archive.setDest(archived());
-  await run(leader, 'CREATE TABLE t (id INTEGER PRIMARY KEY, v TEXT)');
+  await run(leader, 'CREATE TABLE t (id INTEGER PRIMARY KEY, v TEXT, filler BLOB)');
   await backup(leader);
   for (let id = 1; id <= count + 2; id += 1) {
-    await run(leader, `INSERT INTO t VALUES (${id}, 'kept')`);
+    // A small segment would be stored inside its manifest.
+    await run(leader, `INSERT INTO t VALUES (${id}, 'kept', randomblob(100000))`);
     await archive.flushTo(log.state().end.lsn, 10_000);
   }
   // A running archiver would repair the segments that a test takes away.

@@ -1,11 +1,10 @@
 /** A simulated archive with a running archiver and base backups. */
 import { type SnapshotSource, writeBaseBackup } from '../../src/archive/backup/base-backup.ts';
-import type { ConversionScope } from '../../src/archive/conversions.ts';
 import { type PurgeOptions, purgeArchive } from '../../src/archive/purge.ts';
 import { must } from '../../src/base/assert.ts';
 import type { LogPosition } from '../../src/base/log-access.ts';
 import type { Scn } from '../../src/base/scalars.ts';
-import { ArchiveWorld, tenant } from '../sim/archive-scenario.ts';
+import { ArchiveWorld, tenant, ownObjects } from '../sim/archive-scenario.ts';
 import { MemoryClog } from './memory-clog.ts';
 
 export const file = new Uint8Array(5_000).fill(7);
@@ -26,12 +25,12 @@ function snapshotAt(start: LogPosition, minimum: LogPosition): SnapshotSource {
   };
 }
 
-/** Three backups among much log, archived in many small segments. */
-export async function archived(seed: number, isBilled = false, pruneManifests: ConversionScope = 'inherit') {
+/** Three backups among much log, archived in many small segments. They are inline only at a billed store. */
+export async function archived(seed: number, isBilled = false) {
   const world = new ArchiveWorld(seed);
   const log = new MemoryClog();
   const store = Object.assign(world.store('north'), { traits: { isBilled } });
-  const archiver = world.archiver(log, store, { inlineLog: 'new', pruneManifests });
+  const archiver = world.archiver(log, store, isBilled ? {} : ownObjects);
   archiver.start();
   const write = async (): Promise<LogPosition> => {
     const end = world.write(log, 2);

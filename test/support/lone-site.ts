@@ -2,6 +2,7 @@
  * One real server process for tests of what it refuses: its tenants made over the API, its clients over
  * MySQL's protocol. Everything is in a temporary directory and ends with the test.
  */
+import { randomBytes } from 'node:crypto';
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -83,6 +84,14 @@ export async function writeNotes(site: LocalSite, tenant: string, count: number,
   for (let n = from; n < from + count; n += 1) {
     await connection.execute('INSERT INTO note VALUES (?, ?)', [n, `note ${n}`]);
   }
+  await connection.end();
+}
+
+/** Writes so much that the log gets a segment of its own. A small one is stored inside its manifest. */
+export async function writeSegment(site: LocalSite, tenant: string): Promise<void> {
+  const connection = await connect(site, tenant);
+  await connection.query('CREATE TABLE IF NOT EXISTS filler (bytes LONGBLOB)');
+  await connection.execute('INSERT INTO filler VALUES (?)', [randomBytes(100_000)]);
   await connection.end();
 }
 

@@ -7,7 +7,6 @@ import type { RoundRecord, SealRecord } from '../../codec/manifest.ts';
 import type { Logger } from '../../platform/logger.ts';
 import type { ArchiveAccess } from '../archive-format.ts';
 import type { RecentHead } from '../chain/recent-head.ts';
-import type { ConversionScope } from '../conversions.ts';
 import type { WatermarkWriter } from '../watermark/writer.ts';
 import type { ArchiveFault, ArchiverView, Outcome, RoundState } from './language.ts';
 import type { LongLagTerms } from './long-lag.ts';
@@ -26,11 +25,9 @@ export interface ArchiverOptions extends ArchiveAccess {
   readonly binding: 'Optional' | 'Mandatory';
   readonly pieceSwitchIntervalMs: number;
   readonly lagTargetMs: number;
-  /** These two apply only to a store that bills its requests, unless `batchInDirectories` is set. */
   readonly longLag?: LongLagTerms;
-  readonly inlineLog?: ConversionScope;
-  readonly batchInDirectories?: boolean;
-  readonly pruneManifests?: ConversionScope;
+  /** The size up to which a segment is stored inside its manifest, which halves the writes. */
+  readonly inlineBytesMax?: number;
   /** Starts a new round even if an open one could continue (ALTER SYSTEM ARCHIVELOG). */
   readonly newRound?: boolean;
   readonly idleMs?: number;

@@ -119,11 +119,7 @@ export class ArchiveCore {
   step(input: ArchiverInput, now: ArchiverTime): readonly ArchiverEffect[] {
     this.#effects = [];
     this.#take(input, now);
-    const { longLagMs, inlinesLog } = this.#settings;
-    this.#integrity.pauseMs = Math.max(
-      (longLagMs ?? 0) * longLagInspections,
-      inlinesLog ? inspectionMsMax : 0,
-    );
+    this.#integrity.pauseMs = Math.max((this.#settings.longLagMs ?? 0) * longLagInspections, inspectionMsMax);
     if (this.#quiet.isOn && !this.#isSettled()) this.#endQuiet(now);
     this.#advance(now);
     if (this.#quiet.isOn && !this.#isSettled()) this.#endQuiet(now);
@@ -606,8 +602,7 @@ export class ArchiveCore {
     this.#activity = { kind: 'batch', batch };
     const number = must(this.#head, 'a chain').state.number + 1;
     // A milestone is never deleted.
-    const mayInline =
-      this.#settings.inlinesLog === true && batch.chunks.length === 1 && number % manifestMilestone !== 0;
+    const mayInline = batch.chunks.length === 1 && number % manifestMilestone !== 0;
     this.#effects.push({
       kind: 'storeChunk',
       generation: this.#generation,

@@ -19,7 +19,6 @@ import type { ActivityResult, ArchiverEffect, ArchiverInput, Outcome } from './l
 import { headOf } from '../chain/archive-head.ts';
 import type { ChainHead } from '../chain/chain-core.ts';
 import { EpochFence } from '../chain/epoch-fence.ts';
-import { inlinesLog, prunesManifests } from '../conversions.ts';
 import { deleteRetired } from '../deletion.ts';
 import { auditArchive, inspectArchive } from '../inspection.ts';
 import { TenantLayout } from '../layout.ts';
@@ -57,7 +56,6 @@ export class Archiver {
   readonly #longLag: LongLag | null;
   /** The store as the server's tenants share it, without the meter. */
   readonly #sharedStore: ArchiveAccess['store'];
-  #inlinesLog = false;
   #isInterrupted = false;
   readonly #nonce: string;
   readonly #chunks = new Map<number, { readonly chunk: PooledChunk; readonly claim: ChunkClaim }>();
@@ -89,12 +87,11 @@ export class Archiver {
     this.#options = options;
     const longLag = this.#createLongLag();
     this.#longLag = longLag;
-    const inlines = (): boolean => this.#inlinesLog;
     this.#nonce = options.random.uuid();
     this.#budget = options.budget ?? new ChunkBudget(archiveChunksBytesMax);
     const layout = new TenantLayout(options.tenant.incarnation);
     this.#chain = new ManifestChain(options.store, layout, options.tenant);
-    this.#shelf = new SegmentShelf(options.store, layout, options.tenant);
+    this.#shelf = new SegmentShelf(options.store, layout, options.tenant, options.inlineBytesMax);
     this.#clockSpans =
       options.clock.steady && new ClockSpans(options.store, options.clock, options.tenant.incarnation);
     this.#core = new ArchiveCore({
@@ -112,9 +109,6 @@ export class Archiver {
       get longLagMs() {
         return longLag?.ms ?? null;
       },
-      get inlinesLog() {
-        return inlines();
-      },
       get isOverloaded() {
         return options.isOverloaded?.() === true;
       },
@@ -124,13 +118,9 @@ export class Archiver {
     });
   }
 
-  get #savesRequests(): boolean {
-    return this.#meter !== null || this.#options.batchInDirectories === true;
-  }
-
   #createLongLag(): LongLag | null {
     const { longLag, lagTargetMs, watermark: writer, store, tenant, log, epoch, clock } = this.#options;
-    if (!longLag || longLag.ms <= lagTargetMs || writer === undefined || !this.#savesRequests) return null;
+    if (!longLag || longLag.ms <= lagTargetMs || writer === undefined) return null;
     return new LongLag({
       ...longLag,
       writer,
@@ -397,14 +387,9 @@ export class Archiver {
   }
 
   async #loadChain(known: ChainHead | null): Promise<ActivityResult> {
-    const { store, tenant, recent, inlineLog = 'inherit', pruneManifests = 'inherit' } = this.#options;
+    const { store, tenant, recent } = this.#options;
     const inherited = known ?? recent?.within(store, checkKeptMs) ?? null;
-    if (!this.#formatIsChecked) {
-      this.#inlinesLog = await inlinesLog(this.#sharedStore, this.#savesRequests ? inlineLog : null);
-      // The format object ends the time in which a location counts as new.
-      if (pruneManifests !== 'inherit') await prunesManifests(this.#sharedStore, pruneManifests);
-      await (inherited === null ? ensureFormat : checkFormat)(store, tenant);
-    }
+    if (!this.#formatIsChecked) await (inherited === null ? ensureFormat : checkFormat)(store, tenant);
     this.#formatIsChecked = true;
     const head = await this.#chain.reload(inherited);
     // An emptied store needs its format object again. A missing mount also looks empty, and fails here.
@@ -538,10 +523,7 @@ export class Archiver {
     await this.#clockSpans?.record(effect.head.state, log.state().end.scn);
     // Creating the next number proves nothing about the ones before it.
     if (!(await this.#chain.holds(effect.head))) return { kind: 'manifestLost' };
-    const beginsPrunable =
-      effect.head.state.number === 0 &&
-      (await prunesManifests(this.#sharedStore, this.#options.pruneManifests ?? null));
-    const from = beginsPrunable ? { ...effect.head, keptFrom: 1 } : effect.head;
+    const from = effect.head.state.number === 0 ? { ...effect.head, keptFrom: 1 } : effect.head;
     const wall = clock.wall();
     const draft = { epoch, siteId, nonce: this.#nonce, wall, records };
     const head = await this.#chain.append(from, draft, this.#shelf.takeInline(records));
@@ -549,7 +531,7 @@ export class Archiver {
     this.#options.recent?.note(this.#options.store, head);
     const { number } = head.state;
     const isRoutine = areRoutine(records);
-    if (!this.#inlinesLog || !isRoutine || number % inlineHintBatches === 0) void this.#writeHint(number);
+    if (!isRoutine || number % inlineHintBatches === 0) void this.#writeHint(number);
     if (first?.kind === 'claim') await new EpochFence(this.#options).announce(epoch);
     const isBatch = isRoutine && first?.kind === 'segmentsAdded';
     if (isBatch && this.#isOpen && this.#core.view().state === 'DOING') {

@@ -52,8 +52,6 @@ export interface ArchiverSettings {
   readonly isOverloaded?: boolean;
   /** The longer lag, while it is in force. It may change at any step. */
   readonly longLagMs?: number | null;
-  /** Small segments go inside their manifests. It is known once the chain is loaded. */
-  readonly inlinesLog?: boolean;
   /** Log that contains only keep-alives may wait this long. */
   readonly idleMs: number;
   /** The archiver goes quiet once the log has been idle for this long. By default it never does. */

@@ -16,8 +16,8 @@ export class Quiescence {
   }
 
   get #afterMs(): number {
-    const { quietMs = Number.POSITIVE_INFINITY, longLagMs, inlinesLog } = this.#settings;
-    return Math.max(quietMs, longLagMs ?? (inlinesLog === true && this.#pausesBriefly ? slowQuietMs : 0));
+    const { quietMs = Number.POSITIVE_INFINITY, longLagMs } = this.#settings;
+    return Math.max(quietMs, longLagMs ?? (this.#pausesBriefly ? slowQuietMs : 0));
   }
 
   moved(now: MonoMs): void {

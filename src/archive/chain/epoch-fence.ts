@@ -12,7 +12,6 @@ import type { ArchiveState, ClaimRecord } from '../../codec/manifest.ts';
 import { type ArchiveAccess, ensureFormat, mustHaveKey } from '../archive-format.ts';
 import { type ArchiveHead, headOf } from './archive-head.ts';
 import { type ChainHead, headEpochOf, ownerOf } from './chain-core.ts';
-import { prunesManifests } from '../conversions.ts';
 import { TenantLayout } from '../layout.ts';
 import { justReadMs, knownHeadMs, manifestRaceMax } from '../limits.ts';
 import { ManifestChain } from './manifest-chain.ts';
@@ -115,7 +114,7 @@ export class EpochFence {
       throw new ObError('OBS_ARCHIVE_NO_TENANT', { dest: store.name, wanted: tenant.name });
     if (head.state.number === 0) {
       await ensureFormat(store, tenant);
-      if (await prunesManifests(store, 'inherit')) head = { ...head, keptFrom: 1 };
+      head = { ...head, keptFrom: 1 };
     }
     for (let attempt = 0; attempt < manifestRaceMax; attempt += 1) {
       const { state } = head;

@@ -452,9 +452,6 @@ export class TenantArchive implements ArchiveFence {
         ms: dest.lagTargetMs === null ? host.settings.archiveStandbyLagTargetMs : 0,
         standbys: () => host.followers(tenant.incarnation).filter(({ site }) => site !== host.siteId),
       },
-      inlineLog: 'new',
-      pruneManifests: 'new',
-      batchInDirectories: true,
       newRound,
       isOverloaded: () => host.load.wasSaturated,
       // At most half of the quota, so that an unreachable Optional archive never stops the primary.

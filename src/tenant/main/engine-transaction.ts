@@ -31,7 +31,7 @@ import type { WriterQueue, WriterTurn } from './writer-queue.ts';
 export interface TransactionHost extends RequestHost {
   readonly writers: WriterQueue;
   readonly clock: Clock;
-  readonly limits: Pick<EngineLimits, 'lockWaitMs' | 'idleInTransactionMs' | 'stopsTransactionsAtLimit'>;
+  readonly limits: Pick<EngineLimits, 'lockWaitMs' | 'idleInTransactionMs'>;
   refuseWrites(): void;
   /** Returns the current leader term, or undefined on a follower, whose replies may be stale. */
   term(): number | undefined;
@@ -156,7 +156,6 @@ export class EngineTransaction {
       session: this.#session,
       access: this.isOpen ? 'upgrade' : 'write',
       foreignKeys,
-      stopsAtLimit: host.limits.stopsTransactionsAtLimit,
     } as const;
     // Set before the worker knows of it, so that a drain or an undo ends this transaction too.
     const writing: Writing = { kind: 'write', turn, pipelined, mayRefuseCommit: true, mayDeferKeys: false };

@@ -1,6 +1,6 @@
 /**
- * The periodic work of an engine that is in use. It appends keep-alive entries for a while after the last
- * write, starts a checkpoint when the last one is old, releases the caches of a large database after a
+ * The periodic work of an engine that is in use. It appends keep-alive entries while it is held
+ * awake, starts a checkpoint when the last one is old, releases the caches of a large database after a
  * moment, and at last closes the database. It has no timer: the server's sweep (`idle-sweep.ts`) ticks it,
  * from a statement or new log until the database is closed. Most ticks only count time.
  */
@@ -108,14 +108,13 @@ export class IdleTicker implements OpenDatabase, Swept {
     }
   }
 
-  get #wantsKeepAlives(): boolean {
-    const { quiesceAfterMs } = this.#options.limits;
-    return this.#holds > 0 || quiesceAfterMs === 0 || this.#quietMs < quiesceAfterMs;
+  get #watchesLog(): boolean {
+    return this.isHeldAwake || this.#quietMs === 0;
   }
 
   tick(): void {
     const { channel, checkpoints, leads, limits, log } = this.#options;
-    const state = this.#isStirred || this.#wantsKeepAlives ? log.state() : undefined;
+    const state = this.#isStirred || this.#watchesLog ? log.state() : undefined;
     const hasGrown = state !== undefined && this.#lastEnd !== state.maxLsn;
     this.#lastEnd = state?.maxLsn ?? this.#lastEnd;
     this.#isStirred = false;
@@ -129,11 +128,11 @@ export class IdleTicker implements OpenDatabase, Swept {
     checkpoints.tick();
     // Otherwise the last keep-alive is still in flight, or real entries advance the SCN.
     const isCaughtUp = state !== undefined && !hasGrown && state.end.lsn === state.maxLsn;
-    if (this.#wantsKeepAlives && isCaughtUp && leads()) this.#keepAlive();
+    if (this.isHeldAwake && isCaughtUp && leads()) this.#keepAlive();
     if (wasIdleMs < limits.restAfterMs && this.#idleMs >= limits.restAfterMs && this.#restsEarly)
       channel.ask('rest', {}).catch(this.#options.onFailure);
     if (this.#isDueToSuspend()) this.#suspend().catch(this.#options.onFailure);
-    if (channel.isSuspended && !this.#wantsKeepAlives && !this.#isStirred) this.#sweep.remove(this);
+    if (channel.isSuspended && !this.#watchesLog && !this.#isStirred) this.#sweep.remove(this);
   }
 
   get #restsEarly(): boolean {

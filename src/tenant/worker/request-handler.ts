@@ -387,7 +387,6 @@ function begin(core: TenantCore, request: WorkerOperations['begin']['request']):
     core.beginRead(session, access);
     return { mayRefuseCommit: false };
   }
-  core.stopsTransactionAtLimit = request.stopsAtLimit === true;
   if (access === 'upgrade') core.runner.upgrade(session, foreignKeys, core.visibleSequence);
   else core.runner.beginWrite(session, foreignKeys);
   return { mayRefuseCommit: core.runner.mayRefuseCommit };

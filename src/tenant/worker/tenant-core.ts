@@ -93,8 +93,6 @@ interface Serving {
 }
 
 export class TenantCore {
-  /** Whether statements of the open write transaction stop once it exceeds a log entry. */
-  stopsTransactionAtLimit = false;
   readonly #directory: string;
   readonly #path: string;
   readonly #tenant: string;
@@ -306,9 +304,7 @@ export class TenantCore {
     this.#checksumFile.recovered(checksums.databasePages);
     const leads = reader === null;
     const openReader = () => SqlConnection.openReader(this.#path);
-    writer.sizeLimit.transactionLimit = new TransactionLimit(files, () =>
-      this.runner.inWriteTransaction && !this.stopsTransactionAtLimit ? undefined : this.#serving?.capture,
-    );
+    writer.sizeLimit.transactionLimit = new TransactionLimit(files, () => this.#serving?.capture);
     return {
       files,
       writer,

@@ -49,7 +49,6 @@ function billedServer(seed = 1) {
     const archiver = world.archiver(log, store, {
       watermark,
       lagTargetMs: 1_000,
-      inlineLog: 'new',
       longLag,
       ...options,
     });
@@ -97,18 +96,15 @@ describe('inline log', () => {
     expect(Math.abs(reported / perSecond - 1)).toBeLessThan(0.2);
   });
 
-  test('a used location keeps the old format until one server converts it, and then all follow', async () => {
-    const { world, primary, versions, segments } = billedServer();
+  test('a chain whose segments are objects continues with inline log', async () => {
+    const { world, primary, segments } = billedServer();
     const log = new MemoryClog();
-    const found = [];
-    for (const inlineLog of ['inherit', 'new', 'all', 'inherit'] as const) {
-      const store = Object.assign(world.store('s3'), { traits: { isBilled: true } });
-      const { archiver, archive } = primary({ inlineLog, store }, log);
+    for (const options of [{ inlineBytesMax: 0 }, {}]) {
+      const { archiver, archive } = primary(options, log);
       await archive();
       archiver.close();
-      found.push(`${segments().length} in ${versions().join()}`);
+      expect(segments()).toHaveLength(1);
     }
-    expect(found).toEqual(['1 in 1', '2 in 1', '2 in 1,2', '2 in 1,2']);
     expect(await differences(world, log)).toEqual([]);
   });
 
@@ -134,7 +130,7 @@ describe('inline log', () => {
       }
       store.faults = noFaults;
       await world.time.run(90_000);
-      expect(versions()).toContain(2);
+      expect(versions()).toEqual([3]);
       expect(await differences(world, log), `seed ${seed}`).toEqual([]);
     }
   });
@@ -198,19 +194,19 @@ describe('a directory', () => {
     return server;
   }
 
-  test.each([false, true])('follows the settings for S3 only with consent (%s)', async batchInDirectories => {
-    const { primary, versions } = directoryServer();
-    const { archiver, standbys, archive } = primary({ batchInDirectories });
+  test('holds log back and stores it inline, as a billed store does', async () => {
+    const { primary, segments } = directoryServer();
+    const { archiver, standbys, archive } = primary();
     standbys.push({ connected: true });
     for (let turn = 0; turn < 3; turn += 1) await archive();
-    expect(archiver.status()).toMatchObject({ holdsLogBack: batchInDirectories, requestsPerMinute: null });
-    expect(versions().includes(2)).toBe(batchInDirectories);
+    expect(archiver.status()).toMatchObject({ holdsLogBack: true, requestsPerMinute: null });
+    expect(segments()).toEqual([]);
   });
 
   test('takes at most 1.5 requests for a commit every 10 s, with merges and the work of the server', async () => {
     const { world, store, primary } = directoryServer();
     const all = Array.from({ length: 30 }, (_, at) =>
-      primary({ batchInDirectories: true, tenant: { ...tenant, incarnation: `t${at}` } }),
+      primary({ tenant: { ...tenant, incarnation: `t${at}` } }),
     );
     for (const { standbys } of all) standbys.push({ connected: true });
     const rounds = 300;

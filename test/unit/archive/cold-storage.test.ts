@@ -17,7 +17,7 @@ const layout = new TenantLayout(tenant.incarnation);
 
 /** Everything up to the third backup turns cold, before or after a fourth is taken. */
 async function aged(when: 'before' | 'after') {
-  const archive = await archived(1, true, 'new');
+  const archive = await archived(1, true);
   const { medium } = archive.world;
   const old = [...medium.objects.keys()];
   const age = () => old.map(key => medium.cold.add(key));

@@ -32,7 +32,15 @@ beforeAll(async () => {
   writeFileSync(join(root, 'password'), 'hunter2');
   const log = new MemoryClog();
   const store = await open('key');
-  const archiver = realArchiver({ log, store, tenant, epoch: roleEpoch(1), siteId: 'a', operationId: 'a' });
+  const archiver = realArchiver({
+    log,
+    store,
+    tenant,
+    epoch: roleEpoch(1),
+    siteId: 'a',
+    operationId: 'a',
+    inlineBytesMax: 0,
+  });
   archiver.start();
   log.append('redo', secret, Date.now() * 1_000);
   await archiver.flushTo(log.commit().lsn, 60_000);

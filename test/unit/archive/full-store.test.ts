@@ -16,7 +16,7 @@ test.for([
   ['objects', 0, false],
   ['objects', 8, false],
 ] as const)('a purge needs no free %s (%i over the quota, inline: %s)', async ([unit, over, isBilled]) => {
-  const { world, log, archiver, purge, third } = await archived(1, isBilled, 'new');
+  const { world, log, archiver, purge, third } = await archived(1, isBilled);
   const { medium } = world;
   archiver.close();
   const used = () => (unit === 'bytes' ? medium.usedBytes : medium.objects.size);

@@ -17,21 +17,21 @@ import { ObError } from '../../../src/base/errors.ts';
 import { roleEpoch, scn } from '../../../src/base/scalars.ts';
 import { silentLogger } from '../../../src/platform/logger.ts';
 import { StandbyArchiveSource } from '../../../src/standby/archive-source.ts';
-import { ArchiveWorld, differences, tenant } from '../../sim/archive-scenario.ts';
+import { ArchiveWorld, differences, tenant, ownObjects } from '../../sim/archive-scenario.ts';
 import { MemoryClog } from '../../support/memory-clog.ts';
 import { noFaults } from '../../support/sim/object-store.ts';
 
 const hourMs = 3_600_000;
 
 /** A primary that wrote some log and has been idle for half a minute. */
-async function idlePrimary() {
+async function idlePrimary(options = {}) {
   const world = new ArchiveWorld(1);
   const log = new MemoryClog();
   log.closedScn = () => scn(world.time.wall() - 250_000);
   const server = () => {
     const store = world.store('archive');
     const watermark = world.watermark(store);
-    const archiver = world.archiver(log, store, { watermark });
+    const archiver = world.archiver(log, store, { watermark, ...options });
     archiver.start();
     return { store, watermark, archiver };
   };
@@ -146,7 +146,7 @@ test('an archive that is emptied under an idle tenant is filled again within a r
 });
 
 test('an audit finds a lost segment of an idle tenant', async () => {
-  const { world, log, keys } = await idlePrimary();
+  const { world, log, keys } = await idlePrimary(ownObjects);
   world.medium.objects.delete(must(keys(`tenant-${tenant.incarnation}/round-`)[0], 'a segment'));
   await world.time.run(quietAuditMs + watermarkRoundMs);
   expect(await differences(world, log)).toEqual([]);

@@ -1,7 +1,8 @@
 /** What a purge lets go of, and that every time of the window can be restored after it. */
 import { readFileSync } from 'node:fs';
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { chooseBackup, readBackupFile } from '../../../src/archive/backup/base-backup.ts';
+import { ManifestChain } from '../../../src/archive/chain/manifest-chain.ts';
 import { isManifestKey, TenantLayout } from '../../../src/archive/layout.ts';
 import { retiredKeepMs } from '../../../src/archive/limits.ts';
 import { restoreBase } from '../../../src/archive/backup/restore-base.ts';
@@ -15,34 +16,50 @@ import { archived, file } from '../../support/backed-up-archive.ts';
 
 const manifestsOf = ({ medium }: ArchiveWorld) => [...medium.objects].filter(([key]) => isManifestKey(key));
 
-test.for([
-  [true, 'new'],
-  [false, 'new'],
-  [true, 'inherit'],
-] as const)('purges delete manifests only with consent (inline: %s, %s)', async ([isBilled, scope]) => {
-  const { world, log, take, purge, third } = await archived(1, isBilled, scope);
-  for (let day = 0, base = third; day < 6; day += 1) {
-    const next = await take();
-    await purge(base.minimum.scn);
-    base = next;
-    await world.time.run(2 * retiredKeepMs);
-    expect(await differences(world, log)).toEqual([]);
-  }
-  const versions = manifestsOf(world).map(([, bytes]) => bytes[4]);
-  if (scope === 'inherit') {
-    expect(versions).toHaveLength(world.medium.history.filter(isManifestKey).length);
-    expect(versions).not.toContain(3);
-    return;
-  }
-  expect(versions.length).toBeLessThan(20);
-  // An earlier release finds only manifests that it refuses, and cannot create the first.
-  expect(new Set(versions)).toEqual(new Set([3]));
-  expect(world.medium.objects.has(new TenantLayout(tenant.incarnation).manifest(1))).toBe(true);
+/** The next chain begins as those that are not prunable did. */
+function beginUnprunable(): void {
+  const { append } = ManifestChain.prototype;
+  vi.spyOn(ManifestChain.prototype, 'append').mockImplementationOnce(function (
+    this: ManifestChain,
+    head,
+    ...rest
+  ) {
+    return append.call(this, { ...head, keptFrom: undefined }, ...rest);
+  });
+}
 
-  const flag = new TenantLayout(tenant.incarnation).pruned(0);
-  world.medium.objects.delete(flag);
-  expect((await world.audit()).problems).toEqual([expect.stringContaining(`${flag} is missing`)]);
-});
+test.for([
+  [true, true],
+  [false, true],
+  [true, false],
+])(
+  'purges delete the manifests only of a prunable chain (inline: %s, prunable: %s)',
+  async ([isBilled, isPrunable]) => {
+    if (!isPrunable) beginUnprunable();
+    const { world, log, take, purge, third } = await archived(1, isBilled);
+    for (let day = 0, base = third; day < 6; day += 1) {
+      const next = await take();
+      await purge(base.minimum.scn);
+      base = next;
+      await world.time.run(2 * retiredKeepMs);
+      expect(await differences(world, log)).toEqual([]);
+    }
+    const versions = manifestsOf(world).map(([, bytes]) => bytes[4]);
+    if (!isPrunable) {
+      expect(versions).toHaveLength(world.medium.history.filter(isManifestKey).length);
+      expect(versions).not.toContain(3);
+      return;
+    }
+    expect(versions.length).toBeLessThan(20);
+    // An earlier release finds only manifests that it refuses, and cannot create the first.
+    expect(new Set(versions)).toEqual(new Set([3]));
+    expect(world.medium.objects.has(new TenantLayout(tenant.incarnation).manifest(1))).toBe(true);
+
+    const flag = new TenantLayout(tenant.incarnation).pruned(0);
+    world.medium.objects.delete(flag);
+    expect((await world.audit()).problems).toEqual([expect.stringContaining(`${flag} is missing`)]);
+  },
+);
 
 test('a pruned archive that was written in version 3 stays readable', async () => {
   const world = new ArchiveWorld(1);

@@ -5,13 +5,13 @@ import { ArchiveReader } from '../../../src/archive/restore-reader.ts';
 import { must } from '../../../src/base/assert.ts';
 import { logStreamId, lsn, roleEpoch } from '../../../src/base/scalars.ts';
 import { decodeSegment, encodeSegment } from '../../../src/codec/segment.ts';
-import { ArchiveWorld, tenant } from '../../sim/archive-scenario.ts';
+import { ArchiveWorld, tenant, ownObjects } from '../../sim/archive-scenario.ts';
 import { MemoryClog } from '../../support/memory-clog.ts';
 
 async function archived(seed: number): Promise<{ world: ArchiveWorld; log: MemoryClog }> {
   const world = new ArchiveWorld(seed);
   const log = new MemoryClog();
-  const archiver = world.archiver(log, world.store('a'));
+  const archiver = world.archiver(log, world.store('a'), ownObjects);
   archiver.start();
   for (let turn = 0; turn < 5; turn += 1) {
     world.write(log, 4);
@@ -57,7 +57,8 @@ test('a reader that waits hears of new log, and of nothing when there is none', 
 test('log that somebody archives is waited for; where no more comes, that is told', async () => {
   const world = new ArchiveWorld(10);
   const log = new MemoryClog();
-  const archiver = world.archiver(log, world.store('a'));
+  // A write may be only keep-alives, which would otherwise wait longer than the reader does.
+  const archiver = world.archiver(log, world.store('a'), { idleMs: 100 });
   archiver.start();
   await world.time.until(archiver.flushTo(world.write(log, 3).lsn, 10_000));
   const reader = world.reader();

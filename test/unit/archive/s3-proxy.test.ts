@@ -6,7 +6,6 @@ import { createServer as createTlsServer, getCACertificates, setDefaultCACertifi
 import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
 import { proxyAgents } from '../../../src/archive/s3/http-proxy.ts';
 import { openObjectStore } from '../../../src/archive/store/open.ts';
-import { storeVariables } from '../../../src/archive/store/variables.ts';
 import { nodeClock } from '../../../src/platform/clock.ts';
 import { nodeRandom } from '../../../src/platform/random.ts';
 import { makeCertificate } from '../../support/certificate.ts';
@@ -97,15 +96,6 @@ test.each([
   ['other.example', true],
 ])('with NO_PROXY=%s, the proxy is used: %s', async (NO_PROXY, isUsed) => {
   await open(`http://127.0.0.1:${storePort}`, { HTTP_PROXY: proxyAddress, NO_PROXY });
-  expect([s3.requests.length, seen.length]).toEqual([1, Number(isUsed)]);
-});
-
-test.each([
-  [null, false],
-  ['0.6', false],
-  ['0.7', true],
-])('a server at the level %s uses the proxy: %s', async (level, isUsed) => {
-  await open(`http://127.0.0.1:${storePort}`, storeVariables({ http_proxy: proxyAddress }, level));
   expect([s3.requests.length, seen.length]).toEqual([1, Number(isUsed)]);
 });
 

@@ -6,6 +6,7 @@ import { Inventory } from '../../../src/archive/catalogue/inventory.ts';
 import { writeRecords } from '../../../src/archive/catalogue/objects.ts';
 import type { CatalogueRecord } from '../../../src/archive/catalogue/records.ts';
 import { EpochFence } from '../../../src/archive/chain/epoch-fence.ts';
+import { ManifestChain } from '../../../src/archive/chain/manifest-chain.ts';
 import { TenantLayout } from '../../../src/archive/layout.ts';
 import { openForRestore, openSalvaged } from '../../../src/archive/salvage.ts';
 import { listFolders } from '../../../src/archive/store/listing.ts';
@@ -13,7 +14,7 @@ import { QuietMarkers } from '../../../src/archive/watermark/quiet-markers.ts';
 import { must } from '../../../src/base/assert.ts';
 import type { LogPosition } from '../../../src/base/log-access.ts';
 import { roleEpoch, scn } from '../../../src/base/scalars.ts';
-import { ArchiveWorld, tenant } from '../../sim/archive-scenario.ts';
+import { ArchiveWorld, tenant, ownObjects } from '../../sim/archive-scenario.ts';
 import { tenantRecordOf } from '../../support/catalogue-records.ts';
 import { MemoryClog } from '../../support/memory-clog.ts';
 
@@ -26,7 +27,7 @@ async function archived(count: number, backupAt = -1) {
   const { objects } = medium;
   const access = { store: world.store('a'), clock: time, random, tenant, identity: tenant, siteId: 'south' };
   const keys = (part: string): string[] => [...objects.keys()].filter(key => key.includes(part));
-  const archiver = world.archiver(log, access.store);
+  const archiver = world.archiver(log, access.store, ownObjects);
   archiver.start();
   const batches: { end: LogPosition; manifest: number; segment: string }[] = [];
   while (batches.length < count) {
@@ -49,6 +50,8 @@ async function archived(count: number, backupAt = -1) {
   }
   await time.run(100);
   archiver.close();
+  // The archiver writes the hint only after every few batches.
+  await time.until(new ManifestChain(access.store, layout, tenant).hint(keys('/manifest/').length));
   const whole = new Map(objects);
   /** Makes the archive whole again, apart from these objects. */
   const without = (...lost: string[]): void => {

@@ -191,8 +191,9 @@ test('a follower says how far its file will go before it copies, and applies not
   expect(await content(follower)).toBe(await content(leader));
 });
 
-test('an idle leader that is not to quiesce appends keep-alives by itself', async () => {
-  const idle = await site({ engine: { limits: { keepAliveMs: 5, quiesceAfterMs: 0 } } });
+test('an idle leader that is held awake appends keep-alives by itself', async () => {
+  const idle = await site({ engine: { limits: { keepAliveMs: 5 } } });
+  idle.engine.keepAwake();
   const scns = new Set<number>();
   await new Promise<void>(resolve => {
     idle.stream.onCommitted(({ scn }) => {
@@ -204,8 +205,9 @@ test('an idle leader that is not to quiesce appends keep-alives by itself', asyn
 });
 
 test('an idle leader takes a checkpoint when its log has grown by keep-alives, so that they can go', async () => {
-  const limits = { keepAliveMs: 5, quiesceAfterMs: 0, checkpointIntervalMs: 0, checkpointLogBytes: 500 };
+  const limits = { keepAliveMs: 5, checkpointIntervalMs: 0, checkpointLogBytes: 500 };
   const idle = await site({ engine: { limits } });
+  idle.engine.keepAwake();
   await until(() => expect(idle.checkpoints.length).toBeGreaterThan(3));
   const [first, second] = idle.checkpoints.slice(-2);
   expect(Number(second?.lsn) - Number(first?.lsn)).toBeGreaterThanOrEqual(500);
@@ -586,6 +588,8 @@ test('an engine rests when nobody uses it, and serves again', async () => {
   const resting = await site({ engine: { limits: { keepAliveMs: 5, restAfterMs: 10, restFromBytes: 0 } } });
   const user = resting.engine.openSession();
   await run(user, 'CREATE TABLE t(a)');
+  // The keep-alives count the ticks.
+  resting.engine.keepAwake();
   await new Promise<void>(resolve => {
     let commits = 0;
     resting.stream.onCommitted(() => {

@@ -20,7 +20,7 @@ import { ManualClock } from '../../support/manual-clock.ts';
 import { outcomeOf, rows, run, runOnce, TenantSite } from '../../support/tenant-site.ts';
 import { until } from '../../support/wait.ts';
 
-const limits = { keepAliveMs: 500, quiesceAfterMs: 2_000, closeAfterMs: 3_000 };
+const limits = { keepAliveMs: 500, closeAfterMs: 3_000 };
 const open: TenantSite[] = [];
 let directory: string;
 let clock: ManualClock;
@@ -89,15 +89,11 @@ const inAnotherProcess = (code: string) =>
     databasePath(leader.directory),
   ]).toString();
 
-test('keep-alives follow a write for a while, and then stop', async () => {
+test('no keep-alive follows a write or a read', async () => {
   await tick(20);
-  expect(keepAlives()).toBe(3);
   await values(leader);
   await tick(20);
-  expect(keepAlives()).toBe(3);
-  await runOnce(leader, 'INSERT INTO t VALUES (2)');
-  await tick(20);
-  expect(keepAlives()).toBe(6);
+  expect(keepAlives()).toBe(0);
 });
 
 test('keep-alives continue while somebody holds the tenant awake', async () => {

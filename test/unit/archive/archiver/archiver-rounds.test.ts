@@ -6,7 +6,7 @@ import { expect, test } from 'vitest';
 import { must } from '../../../../src/base/assert.ts';
 import { ObError } from '../../../../src/base/errors.ts';
 import { lsn, roleEpoch } from '../../../../src/base/scalars.ts';
-import { ArchiveWorld, differences } from '../../../sim/archive-scenario.ts';
+import { ArchiveWorld, differences, ownObjects } from '../../../sim/archive-scenario.ts';
 import { MemoryClog } from '../../../support/memory-clog.ts';
 import { type SimulatedStore } from '../../../support/sim/object-store.ts';
 
@@ -339,7 +339,7 @@ test('media that can be read and not written interrupt the round, and are asked 
   const world = new ArchiveWorld(65);
   const log = new MemoryClog();
   const store = world.store('a');
-  const archiver = world.archiver(log, store);
+  const archiver = world.archiver(log, store, ownObjects);
   archiver.start();
   world.write(log, 5);
   await world.time.run(1_000);

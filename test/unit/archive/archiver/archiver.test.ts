@@ -7,7 +7,7 @@ import { ManifestChain } from '../../../../src/archive/chain/manifest-chain.ts';
 import { must } from '../../../../src/base/assert.ts';
 import { ObError } from '../../../../src/base/errors.ts';
 import { lsn, roleEpoch } from '../../../../src/base/scalars.ts';
-import { ArchiveWorld, differences, tenant } from '../../../sim/archive-scenario.ts';
+import { ArchiveWorld, differences, tenant, ownObjects } from '../../../sim/archive-scenario.ts';
 import { MemoryClog } from '../../../support/memory-clog.ts';
 import { SimulatedMedium } from '../../../support/sim/object-store.ts';
 
@@ -117,7 +117,7 @@ async function chainOf(world: ArchiveWorld) {
 test('many small segments are merged, the old ones removed later, and readers notice nothing', async () => {
   const world = new ArchiveWorld(5);
   const log = new MemoryClog();
-  const archiver = world.archiver(log, world.store('a'));
+  const archiver = world.archiver(log, world.store('a'), ownObjects);
   archiver.start();
   const reader = world.reader();
   let at = lsn(0);
@@ -142,13 +142,13 @@ test('many small segments are merged, the old ones removed later, and readers no
 test('damage to one small segment holds up nothing but its own merge, and is reported until it is repaired', async () => {
   const world = new ArchiveWorld(51);
   const log = new MemoryClog();
-  const archiver = world.archiver(log, world.store('a'));
+  const archiver = world.archiver(log, world.store('a'), ownObjects);
   archiver.start();
   const isSegment = (key: string) => key.includes('/round-');
   const segments = () => [...world.medium.objects.keys()].filter(isSegment).length;
   const write = async (count: number) => {
     for (let n = 0; n < count; n += 1) {
-      world.write(log, 1);
+      await world.time.until(archiver.flushTo(world.write(log, 1).lsn, 10_000));
       await world.time.run(100);
     }
   };

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest';
 import { segmentTargetBytes } from '../../../../src/archive/limits.ts';
 import { ChunkBudget } from '../../../../src/archive/archiver/chunk-budget.ts';
-import { ArchiveWorld, tenant } from '../../../sim/archive-scenario.ts';
+import { ArchiveWorld, tenant, ownObjects } from '../../../sim/archive-scenario.ts';
 import { MemoryClog } from '../../../support/memory-clog.ts';
 
 test('archivers with much to send take turns, and all of them get theirs', async () => {
@@ -25,7 +25,7 @@ test('archivers with much to send take turns, and all of them get theirs', async
       log.append('redo', new Uint8Array(60_000), world.time.wall());
     log.commit();
     const own = { ...tenant, incarnation: `tenant-${index}` };
-    const archiver = world.archiver(log, world.store(`${index}`), { budget, tenant: own });
+    const archiver = world.archiver(log, world.store(`${index}`), { budget, tenant: own, ...ownObjects });
     archiver.start();
     return { archiver, end: log.state().end.lsn };
   });

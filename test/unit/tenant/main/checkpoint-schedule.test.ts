@@ -46,7 +46,7 @@ test.for([
 ])('after $what, a checkpoint before the interval: $isEarly', async ({ bytes, noRoom, isEarly }) => {
   const clock = new ManualClock();
   site = await TenantSite.open({
-    engine: { clock, limits: { checkpointWalBytes: 65_536, quiesceAfterMs: 1 } },
+    engine: { clock, limits: { checkpointWalBytes: 65_536 } },
   });
   await site.engine.checkpoint();
   await runOnce(site, `CREATE TABLE t AS SELECT randomblob(${bytes}) AS a`);
