@@ -105,7 +105,7 @@ export async function createInitialUsers(
   await inWriteTransaction(session, async () => {
     await run(session, createUserTable, []);
     if ((await findUser(session, rootUser)) !== undefined) return;
-    // In the same commit, so that no copy of a new tenant can be taken for one of an earlier release.
+    // In the same commit, so that no copy of a new tenant can be taken for one that was stored without it.
     await initializeWholeDoubles(session, 'auto');
     // The command stores the dialect before it uploads a file, but other callers of the API do not.
     if (isAdopted && !(await hasTable(session, '__obs_dialect'))) {

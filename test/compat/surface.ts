@@ -94,13 +94,9 @@ function configNames(checkout: string, command: string): string[] {
 }
 
 async function argumentNames(checkout: string): Promise<string[]> {
-  // Release 0.1.0 keeps the table in another file, under other names.
-  const old = join(checkout, 'src/ops/api-verbs.ts');
-  const table = existsSync(old)
-    ? (await import(old)).apiVerbs
-    : (await import(join(checkout, 'src/api/operations.ts'))).operations;
+  const { operations: table } = await import(join(checkout, 'src/api/operations.ts'));
   return Object.keys(table).flatMap(name => {
-    const schema: ZodObject = table[name].input ?? table[name].arguments;
+    const schema: ZodObject = table[name].input;
     return Object.keys(schema.shape).map(argument => `operation ${name} ${argument}`);
   });
 }
