@@ -213,8 +213,9 @@ export function memberConfigText(
     cluster: { host, port: ports.cluster, secretFile },
   };
   const copied = Object.entries(settings).filter(([, value]) => !isDeepStrictEqual(value, {}));
-  return `# obstandby server configuration. obstandby server --sample lists every key.
-${stringify(local)}
+  const own = `# obstandby server configuration. obstandby server --sample lists every key.\n${stringify(local)}`;
+  if (copied.length === 0) return own;
+  return `${own}
 # Copied from the inviting server. Keep these the same on all servers.
 ${stringify(Object.fromEntries(copied))}`;
 }
