@@ -165,7 +165,7 @@ export class ServerConditions {
 }
 
 /** Leaves out the servers that are down. */
-export async function conditionsOf(
+async function conditionsOf(
   calls: Pick<NodeCalls, 'request'>,
   servers: readonly Server[],
 ): Promise<(Server & Condition)[]> {

@@ -62,7 +62,7 @@ export interface Damage {
 }
 
 export class Integrity {
-  /** The least interval between routine inspections, where requests are to be saved. */
+  /** The least interval between routine inspections, unless the archive needs a repair. */
   pauseMs = 0;
   #wanted: InspectionScope | null = 'full';
   #inspectedAt = monoMs(0);

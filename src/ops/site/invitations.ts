@@ -35,7 +35,6 @@ import { newCredential } from './credential.ts';
 import { expiredError, hexDigits, invitationText, refusedError } from './invitation-text.ts';
 import { invitationKeepMs, invitationsMax } from './limits.ts';
 import { ProxyAdmission, type ProxyAdmissionPorts } from './proxy-admission.ts';
-import type { OpenArchive } from './site-restore.ts';
 import {
   issuedPairing,
   type SiteState,
@@ -50,7 +49,6 @@ export interface InvitationPorts extends ProxyAdmissionPorts {
   readonly advertise: () => string | null;
   /** `jobs.retentionMs`, which a new site copies. */
   readonly retentionMs: number;
-  readonly openArchive: OpenArchive;
   /** `archive.sharedKeyFile`, which a new server or site copies. */
   readonly sharedKey?: { readonly file: string; readonly read: () => Promise<string> };
   /** What a new server needs; null on a standalone server. */

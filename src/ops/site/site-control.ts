@@ -43,7 +43,7 @@ import { type ListedTenants, Reconciler, type SiteListing } from './reconciler.t
 import { RoleBatch, type RoleBatchOptions } from '../role-change/role-batch.ts';
 import { type KeyState, keyStateOf, rotateKey } from './site-keys.ts';
 import { addresses, type Listing, listing, listingRequest, tenantName } from './site-listing.ts';
-import { SiteRestore } from './site-restore.ts';
+import { type OpenArchive, SiteRestore } from './site-restore.ts';
 import {
   issuedPairing,
   movedTo,
@@ -57,6 +57,7 @@ import { StandbyReports, type StandbyReportsOptions } from './standby-reports.ts
 
 /** Dependencies outside this site's root service. */
 export interface SitePorts extends InvitationPorts {
+  readonly openArchive: OpenArchive;
   /** Redeems the invitation for this site and returns the site credential. A retry returns the same one. */
   readonly accept: (invitation: Invitation) => Promise<string>;
   /** Logs in to a paired site, and returns its unchecked response to a listing request. */

@@ -24,7 +24,7 @@ export interface RestartForecast {
   readonly isWithheld: boolean;
 }
 
-export const passingCheck: RestartForecast = {
+const passingCheck: RestartForecast = {
   site: null,
   archive: null,
   isPending: false,

@@ -25,7 +25,10 @@ interface Request {
 type Objects = Map<string, Uint8Array>;
 
 const refusal = (httpStatusCode: number, name: string): Error =>
-  new S3ServiceException({ name, message: name, $fault: 'client', $metadata: { httpStatusCode } });
+  Object.assign(
+    new S3ServiceException({ name, message: name, $fault: 'client', $metadata: { httpStatusCode } }),
+    { Code: name },
+  );
 
 // A command that opens a bucket without keys must not ask the instance metadata service for them.
 process.env['AWS_EC2_METADATA_DISABLED'] = 'true';
