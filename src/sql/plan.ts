@@ -190,7 +190,7 @@ export interface RowsAnswer {
   readonly rows: readonly (readonly Cell[])[];
   /** Present if `rows` holds only the first rows. The reader must close this stream. */
   readonly rest?: RowStream;
-  /** Present for a write with RETURNING from a libSQL client. */
+  /** Present for a write with RETURNING. */
   readonly written?: { readonly changes: number };
 }
 

@@ -119,7 +119,10 @@ export const counterItems: Readonly<Record<string, CounterItem>> = {
   lastInsertId: {
     save: ({ state }, to, at) => to.writeBigInt64LE(BigInt.asIntN(64, BigInt(state.lastInsertId)), at),
     restore: ({ state }, from) => void (state.lastInsertId = from.i64('last insert id')),
-    reset: ({ state }) => void (state.lastInsertId = 0),
+    reset({ state }) {
+      state.lastInsertId = 0;
+      state.doubtsRowid = false;
+    },
   },
   rowCount: countItem('rowCount'),
   foundRows: countItem('foundRows'),
@@ -145,6 +148,7 @@ export async function resetSession(parts: SessionParts): Promise<void> {
   // This count does not move: the counters have a fixed size, and a snapshot after every write would cost too
   // much.
   parts.state.totalChanges = 0;
+  parts.state.lastChanges = undefined;
   for (const item of [...Object.values(snapshotItems), ...counterList]) item.reset(parts);
   await useSessionDefaults(parts);
 }
@@ -182,4 +186,7 @@ export function saveCounters(parts: SessionParts, to: Buffer): void {
 
 export function restoreCounters(parts: SessionParts, from: ByteReader): void {
   for (const item of counterList) item.restore(parts, from);
+  // Only this count moves. Unless it shows a write, the last statement may have been of another kind.
+  const { rowCount } = parts.state;
+  parts.state.lastChanges = rowCount > 0 ? rowCount : null;
 }

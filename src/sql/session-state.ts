@@ -16,7 +16,7 @@ import { type CommandRunner, plainRunner } from './identified-command.ts';
 import { warningsMax } from './limits.ts';
 import { type DialectName, dialectVariable } from './native/tenant-dialect.ts';
 import { localZoneVariable } from './native/local-zone.ts';
-import { obeysLate } from './native/client-escapes.ts';
+import { libsqlClient, obeysLate } from './native/client-escapes.ts';
 import type { DialectContext, EnginePlan, IdSource, RowsAnswer, TableShape } from './plan.ts';
 import type { PrivilegeSet } from './privileges.ts';
 import type { SessionHost } from './session-host.ts';
@@ -71,6 +71,10 @@ export class SessionState implements DialectContext {
   foundRows = 0;
   /** The number of rows that the session has changed on this server. */
   totalChanges = 0;
+  /** SQLite's changes(). It is undefined before the session's first write, and null if it is not known. */
+  lastChanges: number | null | undefined;
+  /** An upsert may or may not have made a row id, so SQLite's last_insert_rowid() is not known. */
+  doubtsRowid = false;
   /** The client has received a statement's OK packet. Tracked only for drivers that match `obeysLate`. */
   hasSeenOk = false;
   /**
@@ -208,7 +212,7 @@ export class SessionState implements DialectContext {
     if (name.endsWith(localZoneVariable)) return this.localZone ?? '';
     if (name.endsWith(databaseNameVariable)) return this.databases.stored ?? '';
     if (name.endsWith('max_allowed_packet')) return this.#limits.statementBytesMax;
-    if (name === 'sqlite.total_changes') return this.totalChanges;
+    if (name.startsWith('sqlite.')) return this.#sqliteCounter(name.slice('sqlite.'.length));
     if (name === 'pragma.busy_timeout') return this.settings.lockWaitMs ?? this.#limits.lockWaitMs;
     const msMax = this.#limits.statementMsMax;
     if (name === 'global.ob_write_timeout') return msMax * 1_000;
@@ -218,6 +222,15 @@ export class SessionState implements DialectContext {
       return this.settings.variable(name) ?? this.tenantCollation ?? undefined;
     if (/^(global\.)?collation_/.test(name)) return this.tenantCollation ?? undefined;
     return this.settings.variable(name);
+  }
+
+  /** Null if it is not known. A libSQL client may have made the write in an earlier call, in another session. */
+  #sqliteCounter(name: string): Cell {
+    const initial = this.owner.clientName === libsqlClient ? null : 0;
+    if (name === 'total_changes') return this.totalChanges;
+    if (name === 'changes') return this.lastChanges === undefined ? initial : this.lastChanges;
+    if (this.doubtsRowid) return null;
+    return Number(this.lastInsertId) === 0 ? initial : this.lastInsertId;
   }
 
   userVariable(name: string): Cell {
@@ -287,7 +300,7 @@ export class SessionState implements DialectContext {
    */
   noteIds(
     ids: EnginePlan['ids'],
-    { changes, lastInsertRowid: last, remembered }: DoneResult,
+    { changes, lastInsertRowid: last, remembered, rowid }: DoneResult,
     parameters: readonly Cell[],
   ): number | bigint {
     if (remembered) {
@@ -296,7 +309,9 @@ export class SessionState implements DialectContext {
     }
     // SQLite has a row id for every table, MySQL an id only where the table generates one.
     const generated = this.generatedIds(ids, parameters);
-    if (generated === undefined || changes === 0) return 0;
+    if (generated === undefined || changes === 0 || rowid === 'none') return 0;
+    this.doubtsRowid =
+      rowid === 'doubtful' && (this.doubtsRowid || BigInt(last) !== BigInt(this.lastInsertId));
     const made = Math.min(changes, generated);
     if (made === 0) return last;
     // SQLite tells the last id. Those that one statement has made follow each other.
@@ -323,6 +338,8 @@ export class SessionState implements DialectContext {
     const { number, message } = errorFields(error);
     this.warnings = [{ level: 'Error', number, message }];
     this.rowCount = -1;
+    // The statement may have been a write.
+    this.lastChanges = null;
   }
 
   warningRows(plan: { readonly errorsOnly: boolean; readonly countOnly: boolean }): RowsAnswer {

@@ -628,6 +628,7 @@ export class Session {
     const counts = plan.class === 'insert' || plan.class === 'update' || plan.class === 'delete';
     const changes = counts ? result.changes : 0;
     this.#state.totalChanges += changes;
+    if (counts) this.#state.lastChanges = changes;
     this.#state.rowCount = changes;
     const lastInsertId = this.#state.noteIds(plan.ids, result, parameters);
     return { kind: 'ok', changes, lastInsertId, info: '' };

@@ -39,7 +39,7 @@ export interface CommitOutcome {
 /** A whole number is bound as an INTEGER, unless it is wrapped. */
 export type Parameter = Cell | { readonly real: number };
 
-/** A statement with this prefix returns SQLite's types (`Column.isExact`), and `written` with its rows. */
+/** A statement with this prefix returns SQLite's types (`Column.isExact`). */
 export const exactMark = '/*exact*/';
 
 /** A query of the schema, with the rows that it returned. */
@@ -130,6 +130,11 @@ export interface DoneResult {
   readonly lastInsertRowid: number | bigint;
   /** Set if `lastInsertRowid` comes from LAST_INSERT_ID(value) instead of from a row. */
   readonly remembered?: true;
+  /**
+   * Set if `lastInsertRowid` is not known to be the statement's: its table has no row ids, or it is an upsert
+   * that may only have updated.
+   */
+  readonly rowid?: 'none' | 'doubtful';
   readonly warnings?: readonly StatementWarning[];
 }
 

@@ -28,6 +28,11 @@ export const dataErrors = {
     hint: "At the primary, run SET GLOBAL ob_local_time_zone = 'Europe/Rome', with your application's zone.",
     mysql: { number: 1298, sqlState: 'HY000' },
   },
+  OBS_SQL_COUNTER: {
+    message: '{name}() is refused {where}',
+    hint: '{nextStep}',
+    mysql: { number: 1235, sqlState: '42000' },
+  },
   OBS_MIGRATION_DOWN_SECTION: {
     message: 'the migration has a down section, whose statements would undo it',
     hint: 'Nothing was changed. Give only the statements of the up section. If the comment "{marker}" starts no down section, reword it.',

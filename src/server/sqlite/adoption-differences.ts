@@ -3,6 +3,7 @@ import type Database from 'better-sqlite3';
 import { isObError, ObError } from '../../base/errors.ts';
 import { withNestedJson } from '../../sql/native/json-subqueries.ts';
 import { createZoneSql, usesLocalTime, zoneOfProcess } from '../../sql/native/local-zone.ts';
+import { refuseStoredCounters } from '../../sql/native/session-counters.ts';
 import { editSchema, schemaOf, serverTablesOf } from './closed-database.ts';
 
 /** A warning names this many objects, and counts the others. */
@@ -21,6 +22,7 @@ export function adaptDefinitions(copy: Database.Database, source: string): void 
   const native = schemaOf(copy).filter(({ sql }) => !sql.includes('/*mysql {'));
   const adapted = native.map(object => {
     try {
+      refuseStoredCounters(object.sql);
       return { ...object, sql: withNestedJson(object.sql) };
     } catch (error) {
       if (!isObError(error)) throw error;

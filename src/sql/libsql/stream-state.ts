@@ -20,8 +20,9 @@ export function saveStreamState({ settings, inTransaction, parts: { state } }: S
     .map(({ name, value }) => [name, value]);
   return JSON.stringify({
     pragmas,
-    rowid: String(state.lastInsertId),
-    changes: state.rowCount,
+    // 0 and -1 stand for values that are not known.
+    rowid: String(state.doubtsRowid ? 0 : state.lastInsertId),
+    changes: state.lastChanges ?? -1,
     total: state.totalChanges,
   });
 }
@@ -31,6 +32,6 @@ export async function restoreStreamState({ parts: { state, assign } }: Session, 
   const { pragmas, rowid, changes, total } = decodeJson(streamState, Buffer.from(text), 'stream state');
   for (const [name, value] of pragmas) await assign({ scope: 'session', name, value });
   state.lastInsertId = BigInt(rowid);
-  state.rowCount = changes;
+  state.lastChanges = changes < 0 ? null : changes;
   state.totalChanges = total;
 }

@@ -16,6 +16,7 @@ import { followsTable, tableListSql, withoutHiddenObjects } from './hidden-objec
 import { withNestedJson } from './json-subqueries.ts';
 import { refuseStoredClock } from './local-zone.ts';
 import { planSessionPragma, readPragma } from './pragmas.ts';
+import { refuseStoredCounters, withSessionCounters } from './session-counters.ts';
 import { dialectVariable } from './tenant-dialect.ts';
 
 const schemaVerbs = new Set(['create', 'drop', 'alter']);
@@ -116,7 +117,7 @@ function planOf(sql: string, words: readonly string[], context: DialectContext):
     case 'replace':
     case 'update':
     case 'delete': {
-      const ofSession = withSessionPragmas(withSessionCounters(withNestedJson(sql), words, context), context);
+      const ofSession = withSessionPragmas(withSessionCounters(withNestedJson(sql), context), context);
       return dataPlan(withoutHiddenObjects(ofSession), words);
     }
     case 'explain':
@@ -124,6 +125,7 @@ function planOf(sql: string, words: readonly string[], context: DialectContext):
     case 'create':
     case 'alter':
       refuseStoredClock(sql);
+      refuseStoredCounters(sql);
       return schemaPlan(withNestedJson(sql), words);
     case 'drop':
     case 'reindex':
@@ -137,33 +139,6 @@ function planOf(sql: string, words: readonly string[], context: DialectContext):
     default:
       return null;
   }
-}
-
-/** Sessions share SQLite's connections, whose counters would report another client's writes. */
-function withSessionCounters(sql: string, words: readonly string[], context: DialectContext): string {
-  if (!/last_insert_rowid|changes/i.test(sql)) return sql;
-  const counters = new Map([
-    ['last_insert_rowid', context.lastInsertId],
-    ['changes', Math.max(context.rowCount, 0)],
-    ['total_changes', Number(context.variable('sqlite.total_changes') ?? 0)],
-  ]);
-  const tokens = [...sqliteTokens(sql)];
-  let [text, from, depth] = ['', 0, 0];
-  let isResultList = words[0] === 'select';
-  for (const [at, { text: word, end }] of tokens.entries()) {
-    depth += Number(word === '(') - Number(word === ')');
-    if (depth === 0 && (word === 'from' || word === 'where')) isResultList = false;
-    const [value, close] = [counters.get(word), tokens[at + 2]];
-    if (value === undefined || words[at + 1] !== '(' || close?.text !== ')') continue;
-    const isColumn =
-      isResultList &&
-      depth === 0 &&
-      (at === 1 || words[at - 1] === ',') &&
-      [',', ';', 'from'].includes(words[at + 3] ?? ';');
-    text += `${sql.slice(from, end - word.length)}(${value} + 0)${isColumn ? ` AS "${word}()"` : ''}`;
-    from = close.end;
-  }
-  return text + sql.slice(from);
 }
 
 /** The table `pragma_NAME` would report the shared connection's value. */

@@ -169,7 +169,12 @@ export class TenantRequestHandler {
       else if (outcome.kind === 'failed') this.#fail(id, outcome.error);
       else if (outcome.kind === 'committed')
         this.#answer(id, ending.some(each => each.id === id) ? [] : outcome.results);
-      else if (outcome.result.kind === 'rows' || outcome.result.remembered || outcome.result.warnings)
+      else if (
+        outcome.result.kind === 'rows' ||
+        outcome.result.remembered ||
+        outcome.result.rowid ||
+        outcome.result.warnings
+      )
         this.#answer(id, outcome.result);
       else {
         ids.push(id);

@@ -13,6 +13,7 @@ import { ObError } from '../../base/errors.ts';
 import { sqliteTokens } from '../../base/sqlite-script.ts';
 import { errorMessage } from '../worker-messages.ts';
 import { exact, mayHaveLostDigits, rowBytes, shrinkIntegers } from './cells.ts';
+import { InsertTargets } from './insert-targets.ts';
 import { DeclaredTypes } from './declared-types.ts';
 import { type DoneResult, exactMark, type StatementResult } from '../engine.ts';
 import { functionPrefix, takeExtraChanges, takeWarnings } from '../../builtins/functions/definition.ts';
@@ -61,6 +62,9 @@ export class PreparedStatement {
   #limited: Database.Statement | undefined;
   readonly #connection: Connection;
   readonly #inserts: boolean;
+  readonly #hasNoRowid: boolean;
+  /** For an upsert, it reads the connection's last row id. */
+  readonly #lastRowid: Database.Statement | undefined;
   readonly #isPragma: boolean;
   readonly #isExact: boolean;
   /** `sql` without its leading comments. */
@@ -85,6 +89,7 @@ export class PreparedStatement {
     virtualTables: VirtualTables,
     declaredTypes: DeclaredTypes,
     loopCatalog: LoopCatalog,
+    insertTargets: InsertTargets,
   ) {
     this.#isExact = sql.startsWith(exactMark);
     this.#text = sql.slice(sqliteTokens(sql).next().value?.start);
@@ -103,6 +108,11 @@ export class PreparedStatement {
     this.#counts = !this.readOnly && sql.includes(countFunction);
     this.#triggerContext = this.readOnly ? undefined : triggerContextIn(sql);
     this.#remembered = kind === 'write' && sql.includes(rememberingFunction) ? remembered : undefined;
+    this.#hasNoRowid = this.#inserts && !this.readOnly && insertTargets.hasNoRowid(sql);
+    // The MySQL dialect has its own means to tell what an upsert did.
+    const isUpsert =
+      this.#inserts && this.#remembered === undefined && !this.#counts && /\bdo\s+update\b/i.test(sql);
+    this.#lastRowid = isUpsert ? lastRowidOf(connection) : undefined;
     this.returnsRows = this.#statement.reader && !(this.#remembered !== undefined && this.#tellsFirstId());
     const writesRows = !this.readOnly && (kind === 'write' || kind === 'with');
     this.mayLoseCounters = kind === 'schema' && counterLosingWords.has(verb);
@@ -211,14 +221,15 @@ export class PreparedStatement {
       if (this.#remembered !== undefined) return this.#runRemembering(this.#remembered, bound);
       return this.#write(bound);
     }
+    if (this.readOnly || this.#isPragma) return this.#rows(bound, rowsMax);
+    const before = this.#lastRowid?.get();
+    const result = this.#rows(bound, rowsMax);
+    return { ...result, written: this.#done(result.rows.length, before) };
+  }
+
+  #rows(bound: readonly unknown[], rowsMax: number): Extract<StatementResult, { kind: 'rows' }> {
     const columns = this.columns();
-    if (this.#isExact) {
-      const result = { kind: 'rows', columns, rows: this.#readExact(bound, rowsMax) } as const;
-      if (this.readOnly || this.#isPragma) return result;
-      const changes = result.rows.length;
-      const lastInsertRowid = this.#inserts && changes > 0 ? this.#exactRowid() : 0;
-      return { ...result, written: { kind: 'done', changes, lastInsertRowid } };
-    }
+    if (this.#isExact) return { kind: 'rows', columns, rows: this.#readExact(bound, rowsMax) };
     // Only the value tells the type of such a column, and only a read with bigints tells 1.0 from 1.
     this.#untyped ??= columns.flatMap(({ declaredType }, at) =>
       (declaredType ?? 'ANY') === 'ANY' ? at : [],
@@ -239,9 +250,19 @@ export class PreparedStatement {
       this.#connection.exec(this.sql);
       return { kind: 'done', changes: 0, lastInsertRowid: 0 };
     }
+    const before = this.#lastRowid?.get();
     const { changes, lastInsertRowid } = this.#statement.run(bound);
-    const rowid = this.#inserts && changes > 0 ? this.#exactRowid(lastInsertRowid) : 0;
-    return { kind: 'done', changes, lastInsertRowid: rowid };
+    return this.#done(changes, before, lastInsertRowid);
+  }
+
+  /** `before` is the connection's last row id before an upsert. */
+  #done(changes: number, before: unknown, rowid?: number | bigint): DoneResult {
+    if (!this.#inserts || changes === 0) return { kind: 'done', changes, lastInsertRowid: 0 };
+    if (this.#hasNoRowid) return { kind: 'done', changes, lastInsertRowid: 0, rowid: 'none' };
+    const lastInsertRowid = this.#exactRowid(rowid);
+    return before !== undefined && before === BigInt(lastInsertRowid)
+      ? { kind: 'done', changes, lastInsertRowid, rowid: 'doubtful' }
+      : { kind: 'done', changes, lastInsertRowid };
   }
 
   #runRemembering(remembered: RememberedId, bound: readonly unknown[]): DoneResult {
@@ -306,8 +327,7 @@ export class PreparedStatement {
   /** The binding rounds row ids above 2^53, so those are read again. */
   #exactRowid(rowid?: number | bigint): number | bigint {
     if (typeof rowid === 'number' && Number.isSafeInteger(rowid)) return rowid;
-    const ask = this.#connection.prepare('SELECT last_insert_rowid()').pluck(true).safeIntegers(true);
-    return exact(ask.get() as bigint);
+    return exact(lastRowidOf(this.#connection).get() as bigint);
   }
 
   /** Counts the `?` markers by binding nulls, since the binding does not report their number. */
@@ -337,6 +357,9 @@ export class PreparedStatement {
   }
 }
 
+const lastRowidOf = (connection: Connection): Database.Statement =>
+  connection.prepare('SELECT last_insert_rowid()').pluck(true).safeIntegers(true);
+
 /** An expression that ends its statement with an error: the integer has no positive counterpart. */
 const failing = 'abs(-9223372036854775807 - 1)';
 
@@ -364,6 +387,7 @@ export class StatementCache {
   readonly #remembered: RememberedId;
   readonly #virtualTables: VirtualTables;
   readonly #declaredTypes: DeclaredTypes;
+  readonly #insertTargets: InsertTargets;
   readonly #kept = new Map<string, PreparedStatement>();
   readonly #localTime: LocalTime;
   /** The most recently used statement. */
@@ -379,6 +403,7 @@ export class StatementCache {
     this.#remembered = new RememberedId(connection);
     this.#virtualTables = new VirtualTables(connection);
     this.#declaredTypes = new DeclaredTypes(connection);
+    this.#insertTargets = new InsertTargets(connection);
   }
 
   /** The statement for a text that passed the guard as `kind`. Throws SQLite's errors of preparing it. */
@@ -401,6 +426,7 @@ export class StatementCache {
       this.#virtualTables,
       this.#declaredTypes,
       this.loopCatalog,
+      this.#insertTargets,
     );
     if (sql.length > statementTextCachedMax) return statement;
     if (this.#seen.delete(sql)) {
@@ -421,6 +447,7 @@ export class StatementCache {
     this.#seen.clear();
     this.#virtualTables.forget();
     this.#declaredTypes.forget();
+    this.#insertTargets.forget();
     this.#localTime.forget();
     this.loopCatalog.forget();
   }

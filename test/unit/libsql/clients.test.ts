@@ -131,7 +131,8 @@ test('a write reports its rows and its row id, also with RETURNING and to the ne
   });
   expect(Array.from(counters?.rows[0] ?? [])).toEqual([id + 2n, 2n]);
   expect(read).toMatchObject({ rowsAffected: 0, lastInsertRowid: undefined });
-  expect(await valueOf('SELECT last_insert_rowid()')).toBe(0n);
+  for (const name of ['last_insert_rowid()', 'changes()'])
+    await expect(client.execute(`INSERT INTO v (i) VALUES (${name})`)).rejects.toThrow(`${name} is refused`);
 });
 
 test('a batch is atomic, and a read batch cannot write', async () => {

@@ -27,13 +27,6 @@ test.each([
   expect(plan?.kind === 'engine' && plan.alsoNeeds).toEqual(alsoNeeds);
 });
 
-test("answers last_insert_rowid() and changes() with the session's own values", () => {
-  const own = { ...context, lastInsertId: 5, rowCount: 2 };
-  expect(dialect.translate("SELECT last_insert_rowid(), abs(CHANGES()), 'changes()'", own)).toMatchObject([
-    { sql: `SELECT (5 + 0) AS "last_insert_rowid()", abs((2 + 0)), 'changes()'` },
-  ]);
-});
-
 test.each([
   ['BEGIN IMMEDIATE', 'begin'],
   ['END', 'commit'],

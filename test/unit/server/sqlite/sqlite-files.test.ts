@@ -190,6 +190,7 @@ test.each<[string, string, [string, string]?]>([
   ['table t (no such function: mine)', 'CREATE TABLE t (a CHECK (mine(a)))'],
   ['table t (no such function: mine)', 'CREATE TABLE t (a, b AS (mine(a)))'],
   ['view v (no such function: mine)', 'CREATE VIEW v AS SELECT mine(1)'],
+  ['view v (last_insert_rowid() is refused', 'CREATE VIEW v AS SELECT last_insert_rowid()'],
   ['no such table: main.gone', 'CREATE VIRTUAL TABLE v USING fts5(a, content = gone)'],
   [
     'reserves the name',
