@@ -7,7 +7,9 @@ import { firstRow } from './internal-session.ts';
 export const childTablesSql = `SELECT t.name, max(f.on_delete NOT IN ('NO ACTION', 'RESTRICT') OR f.on_update NOT IN ('NO ACTION', 'RESTRICT')) AS acts
   FROM sqlite_schema AS t JOIN pragma_foreign_key_list(t.name) AS f WHERE t.type = 'table' GROUP BY t.name`;
 
-/** For a file that was uploaded without the command, which would have asked. Throws OBS_ADOPT_FOREIGN_KEYS. */
+/**
+ * For a file that was uploaded without the command, which would have asked. Throws OBS_ADOPT_FOREIGN_KEYS.
+ */
 export async function refuseActingKeys(session: EngineSession): Promise<void> {
   const [table] = await firstRow(
     session,

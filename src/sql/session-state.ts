@@ -224,7 +224,9 @@ export class SessionState implements DialectContext {
     return this.settings.variable(name);
   }
 
-  /** Null if it is not known. A libSQL client may have made the write in an earlier call, in another session. */
+  /**
+   * Null if it is not known. A libSQL client may have made the write in an earlier call, in another session.
+   */
   #sqliteCounter(name: string): Cell {
     const initial = this.owner.clientName === libsqlClient ? null : 0;
     if (name === 'total_changes') return this.totalChanges;

@@ -63,7 +63,9 @@ const schemaOf = (db: Database.Database, schema: string): SchemaObject[] =>
     )
     .all();
 
-/** `indexes` are the full-text tables without rows of their own that have changed, and that no trigger fills. */
+/**
+ * `indexes` are the full-text tables without rows of their own that have changed, and that no trigger fills.
+ */
 function changedTables(
   db: Database.Database,
   schema: SchemaChanges,

@@ -27,8 +27,8 @@ interface TableColumn {
 const hasNoAffinity = ({ type }: TableColumn): boolean => /^(any)?$|blob/i.test(type);
 
 /**
- * What the old rows have in a column that was added with this default. For a default that is no plain literal,
- * it is a value that differs from the new one, so that every row gets its own.
+ * What the old rows have in a column that was added with this default. For a default that is no plain
+ * literal, it is a value that differs from the new one, so that every row gets its own.
  */
 const oldValueOf = (initial: string | null): string =>
   /^(null|-?[\d.]+|'[^']*')$/i.test(initial ?? 'NULL') ? `(${initial ?? 'NULL'})` : 'randomblob(16)';

@@ -15,8 +15,8 @@ export function listed(names: readonly string[]): string {
 }
 
 /**
- * Treats each definition as the SQLite dialect would if a client sent it. Those of the MySQL dialect, which an
- * export may have, are already the server's own. Throws OBS_ADOPT_UNSUPPORTED.
+ * Treats each definition as the SQLite dialect would if a client sent it. Those of the MySQL dialect, which
+ * an export may have, are already the server's own. Throws OBS_ADOPT_UNSUPPORTED.
  */
 export function adaptDefinitions(copy: Database.Database, source: string): void {
   const native = schemaOf(copy).filter(({ sql }) => !sql.includes('/*mysql {'));

@@ -1,7 +1,7 @@
 /**
- * The zone of the modifiers 'localtime' and 'utc', replicated in the hidden table `__obs_local_zone`. A tenant
- * takes that of its primary's server when it first uses them, and so keeps its meaning at every other site.
- * `tenant/worker/local-time.ts` applies it.
+ * The zone of the modifiers 'localtime' and 'utc', replicated in the hidden table `__obs_local_zone`. A
+ * tenant takes that of its primary's server when it first uses them, and so keeps its meaning at every other
+ * site. `tenant/worker/local-time.ts` applies it.
  */
 import type { Cell } from '../../base/cell.ts';
 import { ObError, unlessFailed } from '../../base/errors.ts';
@@ -99,8 +99,8 @@ export const readLocalZone = (engine: TenantEngine): Promise<{ zone?: string; is
 const commits = new WeakMap<TenantEngine, Promise<unknown>>();
 
 /**
- * Gives a tenant without a zone that of this server. Undefined if this server cannot. Until the commit, SQLite
- * uses the same zone anyway, so a session that may hold the writer need not wait for it.
+ * Gives a tenant without a zone that of this server. Undefined if this server cannot. Until the commit,
+ * SQLite uses the same zone anyway, so a session that may hold the writer need not wait for it.
  */
 export function takeZoneOfServer(tenant: TenantAccess): Promise<unknown> | undefined {
   const { engine } = tenant;

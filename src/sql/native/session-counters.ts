@@ -1,7 +1,7 @@
 /**
- * `last_insert_rowid()`, `changes()` and `total_changes()`. Sessions share SQLite's connections, whose counters
- * would report another client's writes, so a statement gets the session's values as constants. Must refuse a
- * call for which that is not what a connection to a file would give.
+ * `last_insert_rowid()`, `changes()` and `total_changes()`. Sessions share SQLite's connections, whose
+ * counters would report another client's writes, so a statement gets the session's values as constants. Must
+ * refuse a call for which that is not what a connection to a file would give.
  */
 import { ObError } from '../../base/errors.ts';
 import type { DialectContext } from '../plan.ts';

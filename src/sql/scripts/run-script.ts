@@ -38,7 +38,8 @@ export async function runScript(
   // A standby gets the migration from its primary.
   const isStandby = !tenant.writable() && tenant.info().role === 'STANDBY';
   if (isStandby && (await hasApplied(tenant, migration, recorded))) return alreadyApplied;
-  // The migration's session would store the zone beside its statements, in the one transaction that they share.
+  // The migration's session would store the zone beside its statements, in the one transaction that they
+  // share.
   const local = await readLocalZone(tenant.engine);
   if (local.isNeeded || (local.zone === undefined && usesLocalTime(sql))) await takeZoneOfServer(tenant);
   const refuse = (): never => {

@@ -1,7 +1,7 @@
 /**
- * Gives the modifiers 'localtime' and 'utc' the zone that the tenant stores. SQLite takes that of the process,
- * which may differ between sites. So the connections of a tenant with a zone get their own date functions,
- * which replace each such modifier with its offset and leave all the rest to SQLite's.
+ * Gives the modifiers 'localtime' and 'utc' the zone that the tenant stores. SQLite takes that of the
+ * process, which may differ between sites. So the connections of a tenant with a zone get their own date
+ * functions, which replace each such modifier with its offset and leave all the rest to SQLite's.
  */
 import Database from 'better-sqlite3';
 import type { Cell } from '../../base/cell.ts';
