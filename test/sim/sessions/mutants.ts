@@ -7,7 +7,7 @@ import { TableLock } from '../../../src/sql/table-lock.ts';
 import { TransactionCore } from '../../../src/sql/transaction-core.ts';
 import type { EngineSession } from '../../../src/tenant/engine.ts';
 import { TenantSession } from '../../../src/tenant/main/engine-session.ts';
-import { misreport, type Patch, together, wrap } from '../patch.ts';
+import { misreport, type Patch, skip, together, wrap } from '../patch.ts';
 import { readShape } from './history.ts';
 
 interface SessionMutant {
@@ -110,15 +110,8 @@ export const sessionMutants: readonly SessionMutant[] = [
   },
   {
     mistake: 'a table lock excludes no statement',
-    patch: wrap(
-      TableLock.prototype,
-      it => it.lock,
-      async function (real, ...parameters) {
-        await real(...parameters);
-        this.release();
-      },
-    ),
-    caughtBy: /^K(9|11):/,
+    patch: together(skip(TableLock.prototype, it => it.enter), skip(TableLock.prototype, it => it.leave)),
+    caughtBy: /^K9:/,
     seed: 1,
   },
   {

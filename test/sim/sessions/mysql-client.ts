@@ -42,6 +42,7 @@ export class MysqlClient {
   #isSqlite = false;
   #readsCommitted = false;
   #autocommit = true;
+  #checksKeys = true;
   /** The acknowledged steps of the open transaction. Undefined if each statement commits by itself. */
   #pending: Step[] | undefined;
   /** The reads under a table lock, which must still hold at the next write. */
@@ -88,7 +89,7 @@ export class MysqlClient {
   }
 
   #forgetSettings(): void {
-    [this.#isSqlite, this.#readsCommitted, this.#autocommit] = [false, false, true];
+    [this.#isSqlite, this.#readsCommitted, this.#autocommit, this.#checksKeys] = [false, false, true, true];
     [this.#pending, this.#guarded, this.#lockNumber] = [undefined, undefined, undefined];
   }
 
@@ -165,7 +166,9 @@ export class MysqlClient {
   }
 
   async #switchForeignKeys(): Promise<void> {
-    this.#noteFailure(await this.#send(`SET foreign_key_checks = ${this.#random.pick([0, 0, 1])}`));
+    const response = await this.#send(`SET foreign_key_checks = ${Number(!this.#checksKeys)}`);
+    if (response.kind === 'ok') this.#checksKeys = !this.#checksKeys;
+    this.#noteFailure(response);
   }
 
   async #statement({ sql, token }: Drawn): Promise<void> {

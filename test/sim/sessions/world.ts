@@ -208,7 +208,7 @@ export class SessionWorld {
     this.count(`event ${event}`);
     if (event === 'schema') await this.#changeShape();
     if (event === 'schema' || event === 'standby') await this.#standby.follow(site);
-    if (event === 'deposit') await this.#deposit();
+    if (event === 'deposit') for (const id of [1, 2]) await this.#deposit(id);
     if (event === 'drain') {
       await site.engine.drainWrites('maintenance', 0);
       site.engine.resumeWrites();
@@ -228,9 +228,9 @@ export class SessionWorld {
     await this.#admin.query('ROLLBACK');
   }
 
-  async #deposit(): Promise<void> {
+  async #deposit(id: number): Promise<void> {
     const token = this.nextToken();
-    const sql = `UPDATE account SET balance = balance + 1000, token = ${token} WHERE id = ${this.#random.between(1, 2)}`;
+    const sql = `UPDATE account SET balance = balance + 1000, token = ${token} WHERE id = ${id}`;
     if ((await this.#admin.query(sql)).kind === 'ok')
       this.record({ client: 'a deposit', steps: [{ sql, token }], end: 'committed' });
   }
