@@ -39,6 +39,8 @@ export interface Classification {
   readonly mayLock?: boolean;
   /** It is known not to be a ROLLBACK, and to change no setting or lock of the session. */
   readonly keepsSettings?: boolean;
+  /** It reads no table. Drivers and pools send such commands by themselves, and drop their errors. */
+  readonly isProbe?: boolean;
 }
 
 export interface Kill {
@@ -116,9 +118,10 @@ export function classify(text: string, mayBeSeveral = true): Classification {
       mayLock,
       keepsSettings: plainWord.test(word),
     };
-  const isPlainSelect = /\bfrom\b/i.test(text) && !needsLeader.test(text);
+  const isProbe = !/\bfrom\b/i.test(text);
+  const isPlainSelect = !isProbe && !needsLeader.test(text);
   const hasWeakHint = text.includes('/*+') && weakHint.test(text);
-  return { kind: 'read', effect: 'none', isPlainSelect, hasWeakHint, mayLock, keepsSettings: true };
+  return { kind: 'read', effect: 'none', isPlainSelect, hasWeakHint, mayLock, isProbe, keepsSettings: true };
 }
 
 function kindOf(word: string, text: string): CommandKind {

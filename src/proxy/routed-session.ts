@@ -239,7 +239,7 @@ export class RoutedSession implements LinkOwner, WatchingSession, RecordedSessio
     request: Command,
     onSuccess?: (link: ServerLink, response: Buffer) => void,
   ): Promise<void> {
-    const { kind } = request.classification;
+    const { classification } = request;
     if (this.#mayWrite && (this.flags & frameFlag.bound) !== 0) this.#leaveReplacedPrimary();
     const hold = this.#newHold();
     const { continuity } = this;
@@ -247,7 +247,7 @@ export class RoutedSession implements LinkOwner, WatchingSession, RecordedSessio
     let committedAt: string | undefined;
     let isRetry = false;
     while (!this.#client.closed) {
-      if (this.#isTransactionLost) await this.#replayOrReport(kind, hold);
+      if (this.#isTransactionLost) await this.#replayOrReport(classification, hold);
       const link = this.#usableLeader(hold) ?? (await this.#move(hold, committedAt));
       if (link === undefined) return this.#endWith(this.#takeResponse());
       if (link.isClosed || this.#isTransactionLost) continue;
@@ -285,7 +285,7 @@ export class RoutedSession implements LinkOwner, WatchingSession, RecordedSessio
         progress = 'refused';
       }
       if (wasBound && progress === 'refused' && !isPartial) this.#isTransactionLost = true;
-      else this.#recover(kind, progress, wasBound, address);
+      else this.#recover(classification, progress, wasBound, address);
       // A second attempt would repeat the rows that the client already has.
       if (outcome.kind === 'closed' && isPartial) return this.#abort(outcome.why);
       isRetry = true;
@@ -293,11 +293,11 @@ export class RoutedSession implements LinkOwner, WatchingSession, RecordedSessio
   }
 
   /** Returns if the command may be sent. A ROLLBACK needs no transaction. */
-  async #replayOrReport(kind: Interruption['kind'], hold: Hold): Promise<void> {
-    const isOpen = kind !== 'rollback' && (await this.continuity.replay(hold));
+  async #replayOrReport(classification: Classification, hold: Hold): Promise<void> {
+    const isOpen = classification.kind !== 'rollback' && (await this.continuity.replay(hold));
     // The new link may have closed since its last response.
     if (isOpen) this.#isTransactionLost = (this.flags & frameFlag.bound) === 0;
-    else if (!this.#client.closed) this.#recover(kind, 'unsent', true, '');
+    else if (!this.#client.closed) this.#recover(classification, 'unsent', true, '');
   }
 
   /** What `SessionContinuity` needs of this session. */
@@ -510,7 +510,7 @@ export class RoutedSession implements LinkOwner, WatchingSession, RecordedSessio
 
   /** Returns if the command may be sent again. */
   #recover(
-    kind: Interruption['kind'],
+    { kind, isProbe = false }: Classification,
     progress: Interruption['progress'],
     wasBound: boolean,
     address: string,
@@ -518,8 +518,8 @@ export class RoutedSession implements LinkOwner, WatchingSession, RecordedSessio
     const { counters } = this.#options;
     const recovery = recoveryOf({ kind, progress, wasBound, commitsAlone: commitsAlone(this.flags) });
     this.continuity.endTransaction();
-    // Drivers drop the errors of their own pings and prepares, so the next statement reports the loss again.
-    this.#isTransactionLost = kind === 'protocol' && wasBound;
+    // The application may not see this error, so the next statement reports the loss again.
+    this.#isTransactionLost = (kind === 'protocol' || isProbe) && wasBound;
     if (recovery === 'transaction-lost') {
       if (!this.#isTransactionLost) counters.lostTransactions++;
       throw new ObError('OBS_PROXY_TRANSACTION_LOST');

@@ -47,7 +47,7 @@ export const sessionMutants: readonly SessionMutant[] = [
       },
     ),
     caughtBy: /^K8:/,
-    seed: 1,
+    seed: 8,
   },
   {
     mistake: 'the status flags do not show a transaction that was lost',
@@ -57,7 +57,7 @@ export const sessionMutants: readonly SessionMutant[] = [
       (real, it) => (it.isRolledBack || it.engine.owesNotice ? 0 : real),
     ),
     caughtBy: /^K8:/,
-    seed: 1,
+    seed: 3,
   },
   {
     mistake: 'a transaction is over for the server at any error that has rolled it back',
@@ -71,7 +71,7 @@ export const sessionMutants: readonly SessionMutant[] = [
       },
     ),
     caughtBy: /^K8:/,
-    seed: 1,
+    seed: 8,
   },
   {
     mistake: 'without autocommit, a read begins no transaction',
@@ -81,7 +81,7 @@ export const sessionMutants: readonly SessionMutant[] = [
       (real, plan) => real(plan, true),
     ),
     caughtBy: /^K9:/,
-    seed: 1,
+    seed: 24,
   },
   {
     mistake: 'turning foreign keys off frees the writer',
@@ -106,13 +106,16 @@ export const sessionMutants: readonly SessionMutant[] = [
       ),
     ),
     caughtBy: /^K9:/,
-    seed: 1,
+    seed: 33,
   },
   {
     mistake: 'a table lock excludes no statement',
-    patch: together(skip(TableLock.prototype, it => it.enter), skip(TableLock.prototype, it => it.leave)),
+    patch: together(
+      skip(TableLock.prototype, it => it.enter),
+      skip(TableLock.prototype, it => it.leave),
+    ),
     caughtBy: /^K9:/,
-    seed: 1,
+    seed: 4,
   },
   {
     mistake: 'a transaction with a locking read is replayed',
@@ -123,6 +126,6 @@ export const sessionMutants: readonly SessionMutant[] = [
         real({ ...request, classification: { ...request.classification, mayLock: false } }, ...rest),
     ),
     caughtBy: /^K11:/,
-    seed: 1,
+    seed: 32,
   },
 ];

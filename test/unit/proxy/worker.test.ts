@@ -212,6 +212,7 @@ test('a lost transaction gets 1213 at its next statement, and at each ping befor
   await begin();
   await proxy.cut();
   await expect(client.ping()).rejects.toMatchObject({ errno: 1213 });
+  await expect(client.query('SELECT 1')).rejects.toMatchObject({ errno: 1213 });
   await expect(client.query('COMMIT')).rejects.toMatchObject({ errno: 1213, sqlState: '40001' });
   await begin();
   await proxy.cut();
