@@ -57,7 +57,7 @@ export const sessionMutants: readonly SessionMutant[] = [
       (real, it) => (it.isRolledBack || it.engine.owesNotice ? 0 : real),
     ),
     caughtBy: /^K8:/,
-    seed: 3,
+    seed: 21,
   },
   {
     mistake: 'a transaction is over for the server at any error that has rolled it back',
