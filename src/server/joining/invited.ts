@@ -213,9 +213,9 @@ export function memberConfigText(
     cluster: { host, port: ports.cluster, secretFile },
   };
   const copied = Object.entries(settings).filter(([, value]) => !isDeepStrictEqual(value, {}));
-  const own = `# obstandby server configuration. obstandby server --sample lists every key.\n${stringify(local)}`;
-  if (copied.length === 0) return own;
-  return `${own}
+  const text = `# obstandby server configuration. obstandby server --sample lists every key.\n${stringify(local)}`;
+  if (copied.length === 0) return text;
+  return `${text}
 # Copied from the inviting server. Keep these the same on all servers.
 ${stringify(Object.fromEntries(copied))}`;
 }
