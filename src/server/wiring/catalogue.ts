@@ -115,8 +115,12 @@ export async function retentionMsOf(
   engine: TenantEngine,
 ): Promise<number> {
   const session = new SysSession(engine);
-  const keepsAll = await keepsAllByDefault(session, box, host.siteId).finally(() => session.close());
-  return keepsAll && config.explicit?.has('jobs.retentionMs') !== true ? 0 : config.jobs.retentionMs;
+  try {
+    const keepsAll = await keepsAllByDefault(session, box, host.siteId);
+    return keepsAll && config.explicit?.has('jobs.retentionMs') !== true ? 0 : config.jobs.retentionMs;
+  } finally {
+    await session.close();
+  }
 }
 
 export function leadCatalogue(
