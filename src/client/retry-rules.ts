@@ -215,14 +215,14 @@ interface Failure {
 
 /**
  * Whether client and server still agree on the session after the proxy itself has failed a command. If not,
- * the connection must close. Frameworks assume that ROLLBACK, SET and USE succeed or that the connection is
- * dead, that BEGIN and COMMIT end the transaction, and that no other error but 1213 does.
+ * the connection must close. Frameworks assume that BEGIN, ROLLBACK, SET and USE succeed or that the
+ * connection is dead, that COMMIT ends the transaction, and that no other error but 1213 does.
  */
 export function keepsConnection(
   { kind, effect, keepsSettings = false }: Classification,
   { wasOpen, isOpen, reportsRollback }: Failure,
 ): boolean {
   if (!keepsSettings) return reportsRollback && kind === 'change';
-  if (kind === 'session') return !isOpen && (effect !== undefined || !wasOpen);
+  if (kind === 'session') return !isOpen && effect === 'commit';
   return reportsRollback || (isOpen === wasOpen && (kind !== 'other' || !isOpen));
 }

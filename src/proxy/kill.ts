@@ -6,9 +6,7 @@
 import { catalogue } from '../base/catalogue.ts';
 import type { Kill } from '../client/retry-rules.ts';
 import type { Member } from '../client/routing.ts';
-import { encodeOk } from '../mysql/answers.ts';
 import { killQuery } from '../mysql/kill-command.ts';
-import type { PacketWriter } from '../mysql/packet-writer.ts';
 import type { ProbeOptions } from './server-probe.ts';
 import { isSuccess, type LinkOwner, type Outcome, ServerLink } from './server-link.ts';
 
@@ -40,10 +38,4 @@ export async function killAt(
     return isFound;
   });
   return (await Promise.all(attempts)).includes(true);
-}
-
-/** The response if another server had the session. */
-export function killedResponse(writer: PacketWriter, status: number): Buffer {
-  encodeOk(writer, { changes: 0, lastInsertId: 0, info: '', status, warnings: 0 });
-  return writer.take();
 }

@@ -7,6 +7,7 @@
 import { ObError } from '../base/errors.ts';
 import type { Classification } from '../client/retry-rules.ts';
 import { ByteReader } from '../mysql/byte-reader.ts';
+import { libsqlCommand, libsqlTextOf } from '../mysql/libsql-command.ts';
 import {
   longDataBytesMax,
   longDataPieceBytes,
@@ -90,6 +91,12 @@ export class ProxiedStatements {
     this.#lastId = id;
     this.#bytes += text.length;
     link.statements.set(id, noBytes);
+  }
+
+  /** The SQL that a command runs. */
+  textOf(payload: Buffer): Uint8Array {
+    if (payload[0] === command.statementExecute) return this.find(payload)?.text ?? noBytes;
+    return payload[0] === libsqlCommand ? libsqlTextOf(payload) : payload.subarray(1);
   }
 
   /** The statement that a command names, if there is one. */

@@ -15,15 +15,14 @@ import {
   recoveryOf,
 } from '../client/retry-rules.ts';
 import { chooseReader, leaderFor, type Member, type Routing } from '../client/routing.ts';
-import { encodeError, errorNumberOf, unknownErrorNumber } from '../mysql/answers.ts';
-import { libsqlCommand, libsqlTextOf } from '../mysql/libsql-command.ts';
+import { encodeError, encodeOk, errorNumberOf, unknownErrorNumber } from '../mysql/answers.ts';
 import { loginTimeoutMs } from '../mysql/limits.ts';
 import type { PacketChannel } from '../mysql/packet-channel.ts';
 import { type Frame, frameFlag, noBytes } from '../mysql/proxy-frames.ts';
 import type { ClientClaim } from '../mysql/proxy-login.ts';
 import { command, status } from '../mysql/wire-constants.ts';
 import { commitsAlone } from './continuity-core.ts';
-import { killAt, killedResponse, mayBeElsewhere } from './kill.ts';
+import { killAt, mayBeElsewhere } from './kill.ts';
 import { attachRetryMs, connectionIdMin, recordBytesMax, replicaRetryMs } from './limits.ts';
 import { closeAt, type ProxiedStatement, ProxiedStatements } from './prepared-statements.ts';
 import { ReportedState } from './reported-state.ts';
@@ -144,11 +143,6 @@ export class RoutedSession implements LinkOwner, WatchingSession, RecordedSessio
     void this.watch.attach([this]);
   }
 
-  textOf(payload: Buffer): Uint8Array {
-    if (payload[0] === command.statementExecute) return this.statements.find(payload)?.text ?? noBytes;
-    return payload[0] === libsqlCommand ? libsqlTextOf(payload) : payload.subarray(1);
-  }
-
   /** The first login. Returns the server's OK or error packet. Throws what `TenantWatch.leader` throws. */
   async open(schema: string | null): Promise<{ readonly failed: boolean; readonly packet: Buffer }> {
     const link = await this.#connect(this.#newHold(), schema);
@@ -174,6 +168,10 @@ export class RoutedSession implements LinkOwner, WatchingSession, RecordedSessio
       else await this.#runOnLeader(request, onSuccess);
       hasSucceeded = this.error === null;
     } catch (error) {
+      // There is nothing to roll back, and an error here would hide that of the COMMIT before it.
+      const isRollback = kind === 'rollback' && request.bytes[4] === command.query;
+      if (isRollback && !this.#isOpenForClient && !this.watch.isDropped(this.login.target))
+        return this.#sendOk(this.sequence);
       const reportsRollback = isObError(error, 'OBS_PROXY_TRANSACTION_LOST');
       if (
         !keepsConnection(request.classification, { wasOpen, isOpen: this.#isOpenForClient, reportsRollback })
@@ -231,8 +229,14 @@ export class RoutedSession implements LinkOwner, WatchingSession, RecordedSessio
     const logIn = (link: ServerLink): Promise<Outcome> => this.#logIn(link, 'replica', null);
     if (!mayBeElsewhere(this.error, response) || !(await killAt(this.#options, others, logIn, kill)))
       return this.#client.send(response);
+    return this.#sendOk(sequence);
+  }
+
+  #sendOk(sequence: number): Promise<void> | undefined {
+    const writer = this.#options.writer.start(sequence);
     this.error = null;
-    return this.#client.send(killedResponse(this.#options.writer.start(sequence), this.statusFlags));
+    encodeOk(writer, { changes: 0, lastInsertId: 0, info: '', status: this.statusFlags, warnings: 0 });
+    return this.#client.send(writer.take());
   }
 
   async #runOnLeader(

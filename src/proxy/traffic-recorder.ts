@@ -20,7 +20,7 @@ export interface RecordedSession {
   readonly login: { readonly tenant: string; readonly client: { readonly connectionId: number } };
   readonly server: string | null;
   /** The text of the statement that a command runs. */
-  textOf(payload: Buffer): Uint8Array;
+  readonly statements: { textOf(payload: Buffer): Uint8Array };
 }
 
 export interface Recording {
@@ -92,7 +92,7 @@ export class TrafficRecorder {
     this.#load.slow += slow;
     this.#load.failed += failed;
     if (digests.length >= digestsPerReportMax) return;
-    const text = decoder.decode(session.textOf(payload).subarray(0, digestedBytesMax));
+    const text = decoder.decode(session.statements.textOf(payload).subarray(0, digestedBytesMax));
     const digest = error === syntaxErrorNumber ? malformedDigestOf(text) : digestOf(text);
     const { server, login } = session;
     const { tenant } = login;

@@ -74,6 +74,8 @@ export interface EnginePlan extends Warned {
   readonly parameters?: readonly PlanParameter[];
   /** The plan takes the tenant's writer although it only reads (SELECT … FOR UPDATE with autocommit off). */
   readonly locking?: boolean;
+  /** The lock only keeps its rows unchanged, which a read-only transaction's snapshot does too. */
+  readonly sharesLock?: boolean;
   /** Each row's id source, in order, for an INSERT whose table generates ids. Empty if all are generated. */
   readonly ids?: readonly IdSource[];
   /** In a multi-table write, the number of rows that the earlier steps changed. */

@@ -33,6 +33,8 @@ export async function assign(
     assignment.scope === 'session'
   )
     mustHold(privileges, 'DDL');
+  if (assignment.scope === 'transaction' && transaction.isOpen)
+    throw new ObError('OBS_SQL_TRANSACTION_SETTING');
   if (assignment.scope === 'global') mustHold(privileges, 'SUPER');
   if (assignment.scope === 'global' && assignment.name === dialectVariable) {
     const dialect = parseDialect(assignment.value);

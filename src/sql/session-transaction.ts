@@ -122,7 +122,8 @@ export class SessionTransaction {
     const wasLocked = this.#tables.isHeld || this.#core.terms.locksTables;
     if (plan.kind === 'unlock' && !wasLocked) return;
     try {
-      await this.commitOpen(plan.kind === 'begin' ? 'replace' : 'commit');
+      await this.end(plan.kind === 'begin' ? 'replace' : 'commit');
+      this.progress = 'committed';
     } finally {
       this.#tables.release();
     }
@@ -131,8 +132,8 @@ export class SessionTransaction {
   }
 
   /** MySQL's implicit commit. */
-  async commitOpen(how: 'commit' | 'replace' = 'commit'): Promise<void> {
-    await this.end(how);
+  async commitOpen(): Promise<void> {
+    if (!this.#holdsReadLock) await this.end('commit');
     this.progress = 'committed';
   }
 
@@ -201,7 +202,8 @@ export class SessionTransaction {
   async prepareFor(plan: EnginePlan, mayBeOld: boolean): Promise<boolean> {
     const core = this.#core;
     // A schema change does not join a transaction that only a read has begun.
-    const joins = plan.transactional === true && this.isOpen && !(core.terms.beganAtRead && core.lacksWriter);
+    const hasOnlyRead = core.terms.beganAtRead && core.lacksWriter && this.#savepoints.isEmpty;
+    const joins = plan.transactional === true && this.isOpen && !hasOnlyRead;
     if (joins) this.#step({ kind: 'changed-schema' });
     else if (plan.class === 'ddl') await this.commitOpen();
     else if (!this.isOpen && plan.savepointWanted !== undefined) {
@@ -219,7 +221,7 @@ export class SessionTransaction {
     }
     this.#followEngine();
     // A snapshot holds no lock.
-    if (plan.locking === true && this.isReading)
+    if (plan.locking === true && plan.sharesLock !== true && this.isReading)
       throw new ObError(core.terms.askedToRead ? 'OBS_TENANT_READ_TRANSACTION' : 'OBS_TENANT_READ_ONLY', {
         tenant: this.#state.tenant,
       });
@@ -331,6 +333,11 @@ export class SessionTransaction {
     return this.#tables.pass(this.lockWaitMs, () => call(this.engine));
   }
 
+  /** As in MySQL, a lock outlasts transactions. */
+  get #holdsReadLock(): boolean {
+    return this.#core.terms.locksTables && this.engine.inTransaction;
+  }
+
   get #writesOptimistically(): boolean {
     return this.#core.terms.isOptimistic && this.#core.phase === 'writing';
   }
@@ -382,8 +389,7 @@ export class SessionTransaction {
 
   async #finish(how: 'commit' | 'rollback', chains = false): Promise<void> {
     const { isOpen, terms } = this.#core;
-    // As in MySQL, a lock outlasts transactions.
-    if (terms.locksTables && this.engine.inTransaction) return;
+    if (this.#holdsReadLock) return;
     try {
       await this.end(how);
     } catch (error) {
@@ -414,7 +420,8 @@ export class SessionTransaction {
   }
 
   async #beginSnapshot(): Promise<void> {
-    const options = { upgradable: true, optimistic: this.#core.terms.isOptimistic };
+    const { isOptimistic, beganAtRead } = this.#core.terms;
+    const options = { upgradable: true, optimistic: isOptimistic, yields: beganAtRead };
     try {
       await this.#call(() => this.#behindGate(engine => engine.begin('read', options)));
     } catch (error) {

@@ -86,6 +86,9 @@ const noTerms: Terms = {
   locksTables: false,
 };
 
+/** A client that has lost this often is evidently retrying, so its next attempt takes the writer first. */
+const failedUpgradesMax = 2;
+
 export class TransactionCore {
   #phase: Phase = 'none';
   #terms = noTerms;
@@ -96,6 +99,10 @@ export class TransactionCore {
   #changesSchema = false;
   /** The next transaction is taken for the retry, and is not optimistic, so that it cannot lose again. */
   #hasConflicted = false;
+  /** A statement is turning the snapshot into a write transaction. */
+  #isUpgrading = false;
+  /** The upgrades that have failed in a row. */
+  #failedUpgrades = 0;
   #wantsForeignKeys = true;
   /** The setting with which the transaction writes. */
   #hasForeignKeys = true;
@@ -139,6 +146,7 @@ export class TransactionCore {
       case 'begin':
         return this.#begin(input.request, input.settings, input.isWritable);
       case 'statement':
+        this.#isUpgrading = this.#phase === 'snapshot' && input.use === 'write';
         if (!this.lacksWriter || input.use === 'none') return 'none';
         if (input.use === 'write') return 'write';
         if (this.readsCommitted) return 'none';
@@ -147,6 +155,7 @@ export class TransactionCore {
       case 'entered':
         this.#phase = input.phase;
         this.#tookWriter = input.phase === 'writing';
+        if (this.#tookWriter) [this.#isUpgrading, this.#failedUpgrades] = [false, 0];
         this.#hasForeignKeys = this.#wantsForeignKeys;
         return 'none';
       case 'wrote':
@@ -157,6 +166,7 @@ export class TransactionCore {
         return 'none';
       case 'conflicted':
         this.#hasConflicted = true;
+        if (this.#isUpgrading) this.#failedUpgrades++;
         return 'none';
       case 'lost':
         this.#phase = 'lost';
@@ -196,7 +206,8 @@ export class TransactionCore {
     this.#terms = { level, isOptimistic, askedToRead, forbidsWrites, isReadOnly, beganAtRead, locksTables };
     this.#phase = 'deferred';
     if (isReadOnly) return 'read';
-    if (immediate || (level === 'SERIALIZABLE' && !isOptimistic && !atRead)) return 'write';
+    const isLazy = isOptimistic || (atRead && this.#failedUpgrades < failedUpgradesMax);
+    if (immediate || (level === 'SERIALIZABLE' && !isLazy)) return 'write';
     return wantsSnapshot ? 'snapshot' : 'none';
   }
 
@@ -229,7 +240,10 @@ export class TransactionCore {
     const commits = isUntold ? how !== 'rollback' && this.#tookWriter : how === 'commit';
     // A ROLLBACK confirms provisional reads.
     const confirms = isUntold && loss?.details['isUnconfirmed'] === true;
-    this.#clear();
+    // A client that goes on after its BEGIN has failed must not write outside a transaction.
+    if (commits && how === 'replace' && loss !== undefined && loss.mysql?.number !== 1213)
+      this.#phase = 'failed';
+    else this.#clear();
     return loss !== undefined && (commits || confirms) ? loss : 'none';
   }
 
@@ -254,5 +268,6 @@ export class TransactionCore {
     this.#tookWriter = false;
     this.#hasWritten = false;
     this.#changesSchema = false;
+    this.#isUpgrading = false;
   }
 }

@@ -213,6 +213,8 @@ export interface BeginOptions {
    * read has changed by then, or by the time the WAL reaches its limit.
    */
   readonly upgradable?: boolean;
+  /** This upgradable transaction also ends that way if a later one needs its reader. */
+  readonly yields?: boolean;
   /** This read transaction begins with a strong read, so its weak reads see a snapshot that was current. */
   readonly current?: boolean;
   /**

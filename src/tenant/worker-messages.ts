@@ -92,8 +92,8 @@ export interface CopiedState {
   readonly storage: StorageState;
 }
 
-/** `recorded` is upgradable too, and keeps the results of its reads. */
-export type ReadAccess = 'read' | 'upgradable' | 'recorded';
+/** The last two are upgradable too. `recorded` keeps its results, and `yielding` gives way to a later one. */
+export type ReadAccess = 'read' | 'upgradable' | 'recorded' | 'yielding';
 
 export interface TransactionStart {
   /** A deferred foreign key may be violated at COMMIT. */

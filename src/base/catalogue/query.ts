@@ -51,6 +51,11 @@ export const queryErrors = {
       'The locks that this session took with GET_LOCK or LOCK TABLES were lost, in a leader change or because a table lock was idle for too long',
     hint: 'The statement did not run. Take the locks again.',
   },
+  OBS_SQL_TRANSACTION_SETTING: {
+    message: "Transaction characteristics can't be changed while a transaction is in progress",
+    hint: 'Send SET TRANSACTION before the transaction begins. With autocommit off, a read begins one.',
+    mysql: { number: 1568, sqlState: '25001' },
+  },
   OBS_SQL_TRANSACTION_FAILED: {
     message: 'The transaction was rolled back by an earlier error, and takes no more statements: {why}',
     hint: 'Send ROLLBACK, and correct the cause before you run the transaction again.',

@@ -37,7 +37,7 @@ export interface Translation {
   /** One statement, or several that run together. */
   readonly steps: readonly Fragment[];
   readonly alsoNeeds: readonly Privilege[];
-  readonly locking: boolean;
+  readonly locks: 'update' | 'share' | undefined;
   readonly ids: readonly IdSource[] | undefined;
   /** Null for a write. */
   readonly query: Query | null;
@@ -152,7 +152,7 @@ export function translateData(
     const described = binder.hasBoundValues
       ? bindQuery(new Binder(statement, { ...binder.options, kindOf: undefined }), tree.query, scope)
       : query;
-    return { class: 'select', steps, alsoNeeds: [], locking: parser.locks, ids: undefined, query: described };
+    return { class: 'select', steps, alsoNeeds: [], locks: parser.locks, ids: undefined, query: described };
   }
   if (statement.refusesDifferences) statement.uses.push(...writtenTables(tree));
   printer.isStrictWrite = !printer.isPortable && options.isLenient !== true && tree.resolution !== 'IGNORE';
@@ -169,7 +169,7 @@ export function translateData(
     class: tree.kind,
     steps: steps.map((step, at) => (at === 0 ? [prefix, step] : step)),
     alsoNeeds: binder.reads ? [...needs, 'SELECT'] : needs,
-    locking: false,
+    locks: undefined,
     ids,
     query: null,
     isApproximate: binder.isApproximate,

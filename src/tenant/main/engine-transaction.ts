@@ -112,11 +112,12 @@ export class EngineTransaction {
   }
 
   async beginRead(
-    { mayWantWriter = false, upgradable = false, optimistic = false }: BeginOptions,
+    { mayWantWriter = false, upgradable = false, optimistic = false, yields = false }: BeginOptions,
     claim: number | undefined,
   ): Promise<void> {
     if (this.isOpen) throw stateError('that no transaction is open');
-    const access = upgradable ? (optimistic ? 'recorded' : 'upgradable') : 'read';
+    const unrecorded = yields ? 'yielding' : 'upgradable';
+    const access = upgradable ? (optimistic ? 'recorded' : unrecorded) : 'read';
     const session = this.#session;
     try {
       await askAgain(this.#host, 'begin', { session, access, foreignKeys: false }, claim);

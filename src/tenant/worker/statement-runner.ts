@@ -53,6 +53,7 @@ interface ReadTransaction {
   generation: number;
   /** Only an upgradable transaction has a read set. */
   readonly readSet: ReadSet | undefined;
+  readonly access: ReadAccess;
 }
 
 interface Optimistic {
@@ -319,17 +320,16 @@ export class StatementRunner {
     const upgradable = access !== 'read';
     assert(!this.#reads.has(session), 'a session has one transaction');
     const count = upgradable ? upgradableTransactionsMax : readTransactionsMax;
-    if (this.#reads.size >= count) {
-      throw new ObError('OBS_TENANT_OVERLOADED', {
-        tenant: this.#tenant,
-        count,
-        what: 'read transactions',
-      });
+    for (const [other, reading] of this.#reads) {
+      if (this.#reads.size < count) break;
+      if (reading.access === 'yielding' && !this.#cursors.has(other)) this.#endRead(other);
     }
+    if (this.#reads.size >= count)
+      throw new ObError('OBS_TENANT_OVERLOADED', { tenant: this.#tenant, count, what: 'read transactions' });
     const reader = this.#freeReaders.pop() ?? this.#openReader();
     reader.beginRead();
     const readSet = upgradable ? new ReadSet(access === 'recorded') : undefined;
-    this.#reads.set(session, { reader, sequence, generation: this.#generation, readSet });
+    this.#reads.set(session, { reader, sequence, generation: this.#generation, readSet, access });
   }
 
   /** A statement of a session's transaction. `sequence`: the newest commit. */

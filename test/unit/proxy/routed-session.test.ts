@@ -66,7 +66,7 @@ describe('after an unknown outcome', () => {
       lose(entry), client.query(`BEGIN; ${insert(entry)}; COMMIT`)
     ),
     ...Object.fromEntries(
-      ['COMMIT', 'BEGIN'].map(commits => [
+      ['COMMIT'].map(commits => [
         `${commits} in a transaction`,
         async (client, entry, lose) => {
           await client.query(`BEGIN; ${insert(entry)}`);

@@ -142,7 +142,7 @@ test('the connection closes if the server fails to switch autocommit on', async 
   await expect(client.ping()).rejects.toMatchObject({ fatal: true });
 });
 
-test.each(['SET autocommit = 1', 'ROLLBACK', 'USE acme'])(
+test.each(['SET autocommit = 1', 'BEGIN', 'USE acme'])(
   'the connection closes if %s finds no leader',
   async statement => {
     const proxy = await start({ holdMs: 100 });
@@ -151,6 +151,8 @@ test.each(['SET autocommit = 1', 'ROLLBACK', 'USE acme'])(
     server.report.leads = false;
     closers.push(async () => void (server.report.leads = true));
     await expect.poll(() => client.query('SELECT 1').catch(({ errno }) => errno)).toBe(4038);
+    // Without a transaction, this needs no leader.
+    await client.query('ROLLBACK');
     await expect(client.query(statement)).rejects.toMatchObject({ errno: 4038 });
     await expect(client.ping()).rejects.toMatchObject({ fatal: true });
   },

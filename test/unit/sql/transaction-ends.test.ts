@@ -1,8 +1,9 @@
 /** What a client sees of a transaction that the server has rolled back, and of its locks. */
 import { type Connection, createConnection } from 'mysql2/promise';
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
 import { status } from '../../../src/mysql/wire-constants.ts';
 import { runScript } from '../../../src/sql/scripts/run-script.ts';
+import { upgradableTransactionsMax } from '../../../src/tenant/limits.ts';
 import { rootPassword } from '../../support/front-end.ts';
 import { rowsOf } from '../../support/sql-clients.ts';
 import { startWholeFrontEnd, type WholeFrontEnd } from '../../support/whole-front-end.ts';
@@ -65,7 +66,9 @@ describe.each([
 
   test('fails a BEGIN, which would commit it', async () => {
     await expect(client.query('BEGIN')).rejects.toMatchObject(refusal);
-    expect([await isOpen(), await balance()]).toEqual([false, 100]);
+    await expect(client.query('UPDATE account SET n = 102')).rejects.toMatchObject(refusal);
+    await client.query('BEGIN; UPDATE account SET n = n + 5; COMMIT');
+    expect(await balance()).toBe(105);
   });
 });
 
@@ -93,6 +96,42 @@ test('without autocommit, SERIALIZABLE blocks no writer at a read, and loses no 
   expect(await balance(client)).toBe(100);
   await expect(client.query('UPDATE account SET n = 90')).rejects.toMatchObject({ errno: 1213 });
   expect([await isOpen(), await balance()]).toEqual([false, 150]);
+});
+
+test('the third attempt of such a transaction takes the writer, so that it cannot lose for ever', async () => {
+  await client.query('SET autocommit = 0');
+  for (let attempt = 0; attempt < 2; attempt++) {
+    await balance(client);
+    await other.query('UPDATE account SET n = n + 1');
+    await expect(client.query('UPDATE account SET n = 0')).rejects.toMatchObject({ errno: 1213 });
+  }
+  await balance(client);
+  expect(server.site.engine.writers.held).toBe(true);
+  await client.query('COMMIT; SELECT n FROM account');
+  expect(server.site.engine.writers.held).toBe(false);
+});
+
+test('any number of such readers block no writer, and the oldest gives way', async () => {
+  await client.query('SET autocommit = 0; SELECT n FROM account');
+  for (let count = 0; count < upgradableTransactionsMax; count++) {
+    const reader = await connect();
+    onTestFinished(() => reader.destroy());
+    await reader.query('SET autocommit = 0; SELECT n FROM account');
+  }
+  expect(server.site.engine.writers.held).toBe(false);
+  await expect(balance(client)).rejects.toMatchObject({ errno: 1213 });
+  expect(await balance(client)).toBe(100);
+});
+
+test('SET TRANSACTION is refused inside a transaction', async () => {
+  await client.query('SET autocommit = 0; SELECT n FROM account');
+  await expect(client.query('SET TRANSACTION READ ONLY')).rejects.toMatchObject({ errno: 1568 });
+});
+
+test('a schema change after a savepoint is part of the transaction', async () => {
+  await client.query("SET ob_sql_dialect = 'sqlite'; SET autocommit = 0; SELECT n FROM account; SAVEPOINT s");
+  await client.query('ALTER TABLE account ADD COLUMN note TEXT; ROLLBACK TO s; COMMIT');
+  await expect(other.query('SELECT note FROM account')).rejects.toMatchObject({ errno: 1054 });
 });
 
 test('a schema change after such a read commits by itself', async () => {
@@ -136,7 +175,7 @@ describe('LOCK TABLES … WRITE', () => {
   test('is refused to a user who may only read', async () => {
     await client.query("CREATE USER reader IDENTIFIED BY 'secret'; GRANT SELECT ON *.* TO reader");
     await other.changeUser({ user: 'reader@acme', password: 'secret' });
-    await expect(other.query('LOCK TABLES account WRITE')).rejects.toThrow('OBS_SQL_PRIVILEGE');
+    await expect(other.query('LOCK TABLES account WRITE')).rejects.toMatchObject({ errno: 1227 });
   });
 
   test('waits for an open transaction', async () => {
@@ -169,10 +208,11 @@ describe('LOCK TABLES … WRITE', () => {
 test('a locking read is refused in a read-only transaction, where it would lock nothing', async () => {
   await client.query('START TRANSACTION READ ONLY');
   await expect(client.query('SELECT n FROM account FOR UPDATE')).rejects.toMatchObject({ errno: 1792 });
+  expect(await rowsOf(client, 'SELECT n FROM account LOCK IN SHARE MODE')).toEqual([[100]]);
 });
 
 test('a read lock keeps its snapshot through a COMMIT', async () => {
-  await client.query('LOCK TABLES account READ; COMMIT');
+  await client.query('SET autocommit = 0; LOCK TABLES account READ; COMMIT; SET autocommit = 1');
   await other.query('UPDATE account SET n = 150');
   expect(await balance(client)).toBe(100);
   await client.query('UNLOCK TABLES');

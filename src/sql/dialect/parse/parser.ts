@@ -23,8 +23,8 @@ export class Parser extends TokenCursor {
   /** Every table that the statement names, and the names of its common table expressions in lower case. */
   readonly tables: TableName[] = [];
   readonly commonTables = new Set<string>();
-  /** The statement has FOR UPDATE, FOR SHARE or LOCK IN SHARE MODE. */
-  locks = false;
+  /** The strongest of the statement's FOR UPDATE, FOR SHARE and LOCK IN SHARE MODE. */
+  locks: 'update' | 'share' | undefined;
   #depth = 0;
 
   override error(): ObError {

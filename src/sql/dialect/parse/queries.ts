@@ -119,12 +119,11 @@ export function parseLimit(parser: Parser): Limit<Expression> | null {
 }
 
 function skipLocks(parser: Parser): void {
-  while (
-    parser.take('for', 'update') ||
-    parser.take('for', 'share') ||
-    parser.take('lock', 'in', 'share', 'mode')
-  ) {
-    parser.locks = true;
+  for (;;) {
+    if (parser.take('for', 'update')) parser.locks = 'update';
+    else if (parser.take('for', 'share') || parser.take('lock', 'in', 'share', 'mode'))
+      parser.locks ??= 'share';
+    else return;
     if (parser.take('of')) parser.list(() => parser.path());
     if (!parser.take('nowait')) parser.take('skip', 'locked');
   }
