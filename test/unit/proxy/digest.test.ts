@@ -42,7 +42,7 @@ test('a busy worker samples digests, but counts every statement and lists every 
   const session = {
     login: { tenant: 'shop', client: { connectionId: 7 } },
     server: 'a:1',
-    textOf: text => text,
+    statements: { textOf: text => text },
   };
   for (let n = 0; n < 10_000; n++) recorder.statement(session, Buffer.from(`SELECT ${n}`), 1, null);
   recorder.statement(session, Buffer.from('DO 1'), 600, null);
