@@ -3,8 +3,8 @@
  * lock is no transaction. It is a gate in the leader's memory, which other sessions pass before they take a
  * snapshot or the writer, or run a statement outside a transaction.
  *
- * Must never let another session's write commit between the grant and the release (K9, K11). A holder that has
- * lost the lock is told by `session-locks.ts`.
+ * Must never let another session's write commit between the grant and the release (K9, K11). A holder that
+ * has lost the lock is told by `session-locks.ts`.
  */
 import { ObError } from '../base/errors.ts';
 import { type Clock, type Timer, within } from '../platform/clock.ts';
