@@ -66,6 +66,13 @@ export const valueCases: Cases = {
     ["SELECT s FROM t WHERE exact = 'a '", 'A'],
     ["SELECT COUNT(*) FROM t WHERE exact COLLATE utf8mb4_bin = 'a'", '2'],
   ],
+  'EXCEPT and INTERSECT apply the collation': [
+    "CREATE TABLE a (s VARCHAR(9)); INSERT INTO a VALUES ('É'), ('x'), ('x'), (NULL)",
+    "CREATE TABLE b (s VARCHAR(9)); INSERT INTO b VALUES ('e'), ('y'), (NULL)",
+    ['SELECT s FROM a EXCEPT SELECT s FROM b', 'x'],
+    ['SELECT s FROM a INTERSECT SELECT s FROM b ORDER BY s', 'null|É'],
+    ['SELECT s FROM b UNION ALL SELECT s FROM b EXCEPT SELECT s FROM a', 'y'],
+  ],
   'a character set without a collation has its default one': [
     'CREATE TABLE t (s VARCHAR(9), b VARCHAR(9) CHARACTER SET binary) CHARSET utf8',
     "INSERT INTO t VALUES ('ß', 'a')",

@@ -71,6 +71,7 @@ test.each([
   ["SELECT CAST(CONV('F000000000000001', 16, 10) AS UNSIGNED) % 10", '2^63'],
   ["SELECT CONV('F000000000000001', 16, 10) & 255", '2^63'],
   ['SELECT 1 << 63', '2^63'],
+  ["SELECT 'ä' < 'z' COLLATE utf8mb4_swedish_ci", 'utf8mb4_0900_ai_ci'],
   ['SELECT SUM(x) FROM (SELECT 9999999.12345671 AS x UNION SELECT 90000000.62345678) AS m', '15 significant'],
   ['SET auto_increment_increment = 10', 'supply the ids'],
   ["SET sql_mode = 'ANSI,HIGH_NOT_PRECEDENCE'", 'parentheses'],

@@ -33,6 +33,9 @@ import {
   type TypeRule,
   typesOf,
 } from './operation.ts';
+import { exactWeightsOf } from '../../../base/collations.ts';
+import { remedies } from '../differences/refusal.ts';
+import { notSupported } from '../lex/statement-text.ts';
 import { functionPrefix } from '../../../builtins/functions/definition.ts';
 
 /** What MySQL assumes where a length depends on a value. */
@@ -319,7 +322,14 @@ export const strings: Operations = {
       ...(type.kind === 'unknown' ? type : text(type.length)),
       collation: chosenCollation(wordOf(name)),
     })),
-    ({ args: [value, name] }, printer) => collating(asText(printer, value), collationOf(wordOf(name))),
+    ({ args: [value, name] }, printer) => {
+      const { isInView, options } = printer.binder;
+      const isStored = printer.isPortable || isInView || options.triggerTable !== undefined;
+      // Programs name `tolower_ci` in queries of information_schema.
+      if (!isStored && /(?<!_tolower)_ci$/.test(wordOf(name)) && exactWeightsOf(wordOf(name)) === undefined)
+        throw notSupported(`the collation ${wordOf(name)}; ${remedies.collation}`);
+      return collating(asText(printer, value), collationOf(wordOf(name)));
+    },
   ),
   // The value stays text, which SQLite compares by its bytes in this collation.
   binary: custom(

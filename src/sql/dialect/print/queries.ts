@@ -126,6 +126,25 @@ function withoutDuplicates(printer: Printer, rows: Fragment, outputs: Outputs): 
   return sql`SELECT * FROM (${reading(rows, columns.length, items)} GROUP BY ${listed(columns.map(column => groupKey(printer, column)))})`;
 }
 
+/** EXCEPT or INTERSECT, for texts whose collation SQLite lacks. min() takes each row from the left side. */
+function keyedDifference(
+  printer: Printer,
+  left: Fragment,
+  operator: string,
+  right: Fragment,
+  outputs: Outputs,
+): Fragment {
+  const columns = columnsOf(outputs);
+  const items = renaming(
+    columns.map(column => printer.stored(column)),
+    outputs,
+  );
+  const both = sql`SELECT *, 0 FROM (${left}) UNION ALL SELECT *, 1 FROM (${right})`;
+  const [keys, side] = [listed(columns.map(column => groupKey(printer, column))), `c${columns.length}`];
+  const kept = `min(${side}) = 0 AND sum(${side}) ${operator === 'EXCEPT' ? '=' : '>'} 0`;
+  return sql`SELECT * FROM (${reading(both, columns.length + 1, items)} GROUP BY ${keys} HAVING ${kept})`;
+}
+
 const hasGroupKeys = (printer: Printer, { list, isComplete }: Outputs): boolean =>
   isComplete && list.some(output => needsGroupKey(printer, output));
 
@@ -198,13 +217,11 @@ function printCompound(
   const lastDistinct = operators.lastIndexOf('UNION');
   const isKeyed =
     !isRecursive && operators.some(operator => operator !== 'UNION ALL') && hasGroupKeys(printer, outputs);
-  if (isKeyed && operators.some(operator => !operator.startsWith('UNION')))
-    printer.binder.statement.differs(
-      'EXCEPT and INTERSECT ignore the case of ASCII letters only',
-      'use EXISTS or NOT EXISTS',
-    );
   return members.map(printMember).reduce((left, right, at) => {
-    const both = [left, ` ${operators[at - 1]} `, right];
+    const operator = operators[at - 1] ?? '';
+    if (isKeyed && !operator.startsWith('UNION'))
+      return keyedDifference(printer, left, operator, right, outputs);
+    const both = [left, ` ${operator} `, right];
     return isKeyed && at - 1 === lastDistinct ? withoutDuplicates(printer, both, outputs) : both;
   });
 }
