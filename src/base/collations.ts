@@ -62,7 +62,10 @@ const wholeName = new RegExp(`^${functionName}$`);
 export const isCollated = (name: string): boolean => wholeName.test(name);
 
 const quotedOrComment = String.raw`'[^']*'|"[^"]*"|\x60[^\x60]*\x60|/\*[^]*?\*/`;
-/** A trigger calls these to learn about its write. Without them it runs in UTC, and takes an orphan for a cascade. */
+/**
+ * A trigger calls these to learn about its write. Without them it runs in UTC, and takes an orphan for a
+ * cascade.
+ */
 const removableName = `${functionName}|obs_mysql_(?:local|utc|checked_condition)`;
 const calls = new RegExp(String.raw`${quotedOrComment}|\b(${removableName})(?=\()`, 'g');
 const removedCalls = new RegExp(

@@ -53,7 +53,10 @@ function comparedExactly(value: Cell): Cell {
 
 export const conditionFunctions: FunctionTable = {
   compared_exactly: { scalar: comparedExactly },
-  /** Fails a write if its condition holds for a row and has met an invalid value in it. Also `cascadeFunction`. */
+  /**
+   * Fails a write if its condition holds for a row and has met an invalid value in it. Also
+   * `cascadeFunction`.
+   */
   checked_condition: {
     volatile: true,
     scalar: (holds, table) => {

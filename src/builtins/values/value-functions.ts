@@ -39,7 +39,9 @@ export const textFunction = `${functionPrefix}text`;
 export const integerFunction = `${functionPrefix}integer`;
 /** `(value, isConverted?)`: the same value. Fails from 2^63 on, where SQLite wraps or a conversion stops. */
 export const unsignedFunction = `${functionPrefix}unsigned`;
-/** `(value, refused, type, column)`: a stored date. Fails if it has the zeros that `refuseZeros` looks for. */
+/**
+ * `(value, refused, type, column)`: a stored date. Fails if it has the zeros that `refuseZeros` looks for.
+ */
 export const nonzeroDateFunction = `${functionPrefix}nonzero_date`;
 /** `(value, digits)`: ROUND of a DOUBLE, which takes a half to the even neighbour. */
 export const roundEvenFunction = `${functionPrefix}round_even`;

@@ -100,7 +100,10 @@ export class Binder {
     this.options = options;
   }
 
-  /** Whether a check, a generated column or a key is being checked. Only they cannot use the server's functions. */
+  /**
+   * Whether a check, a generated column or a key is being checked. Only they cannot use the server's
+   * functions.
+   */
   get isOfTable(): boolean {
     const { shapeOf, triggerTable, isView } = this.options;
     return shapeOf?.portable === true && triggerTable === undefined && isView !== true;

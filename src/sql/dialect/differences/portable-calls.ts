@@ -1,6 +1,6 @@
 /**
- * Lists the calls for which SQLite's own functions give MySQL's result. A trigger with any other call uses the
- * server's functions, and a statement does not use an index on one.
+ * Lists the calls for which SQLite's own functions give MySQL's result. A trigger with any other call uses
+ * the server's functions, and a statement does not use an index on one.
  */
 import { constantOf, isCall, type Value } from '../bind/typed-tree.ts';
 import { hasDate, isExact, isNumeric, type SqlType } from '../bind/types.ts';

@@ -53,7 +53,9 @@ export class StatementText {
   readonly refusesDifferences: boolean;
   /** The tables that the translation has met, if it refuses differences. */
   readonly uses: TableUse[] = [];
-  /** True if a client declares something new. A dump and the text of a stored definition must keep loading. */
+  /**
+   * True if a client declares something new. A dump and the text of a stored definition must keep loading.
+   */
   isNewDefinition = false;
 
   /** Throws OBS_SQL_PARSE for text that cannot be read, several statements, or brackets that do not pair. */

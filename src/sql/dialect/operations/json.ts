@@ -43,7 +43,9 @@ const arrow: Exclude<Form, string> = (args, call, printer) =>
 
 const sqliteArrow: Form = ([document, path]) => infix(document, '->', path, rank.concatenation);
 
-/** In a table, `->>` of SQLite would give 1, 0 and NULL for `true`, `false` and `null`, and numbers as such. */
+/**
+ * In a table, `->>` of SQLite would give 1, 0 and NULL for `true`, `false` and `null`, and numbers as such.
+ */
 const storedText = (document: Fragment, path: Fragment): Fragment =>
   filled("iif(json_type({0}, {1}) = 'text', {0} ->> {1}, {0} -> {1})", [document, path]);
 

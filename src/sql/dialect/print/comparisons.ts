@@ -75,8 +75,8 @@ export const mayBeNumber = (value: Value): boolean =>
   (value.kind === 'string' && parseDecimal(value.text) !== null);
 
 /**
- * If an undeclared column's operand is indexed, all are printed with SQLite's functions, because both sides of
- * `LOWER(a) = LOWER(?)` must agree.
+ * If an undeclared column's operand is indexed, all are printed with SQLite's functions, because both sides
+ * of `LOWER(a) = LOWER(?)` must agree.
  */
 export function asIndexed(printer: Printer, operands: Operands): Operands {
   const indexed = operands.map(value => printer.indexes.find(value));

@@ -32,7 +32,9 @@ const defaultCollations: ReadonlyMap<string, string> = new Map([
   ['utf8', 'utf8mb3_general_ci'],
 ]);
 
-/** The collation of a character set that is named without one. `utf8mb4` keeps the tenant's or the table's. */
+/**
+ * The collation of a character set that is named without one. `utf8mb4` keeps the tenant's or the table's.
+ */
 export function collationOfCharacterSet(
   statement: StatementText,
   written: string | undefined,

@@ -24,7 +24,9 @@ export interface KeyDefinition {
   readonly columns: readonly {
     readonly name: string;
     readonly sql: string;
-    /** The column of an expression such as `LOWER(column)`, which a `_ci` collation compares as that column. */
+    /**
+     * The column of an expression such as `LOWER(column)`, which a `_ci` collation compares as that column.
+     */
     readonly caseChanged?: string | undefined;
     /** Throws if SQLite may compute another value for the expression than MySQL. */
     readonly mustBeExact?: () => void;

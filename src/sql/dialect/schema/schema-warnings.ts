@@ -1,4 +1,6 @@
-/** Refuses or warns of the parts of a definition that are not kept, or that other programs cannot evaluate. */
+/**
+ * Refuses or warns of the parts of a definition that are not kept, or that other programs cannot evaluate.
+ */
 import { withoutCollated } from '../../../base/collations.ts';
 import { ObError } from '../../../base/errors.ts';
 import { functionPrefix } from '../../../builtins/functions/definition.ts';

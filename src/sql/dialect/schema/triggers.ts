@@ -7,8 +7,8 @@
  * that of an ON UPDATE column, must not fire the client's UPDATE triggers: a row in `assigningTable` marks it
  * while it runs.
  *
- * SQLite's cascades fire triggers and MySQL's do not. A cascade runs once the parent row is gone, so a trigger
- * skips a row without its parent, unless the statement itself changes that row.
+ * SQLite's cascades fire triggers and MySQL's do not. A cascade runs once the parent row is gone, so a
+ * trigger skips a row without its parent, unless the statement itself changes that row.
  */
 import { ObError } from '../../../base/errors.ts';
 import { declarationComment, declarationOf } from '../../../base/stored-schema.ts';

@@ -1,7 +1,7 @@
 /**
  * MySQL counts a row twice if REPLACE replaces it or ON DUPLICATE KEY UPDATE changes it. SQLite counts it
- * once, so these conditions add the rest. Unless the client has CLIENT_FOUND_ROWS, they also subtract the rows
- * that an assignment leaves as they were.
+ * once, so these conditions add the rest. Unless the client has CLIENT_FOUND_ROWS, they also subtract the
+ * rows that an assignment leaves as they were.
  */
 import { countFunction } from '../../../builtins/values/value-functions.ts';
 import type { TableShape } from '../../plan.ts';

@@ -24,7 +24,9 @@ export function declaredTriggers(shape: TableShape | null): readonly Trigger[] {
 export const hasDeleteTrigger = (shape: TableShape | null): boolean =>
   declaredTriggers(shape).some(({ event }) => event === 'DELETE');
 
-/** The comment that ends a write to the table. A write inside a trigger has the context of the outermost one. */
+/**
+ * The comment that ends a write to the table. A write inside a trigger has the context of the outermost one.
+ */
 export function contextFor({ binder, zone }: Printer, shape: TableShape | null, isReplace = false): string {
   const triggers = declaredTriggers(shape);
   if (shape === null || triggers.length === 0 || binder.options.triggerTable !== undefined) return '';
