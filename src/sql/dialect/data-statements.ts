@@ -87,7 +87,7 @@ function prepare(parser: Parser, options: TranslationOptions): { printer: Printe
   };
 }
 
-export interface TranslatedExpression {
+interface TranslatedExpression {
   readonly fragment: Fragment;
   /** True if the server's functions would be needed for MySQL's result. */
   readonly isApproximate: boolean;
