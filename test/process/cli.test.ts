@@ -273,10 +273,10 @@ describe('commands with --json', () => {
   test('a configuration is checked, benches are listed', async () => {
     const { a } = sites;
     expect((await json(a, 'server', '--check')).body).toMatchObject({ ok: true });
-    const both = { OBSTANDBY_TENANT_WARM_MAX: '300', OBSTANDBY_TENANT_COOL_AFTER_MS: '300000' };
-    expect(await run(['server', '--check', '--config', a.configFile], both)).toMatchObject({
+    const retired = { OBSTANDBY_ROLE_RESTART_FENCING: 'off' };
+    expect(await run(['server', '--check', '--config', a.configFile], retired)).toMatchObject({
       exitCode: 0,
-      errors: expect.stringContaining('tenant.warmMax has no effect'),
+      output: expect.stringContaining('OBSTANDBY_ROLE_RESTART_FENCING is retired'),
     });
     const benches = await run(['bench', '--json']);
     expect((JSON.parse(benches.output) as unknown[]).length).toBeGreaterThan(0);

@@ -182,8 +182,8 @@ test('starting an archive and its first backup take a fixed number of requests',
   const backup = await requestsOf(() => control.backup('shop', { reuse: { since: 0 } }));
   expect({ start, backup }).toEqual({
     // Three of these read the archive's id.
-    start: { all: 25, writes: 10, manifestReads: 6 },
-    backup: { all: 27, writes: 2, manifestReads: 8 },
+    start: { all: 24, writes: 9, manifestReads: 5 },
+    backup: { all: 25, writes: 2, manifestReads: 7 },
   });
 });
 
