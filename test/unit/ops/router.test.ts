@@ -47,7 +47,7 @@ function servers(
     });
     const { root, local } = verbs[self] ?? {};
     return new Router({
-      node: { leaders, tenantId: () => Promise.resolve(tenant) } as unknown as ClusterNode,
+      node: { leaders, topology: null, tenantId: () => Promise.resolve(tenant) } as unknown as ClusterNode,
       self,
       calls,
       replicas: {} as LocalReplicas,
