@@ -33,12 +33,14 @@ export class SessionLocks {
     else if (!this.holdsAny) this.#heldElsewhere = true;
   }
 
-  /** Returns OBS_SQL_LOCKS_LOST, once. A replica only reads, and the locks are still on the leader. */
-  takeLoss(): ObError | undefined {
+  /**
+   * Returns OBS_SQL_LOCKS_LOST until `releaseAll`. A replica only reads, and the locks are still on the
+   * leader.
+   */
+  loss(): ObError | undefined {
     if (!this.holdsAny || this.#isOnReplica) return undefined;
     this.tables.checkLeadership();
     if (!this.#heldElsewhere && !this.named.areLost && !this.tables.isLost) return undefined;
-    this.releaseAll();
     return new ObError('OBS_SQL_LOCKS_LOST');
   }
 

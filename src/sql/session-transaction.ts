@@ -25,7 +25,7 @@ export type Progress = 'none' | 'committed' | 'owes-read-only' | 'owes-read-writ
 type EngineCall<Result> = (engine: EngineSession) => Promise<Result>;
 
 /** False for statements such as `SELECT 1`, with which drivers and pools check a connection. */
-const usesData = (plan: EnginePlan): boolean =>
+export const usesData = (plan: EnginePlan): boolean =>
   takesWriter(plan) || mayNameTable(plan.sql) || firstWord(plan.sql) === 'PRAGMA';
 
 export class SessionTransaction {

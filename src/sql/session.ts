@@ -56,7 +56,7 @@ import { resetSession, type SessionParts, useSessionDefaults } from './session-i
 import { SessionLocks } from './session-locks.ts';
 import type { SessionSettings } from './session-settings.ts';
 import { type SessionOwner, SessionState } from './session-state.ts';
-import { type Progress, SessionTransaction } from './session-transaction.ts';
+import { type Progress, SessionTransaction, usesData } from './session-transaction.ts';
 import { type StatementText, StatementTranslator } from './statement-translator.ts';
 import { executeUserStatement } from './user-statements.ts';
 import { type ClientStatement, type WholeStep, wholePlans } from './whole-plans.ts';
@@ -256,10 +256,14 @@ export class Session {
     }
   }
 
-  /** Frameworks assume that ROLLBACK and SET succeed, so those leave the error to the next statement. */
+  /**
+   * Frameworks assume that ROLLBACK and SET succeed, and drop the error of their own `SELECT 1`. So these
+   * leave the error to the next statement.
+   */
   async #mustHoldLocks(plan: Plan | undefined): Promise<void> {
-    const loss = plan?.kind === 'rollback' || plan?.kind === 'set' ? undefined : this.#locks.takeLoss();
+    const loss = plan?.kind === 'rollback' || plan?.kind === 'set' ? undefined : this.#locks.loss();
     if (loss === undefined) return;
+    if (plan?.kind !== 'engine' || usesData(plan)) this.#locks.releaseAll();
     if (plan?.kind === 'commit' || plan?.kind === 'unlock') await this.#transaction.end('rollback');
     throw loss;
   }

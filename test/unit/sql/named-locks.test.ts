@@ -53,11 +53,12 @@ test('a wait that would deadlock is refused', async () => {
   expect(await waiting).toBe(1);
 });
 
-test('a session that a proxy moved learns once that its locks are gone', () => {
+test('a session that a proxy moved is told that its locks are gone', () => {
   const locks = new SessionLocks({ tenant: { engine: site().engine } } as SessionOwner, nodeClock);
   locks.restore(true);
-  expect(locks.takeLoss()).toMatchObject({ code: 'OBS_SQL_LOCKS_LOST' });
-  expect(locks.holdsAny).toBe(false);
+  expect(locks.loss()).toMatchObject({ code: 'OBS_SQL_LOCKS_LOST' });
+  locks.releaseAll();
+  expect(locks.loss()).toBeUndefined();
 });
 
 test('a role change loses the locks, and fails the next statement of their holder', async () => {
@@ -65,6 +66,8 @@ test('a role change loses the locks, and fails the next statement of their holde
   await client.query("SELECT GET_LOCK('role', 0)");
   await site().engine.drainWrites('a switchover', 1);
   await site().engine.demote();
-  await expect(client.query('SELECT 1')).rejects.toThrow('OBS_SQL_LOCKS_LOST');
+  // A driver may send the first by itself, and drop its error.
+  for (const sql of ['SELECT 1', "SELECT GET_LOCK('role', 0)"])
+    await expect(client.query(sql)).rejects.toThrow('OBS_SQL_LOCKS_LOST');
   await expect(client.query("SELECT GET_LOCK('role', 0)")).rejects.toThrow('OBS_TENANT_READ_ONLY');
 });
