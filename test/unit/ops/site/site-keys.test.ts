@@ -91,7 +91,7 @@ test('a copy that cannot be saved is reported once', async () => {
 
 test.each([
   ['another key', false, /pinned key/],
-  ['no service for proxies', true, /upgrade it/],
+  ['no service for proxies', true, /does not serve proxies/],
 ])('a proxy sends no token to a peer port with %s', async (_, hasKey, why) => {
   const [a, b] = [site(), site()];
   const received = [];
