@@ -37,7 +37,11 @@ export class OutcomeExpiry {
     let isDone = false;
     try {
       const session = this.#engine.openSession({ internal: true });
-      isDone = await expireOutcomeRows(session).finally(() => session.close());
+      try {
+        isDone = await expireOutcomeRows(session);
+      } finally {
+        await session.close();
+      }
     } catch (error) {
       this.#onFailure(error);
     }

@@ -55,6 +55,7 @@ export class SessionWorld {
   #standby: TenantSite;
   #relay: FaultyRelay;
   #admin: MysqlDriver;
+  #proxyErrors: readonly string[] = [];
 
   constructor(seed: number, trace?: (line: string) => void) {
     this.#random = new SimRandom(seed);
@@ -145,8 +146,9 @@ export class SessionWorld {
     this.#closers.push(
       () => this.#relay.stop(),
       () => proxy.stop(),
-      () => this.#failures.push(...proxy.logged),
     );
+
+    this.#proxyErrors = proxy.logged;
 
     this.#admin = await MysqlDriver.connect(primary.port);
     this.#closers.push(() => this.#admin.close());
@@ -249,7 +251,8 @@ export class SessionWorld {
   async #check(): Promise<void> {
     const { site } = this.#primary;
     const failure = [...this.#failures, ...site.fatal, ...this.#standby.fatal][0];
-    if (failure !== undefined) throw failure instanceof Error ? failure : new Error(String(failure));
+    if (failure !== undefined) throw failure;
+    if (this.#proxyErrors.length > 0) throw new Error(this.#proxyErrors.join('\n'));
     // Every client has left, so the writer must become free.
     const writer = site.engine.openSession();
     const outcome = await outcomeOf(writer.begin('write', { lockWaitMs: 120_000 }));

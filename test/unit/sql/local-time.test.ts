@@ -63,7 +63,7 @@ test.each(['Europe/Rome', 'America/New_York', 'Asia/Kathmandu'])(
       String(execFileSync(process.execPath, ['-e', script, query], { env: { TZ: zone } })),
     );
     const [got] = await rows(`SET GLOBAL ob_local_time_zone = '${zone}'; ${query}`);
-    const named = (values: unknown[]) => values.map((value, at) => `${calls[at]} = ${value}`);
+    const named = (values: unknown[]) => values.map((value, at) => `${calls[at]} = ${String(value)}`);
     expect(named(got)).toEqual(named(wanted));
   },
 );

@@ -46,7 +46,9 @@ const all = async (): Promise<unknown> => (await reader.query('SELECT * FROM use
 
 async function inside<Result>(session: Connection, begin: string, work: () => Promise<Result>) {
   await session.query(begin);
-  return work().finally(() => session.query('ROLLBACK'));
+  const result = await work();
+  await session.query('ROLLBACK');
+  return result;
 }
 
 test.each(changes)('a read beside a write transaction follows %s', async (change, row) => {

@@ -229,7 +229,7 @@ test('locksTables: the lock ends at a reset, keeps reads on the leader, and is r
   await client.query('LOCK TABLES log WRITE');
   await proxy.catchUp();
   expect(await serverOf(client)).toBe('a');
-  await proxy.relay.cut();
+  proxy.relay.cut();
   await expect.poll(() => valueOf(client, 'SELECT 1')).toBe('OBS_SQL_LOCKS_LOST');
   await other.query('DELETE FROM log WHERE 0');
 });

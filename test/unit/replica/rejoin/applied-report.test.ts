@@ -52,9 +52,9 @@ const contentOf = (path: string) =>
     const all = (sql: string) => database.prepare(sql).raw().safeIntegers().all() as unknown[][];
     const tables = all(
       "SELECT name FROM pragma_table_list WHERE type IN ('table', 'virtual') AND name NOT GLOB 'sqlite_*' AND name NOT GLOB '__obs_*'",
-    ).flat();
-    const rowsOf = (table: unknown) => {
-      const columns = all(`SELECT name FROM pragma_table_info('${table}')`).flat();
+    ).map(String);
+    const rowsOf = (table: string) => {
+      const columns = all(`SELECT name FROM pragma_table_info('${table}')`).map(String);
       const cells = columns.map(name => `typeof("${name}"), hex("${name}"), "${name}"`);
       return all(`SELECT ${cells.join()} FROM "${table}"`).map(String).sort();
     };
