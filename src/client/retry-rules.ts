@@ -37,7 +37,7 @@ export interface Classification {
   readonly kill?: Kill;
   /** It may be a locking read. */
   readonly mayLock?: boolean;
-  /** It is known not to be a ROLLBACK, and to change no setting or lock of the session. */
+  /** It is known not to be a single ROLLBACK, and to change no setting or lock of the session. */
   readonly keepsSettings?: boolean;
   /** It reads no table. Drivers and pools send such commands by themselves, and drop their errors. */
   readonly isProbe?: boolean;
@@ -91,7 +91,7 @@ const mayBeLockingRead = (text: string): boolean =>
   /\b(?:for|lock)\b/i.test(text) && /\b(?:update|share)\b/i.test(text);
 
 /** It also matches a line of an UPDATE that begins with SET, which only closes a connection needlessly. */
-const settingStatement = /(?:^|[;\n\r]|\*\/|\/\*M?!\d*)[ \t]*(?:set|use|rollback|lock|unlock|pragma)\b/i;
+const settingStatement = /(?:^|[;\n\r]|\*\/|\/\*M?!\d*)[ \t]*(?:set|use|lock|unlock|pragma)\b/i;
 
 const plainWord =
   /^(?:with|show|explain|desc(?:ribe)?|insert|update|delete|replace|call|begin|start|commit|savepoint|release|create|alter|drop|truncate|rename|grant|revoke|analyze|optimize|vacuum)$/;

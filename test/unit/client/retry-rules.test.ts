@@ -104,6 +104,7 @@ test.each([
   ['COMMIT', true, false, true, true],
   ['ROLLBACK TO a', false, false, false, true],
   ['BEGIN; UPDATE t SET n = 1; COMMIT', true, false, false, true],
+  ['BEGIN; DELETE FROM t; ROLLBACK', true, false, false, true],
   ...[
     'BEGIN',
     'COMMIT AND CHAIN',
