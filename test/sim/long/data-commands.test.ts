@@ -20,7 +20,7 @@ class Case extends DataSites {
   protected override async play(): Promise<Record<string, number>> {
     await this.install(this.a, this.archive.location);
     await this.pair();
-    await this.exits(0, this.a, `tenant create shop --from-sqlite ${this.file}`);
+    await this.exits(0, this.a, `tenant create shop --from-sqlite ${this.file} --foreign-keys on`);
     this.names.push('shop');
     await this.untilCold();
     await this.#script(this);
@@ -47,7 +47,7 @@ const play = (script: (world: Case) => Promise<void>) => new Case(script).run();
 
 test('a repeated adoption does not take the remains of an interrupted one for the tenant', () =>
   play(async world => {
-    const line = `tenant create late --if-not-exists --from-sqlite ${world.file}`;
+    const line = `tenant create late --if-not-exists --from-sqlite ${world.file} --foreign-keys on`;
     world.killAt('updateTenant');
     await world.exits(5, world.a, line);
     await world.exits(0, world.a, line);
