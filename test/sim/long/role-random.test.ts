@@ -48,8 +48,8 @@ test('a seed decides everything: run twice it ends the same', () => {
 function caught(mutant: Mutant): string | null {
   const attempts = [
     ...crashScenarios(mutant),
-    // Few runs lose a cancellation and then use it. The first seed is one that does.
-    ...[544, ...seeds(1, 400)].flatMap(seed => [
+    // The first two seeds are rare runs: one uses a lost cancellation, and one fails over on another site's seal.
+    ...[544, 2047, ...seeds(1, 400)].flatMap(seed => [
       () => runSeed(seed, false, mutant),
       () => runSeed(seed, true, mutant),
       // The third site is promoted in every fourth run.
