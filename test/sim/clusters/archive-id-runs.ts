@@ -10,10 +10,12 @@ import { must } from '../../../src/base/assert.ts';
 import { ArchiveProbes } from '../../../src/replica/sites/archive-probes.ts';
 import { openHostStore } from '../../../src/replica/sites/host-store.ts';
 import { SimRandom } from '../../support/sim/random.ts';
+import { applyPatches } from '../patch.ts';
 import { runCommand } from './cli.ts';
 import { createTable } from './clients.ts';
 import { ColdSites, servingAt } from './cold-sites.ts';
 import { Violation } from './history.ts';
+import { noPromise } from './no-promise.ts';
 import type { Site } from './server.ts';
 import { unlessRefused } from './site-roles.ts';
 
@@ -24,6 +26,8 @@ type Script = (world: IdentitySites) => Promise<void>;
 const noticeMs = 6_000;
 
 class IdentitySites extends ColdSites {
+  /** The sites verify the archive for their promise, and so learn its id in a second way. */
+  readonly hasPromise: boolean;
   readonly #script: Script;
   readonly #fault: Fault;
   readonly #isBucket: boolean;
@@ -32,6 +36,7 @@ class IdentitySites extends ColdSites {
   constructor(seed: number, script: Script, fault: Fault, isBucket: boolean, trace?: (line: string) => void) {
     super([1, 1], new SimRandom(seed), trace);
     [this.#script, this.#fault, this.#isBucket] = [script, fault, isBucket];
+    this.hasPromise = seed <= promisedSeeds;
   }
 
   protected override async play(): Promise<Record<string, number>> {
@@ -155,7 +160,7 @@ const underThePrimary: Script = async world => {
 /** The standby's site has never written to the archive, and knows its id only from the pairing. */
 const atTheStandby: Script = async world => {
   const { a, b, scheduler } = world;
-  await world.mustNotExpectFailover();
+  if (world.hasPromise) await world.mustNotExpectFailover();
   for (const server of [...a.servers, ...b.servers]) server.kill();
   await world.exchange(b);
   await scheduler.sleep(15_000);
@@ -192,7 +197,9 @@ const replaced: Script = async world => {
 const scripts = [underThePrimary, atTheStandby, replaced];
 
 /** The seeds from 1 to this run each script with each store and each fault. */
-export const archiveIdSeeds = 4 * scripts.length;
+const promisedSeeds = 4 * scripts.length;
+/** Later seeds repeat them for sites that have made no promise. */
+export const archiveIdSeeds = promisedSeeds + 2;
 
 export function runArchiveIds(
   seed: number,
@@ -201,7 +208,9 @@ export function runArchiveIds(
 ): Promise<Record<string, number>> {
   const [script, variant] = [(seed - 1) % scripts.length, Math.floor((seed - 1) / scripts.length)];
   const fault = variant % 2 === 0 ? 'empty' : 'foreign';
+  const undo = applyPatches(seed <= promisedSeeds ? [] : [noPromise]);
   return new IdentitySites(seed, must(scripts[script], 'a script'), fault, variant % 4 >= 2, trace)
     .reversed(isReversed)
-    .run();
+    .run()
+    .finally(undo);
 }
