@@ -149,7 +149,7 @@ export const observerMutants: readonly Mutant[] = [
       ),
     ],
     caughtBy: /^X[12]/,
-    seed: 2_268,
+    seed: 270,
   },
   {
     mistake: 'a primary is sealed without a waiver',
