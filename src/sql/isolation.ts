@@ -33,7 +33,7 @@ export function assignmentsOf(defaults: SessionDefaults): Assignment[] {
   const values = new Map<string, Cell>();
   if (defaults.isolation !== 'SERIALIZABLE') values.set(isolationVariable, defaults.isolation);
   if (defaults.optimistic) values.set(optimisticVariable, 1);
-  if (defaults.refusesDifferences) values.set(refusalVariable, 1);
+  if (!defaults.refusesDifferences) values.set(refusalVariable, 0);
   if (!defaults.checksForeignKeys) values.set(foreignKeysVariable, 0);
   return Array.from(values, ([name, value]) => ({ scope: 'session', name, value }));
 }
@@ -62,15 +62,15 @@ export function parseIsolation(name: string, value: Cell): IsolationLevel {
 
 export const readSessionDefaults = (engine: TenantEngine): Promise<SessionDefaults> =>
   withInternalSession(engine, { weak: true }, async session => {
-    const [isStored, isOptimistic, refuses, hasKeysOff] = await firstRow(
+    const [isStored, isOptimistic, accepts, hasKeysOff] = await firstRow(
       session,
-      "SELECT sum(name = '__obs_isolation'), sum(name = '__obs_optimistic'), sum(name = '__obs_refuse_differences'), sum(name = '__obs_foreign_keys_off') FROM sqlite_schema",
+      "SELECT sum(name = '__obs_isolation'), sum(name = '__obs_optimistic'), sum(name = '__obs_accept_differences'), sum(name = '__obs_foreign_keys_off') FROM sqlite_schema",
     );
     const [stored] = isStored === 1 ? await firstRow(session, 'SELECT level FROM __obs_isolation') : [];
     return {
       isolation: levels.find(level => level === stored) ?? 'SERIALIZABLE',
       optimistic: isOptimistic === 1,
-      refusesDifferences: refuses === 1,
+      refusesDifferences: accepts !== 1,
       checksForeignKeys: hasKeysOff !== 1,
     };
   });
@@ -82,7 +82,9 @@ export const storeSessionDefault = (
   writeInternally(engine, async session => {
     const switches = {
       __obs_optimistic: optimistic,
+      // Until 0.9: release 0.7.0 refuses differences only if this table exists.
       __obs_refuse_differences: refusesDifferences,
+      __obs_accept_differences: refusesDifferences === undefined ? undefined : !refusesDifferences,
       __obs_foreign_keys_off: checksForeignKeys === undefined ? undefined : !checksForeignKeys,
     };
     for (const [table, isOn] of Object.entries(switches)) {

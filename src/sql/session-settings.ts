@@ -59,7 +59,7 @@ export class SessionSettings {
   timeZone: string | undefined;
   selectLimit: number | undefined;
   safeUpdates = false;
-  refusesDifferences = false;
+  refusesDifferences = true;
   autocommit = true;
   dialect: SessionDialect = 'mysql';
   /** Undefined if the session follows its tenant. */
@@ -87,7 +87,7 @@ export class SessionSettings {
   tenantDefaults: SessionDefaults = {
     isolation: 'SERIALIZABLE',
     optimistic: false,
-    refusesDifferences: false,
+    refusesDifferences: true,
     checksForeignKeys: true,
   };
   optimistic = false;
@@ -149,8 +149,7 @@ export class SessionSettings {
       this.dialect !== 'duckdb' &&
       this.timeZone === undefined &&
       this.selectLimit === undefined &&
-      !this.safeUpdates &&
-      !this.refusesDifferences
+      !this.safeUpdates
     );
   }
 

@@ -42,6 +42,8 @@ export const hiddenTables: Readonly<Record<string, HiddenTable>> = {
   __obs_dialect: ofTheTenant,
   __obs_isolation: ofTheTenant,
   __obs_optimistic: ofTheTenant,
+  __obs_accept_differences: ofTheTenant,
+  // Only release 0.7.0 reads it.
   __obs_refuse_differences: ofTheTenant,
   __obs_foreign_keys_off: ofTheTenant,
   __obs_local_zone: ofTheTenant,

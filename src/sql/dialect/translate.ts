@@ -12,7 +12,7 @@
  *    metadata. `operations` has the arguments, result type and SQLite text of each function and operator.
  * 5. `print` writes SQLite text, with the conversions, comparisons and collations that the types call for.
  *    `writes` binds and prints a write value by value, so that a large INSERT needs no second tree.
- * 6. `differences` refuses what may differ from MySQL, if `ob_refuse_differences` is on.
+ * 6. `differences` refuses stored definitions that differ from MySQL, unless `ob_refuse_differences` is off.
  *
  * `schema` has DDL, and `session` has SET, SHOW and the like. They read tokens directly, and pass their
  * expressions through the same stages. To add a function, add a line to a file in `operations`. If SQLite
@@ -160,8 +160,7 @@ export class MysqlDialect implements Dialect {
       context.timeZone === undefined &&
       context.schema !== 'oceanbase' &&
       context.schema !== 'information_schema' &&
-      !context.safeUpdates &&
-      context.refusesDifferences !== true
+      !context.safeUpdates
     ) {
       const plan = plainPlan(text, context);
       if (plan !== null) return [plan];
@@ -318,7 +317,10 @@ function plansOf(kept: KeptTemplate, context: DialectContext): readonly Plan[] {
       );
     const parameters = isAsGiven ? {} : { parameters: withSessionValues(template, context) };
     if (kept.view) return { kind: 'view', sql, ...parameters };
-    const independent = context.timeZone === undefined && kept.assumptions.length === 0 && isFixed(template);
+    const independent =
+      context.timeZone === undefined &&
+      kept.assumptions.length + kept.warnings.length === 0 &&
+      isFixed(template);
     return {
       kind: 'engine',
       class: kept.class,

@@ -75,7 +75,7 @@ test('a stored _ci column without weights ignores only the case of ASCII letters
 test("the tenant's default is reported, and reaches new tables unless they are binary", async () => {
   const reported =
     'SELECT @@collation_database, @@collation_connection, MAX(default_collation_name) FROM information_schema.schemata';
-  expect(await rows(reported)).toEqual([Array(3).fill('utf8mb4_bin')]);
+  expect(await rows(reported)).toEqual([Array(3).fill('utf8mb4_0900_ai_ci')]);
   await rows(
     'ALTER DATABASE COLLATE utf8mb4_unicode_ci; CREATE TABLE t (v TEXT); CREATE TABLE u (v TEXT) DEFAULT CHARSET=binary',
   );
@@ -84,7 +84,7 @@ test("the tenant's default is reported, and reaches new tables unless they are b
     'utf8mb4_unicode_ci',
     'utf8mb4_0900_bin',
   ]);
-  await rows('ALTER DATABASE COLLATE utf8mb4_bin');
+  await rows('ALTER DATABASE COLLATE utf8mb4_0900_ai_ci');
 });
 
 const names = `CREATE TABLE t (id INT PRIMARY KEY, v VARCHAR(20), KEY (v)) COLLATE utf8mb4_0900_ai_ci;
@@ -152,6 +152,7 @@ test.each(["WHERE v = 'e'", "WHERE v IN ('a', 'b')", "WHERE v LIKE 'e%'", 'ORDER
 
 test('literals compare by the collation of the connection', async () => {
   const compared = "SELECT 'a' = 'A' UNION ALL SELECT 1 FROM DUAL WHERE 'é' LIKE 'E'";
+  await rows('SET NAMES utf8mb4 COLLATE utf8mb4_bin');
   expect([await firsts(compared), await firsts("SELECT 1 WHERE 'a' = 'A'")]).toEqual([[0], []]);
   await rows('SET NAMES utf8mb4 COLLATE utf8mb4_unicode_ci');
   expect([await firsts(compared), await firsts("SELECT 1 WHERE 'a' = 'A'")]).toEqual([[1, 1], [1]]);
@@ -176,8 +177,8 @@ test('CREATE TABLE … AS keeps the collation of a computed text, and of a colum
 });
 
 test('a binary collation, declared or inherited, is kept in a rebuild, a copy and a dump', async () => {
-  await rows(`CREATE TABLE t (n INT, own VARCHAR(9) COLLATE utf8mb4_bin, plain VARCHAR(9)); INSERT INTO t VALUES (1, 'A', 'A');
-    ALTER TABLE t MODIFY n BIGINT; CREATE TABLE copy LIKE t; INSERT INTO copy SELECT * FROM t`);
+  await rows(`CREATE TABLE t (n INT, own VARCHAR(9) COLLATE utf8mb4_bin, plain VARCHAR(9)) COLLATE utf8mb4_bin;
+    INSERT INTO t VALUES (1, 'A', 'A'); ALTER TABLE t MODIFY n BIGINT; CREATE TABLE copy LIKE t; INSERT INTO copy SELECT * FROM t`);
   const [[, definition] = []] = await rows('SHOW CREATE TABLE copy');
   await rows(`DROP TABLE t; ${String(definition).replace('copy', 't')}; INSERT INTO t SELECT * FROM copy`);
   expect(await rows("SELECT own LIKE 'a', plain LIKE 'a' FROM t")).toEqual([[0, 0]]);
@@ -191,7 +192,7 @@ test('information_schema gives the character set of every collation that a table
 });
 
 test('a prepared statement uses the collation that its column gets later', async () => {
-  await rows("CREATE TABLE t (id INT, v VARCHAR(9)); INSERT INTO t VALUES (1, 'Émile')");
+  await rows("CREATE TABLE t (id INT, v VARCHAR(9)) COLLATE utf8mb4_bin; INSERT INTO t VALUES (1, 'Émile')");
   const find = () => firsts('SELECT id FROM t WHERE v = ?', ['emile']);
   expect(await find()).toEqual([]);
   await rows('ALTER TABLE t MODIFY v VARCHAR(9) COLLATE utf8mb4_0900_ai_ci');

@@ -258,7 +258,8 @@ test.each([
     /does not round/,
   ],
   ['CREATE TABLE floats (f FLOAT); SELECT f FROM floats WHERE f = 0.1', /FLOAT/],
-])('%s warns of its difference', async (script, warning) => {
+])('%s warns of its difference if that is accepted', async (script, warning) => {
+  await client.query('SET ob_refuse_differences = OFF');
   for (const sql of script.split(';')) await client.query(sql);
   expect(String(await rowsOf(client, 'SHOW WARNINGS'))).toMatch(warning);
 });
@@ -304,15 +305,15 @@ test.each<[string, RegExp, ...unknown[]]>([
   ['SELECT id FROM t WHERE ci = ?', /^$/, LONGLONG(12n)],
   ['SELECT id FROM t WHERE CONCAT(b) = b', /2\^53/],
   ["SELECT id FROM t WHERE b = '9007199254740993'", /^$/],
-  ['SELECT n FROM native WHERE v = 12', /'v' compares texts with numbers/],
-  ['DELETE FROM native WHERE n = ?', /'n' compares texts with numbers/, '12abc'],
+  ['SELECT n FROM native WHERE v = 12', /^$/],
+  ['DELETE FROM native WHERE n = ?', /^$/, '12abc'],
   ["SELECT n FROM native WHERE v = '12' AND n = '12' AND v > 5", /^$/],
   ["CREATE TABLE w4 (j JSON, i INT, v JSON AS (JSON_SET(j, '$.a.b', i / 2)))", /parents.*floating/],
   ['CREATE VIEW w5 AS SELECT YEAR(s) AS v, i / 2 FROM t WHERE dt = s', /^$/],
 ])('the warnings of %s match %s', async (sql, expected, ...values) => {
   await client.query("SET ob_sql_dialect = 'sqlite'");
   await client.query('CREATE TABLE IF NOT EXISTS native (n INTEGER, v TEXT)');
-  await client.query("SET ob_sql_dialect = 'mysql'");
+  await client.query("SET ob_sql_dialect = 'mysql', ob_refuse_differences = OFF");
   await client.execute(sql, values);
   expect((await rowsOf(client, 'SHOW WARNINGS')).join()).toMatch(expected);
 });

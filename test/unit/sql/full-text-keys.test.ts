@@ -17,7 +17,7 @@ test('the key is listed, and its search table is not', async () => {
   expect(await firsts('SHOW TRIGGERS')).toEqual([]);
   const [[, text] = []] = await rows('SHOW CREATE TABLE posts');
   expect(text).toMatch(
-    /FULLTEXT KEY `words` \(`title`,`body`\)\n\) ENGINE=InnoDB DEFAULT CHARSET=utf8mb4 COLLATE=utf8mb4_bin \/\*!99917 NO_COLLATION \*\/$/,
+    /FULLTEXT KEY `words` \(`title`,`body`\)\n\) ENGINE=InnoDB DEFAULT CHARSET=utf8mb4 COLLATE=utf8mb4_0900_ai_ci$/,
   );
   expect(await rows('SELECT index_name, index_type FROM information_schema.statistics ORDER BY 1')).toEqual([
     ['id', 'BTREE'],

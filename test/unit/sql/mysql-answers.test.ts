@@ -13,7 +13,9 @@ const { connect } = useSqlClients();
 
 test('a table without a collation keeps none in a rebuild and in a dump', async () => {
   const client = await connect(answeringClient);
-  await client.query('CREATE TABLE bare (s VARCHAR(9) UNIQUE); ALTER TABLE bare ADD n INT FIRST');
+  await client.query(
+    'CREATE TABLE bare (s VARCHAR(9) UNIQUE) NO_COLLATION; ALTER TABLE bare ADD n INT FIRST',
+  );
   const [[, created] = []] = await rowsOf(client, 'SHOW CREATE TABLE bare');
   await client.query(`DROP TABLE bare; ${String(created)}; INSERT INTO bare (s) VALUES ('a'), ('a '), ('A')`);
   expect(await rowsOf(client, "SELECT COUNT(*) FROM bare WHERE s LIKE 'a%'")).toEqual([['3']]);

@@ -10,7 +10,7 @@ const turnOn = 'SET ob_refuse_differences = ON';
 let client: Connection;
 
 const schema = `SET ob_sql_dialect = 'sqlite'; CREATE TABLE native (n INTEGER, v TEXT, x); SET ob_sql_dialect = 'mysql';
-  CREATE TABLE bare (id INT PRIMARY KEY, s VARCHAR(9), u VARCHAR(9) UNIQUE);
+  CREATE TABLE bare (id INT PRIMARY KEY, s VARCHAR(9), u VARCHAR(9) UNIQUE) NO_COLLATION;
   ALTER DATABASE COLLATE utf8mb4_0900_ai_ci;
   CREATE TABLE t (id BIGINT AUTO_INCREMENT PRIMARY KEY, i INT CHECK (i >= 0), s VARCHAR(9) UNIQUE, f FLOAT, d DOUBLE,
     p DECIMAL(9, 2), j JSON, e ENUM('a', 'b'), exact VARCHAR(9) COLLATE utf8mb4_0900_bin, padded VARCHAR(9) COLLATE utf8mb4_bin,
@@ -29,7 +29,6 @@ const schema = `SET ob_sql_dialect = 'sqlite'; CREATE TABLE native (n INTEGER, v
   CREATE VIEW plain AS SELECT id, s, padded FROM t WHERE i > 0;
   CREATE VIEW divided AS SELECT id FROM t WHERE i / 3 > 1;
   CREATE VIEW nested AS SELECT id FROM divided;
-  CREATE VIEW floating AS SELECT id FROM t WHERE f = 0.1;
   CREATE TABLE earlier (id INT, FOREIGN KEY (id) REFERENCES c6 (id) ON UPDATE CASCADE)`;
 
 /** As release 0.7.0 stored it: with SQLite's division, and without regard for cascades. */
@@ -40,7 +39,7 @@ const earlierTrigger = `CREATE TRIGGER "halves" ${declarationComment({
 beforeAll(async () => {
   const admin = await connect();
   // As in a dump, definitions that differ are accepted.
-  await admin.query('SET foreign_key_checks = 0, unique_checks = 0');
+  await admin.query('SET foreign_key_checks = 0, unique_checks = 0, ob_refuse_differences = OFF');
   for (const sql of schema.split(';')) await admin.query(sql);
   await admin.query("SET ob_sql_dialect = 'sqlite'");
   await admin.query(earlierTrigger);
@@ -51,39 +50,18 @@ beforeEach(async () => {
 });
 
 test.each<[string, string, ...unknown[]]>([
-  ['SELECT id FROM t WHERE f = 0.1', 'FLOAT'],
-  ['SELECT id FROM t WHERE f + 1 > d', 'FLOAT'],
-  ['SELECT id FROM t WHERE s = 9007199254740993', '2^53'],
-  ['SELECT id FROM t WHERE s = id', '2^53'],
-  ['SELECT id FROM t WHERE s > ALL (SELECT i FROM t)', 'ALL, ANY'],
-  ['SELECT id FROM t WHERE (s, i) IN ((1, 2), (3, 4))', 'ALL, ANY'],
-  ['UPDATE t SET i = @half', 'half'],
-  ['SELECT id FROM t WHERE ROUND(i / ?) = 2', 'half', 0.4],
   [
     'WITH RECURSIVE r (n) AS (SELECT 1 UNION ALL SELECT n + 0.5 FROM r WHERE n < 3) SELECT n FROM r',
     'recursive',
   ],
   ["SELECT id FROM t WHERE MATCH (exact) AGAINST ('word')", 'full-text'],
-  ["SELECT s FROM attribute WHERE s < 'a'", 'sorts as bytes'],
-  ['SELECT id FROM bare WHERE s = ?', 'no collation', 'a'],
-  ['SELECT id FROM bare ORDER BY s LIMIT 1', 'no collation'],
-  ["SELECT id FROM bare WHERE INSTR(s, 'a')", 'no collation'],
-  ['SELECT id FROM bare JOIN inherits USING (s)', 'no collation'],
-  ["INSERT INTO bare VALUES (1, 'a', 'a')", 'no collation'],
-  ['DELETE FROM native WHERE x = 12', "'x' has no MySQL type"],
-  ["SELECT n FROM native WHERE v LIKE '%a'", "'v' has no MySQL type"],
-  ['INSERT INTO native (n) VALUES (?)', "'n' has no MySQL type", 2.5],
   ["INSERT INTO prefixed VALUES ('abc')", 'prefix'],
-  ['UPDATE c0 SET id = 1 WHERE id IN (SELECT id FROM floating)', 'FLOAT'],
   ['UPDATE c6 SET id = 1', "trigger of 'earlier'"],
   ['UPDATE earlier SET id = 1', 'earlier release'],
   ['INSERT INTO halved (d) VALUES (1.25)', 'half'],
-  ['INSERT INTO checked VALUES (1)', 'decimals'],
-  ['SELECT y FROM computed', 'as a date'],
-  ["SELECT s FROM keyed WHERE LEFT(s, 2) = 'a'", 'zero byte'],
-  ['SET @n = (SELECT COUNT(*) FROM t WHERE f = 0.1)', 'FLOAT'],
-])('%s runs by default, and is refused over %s with the setting', async (sql, difference, ...values) => {
-  await client.query('SET @half = 2.5e0');
+  ['SELECT y FROM computed', 'reads a date'],
+])('%s is refused over %s, unless the setting is off', async (sql, difference, ...values) => {
+  await client.query('SET ob_refuse_differences = OFF');
   await client.execute(sql, values);
   await client.query(turnOn);
   const refused = { errno: 1235, message: expect.stringContaining(difference) as string };
@@ -115,6 +93,11 @@ test.each<[string, ...unknown[]]>([
   ['UPDATE t SET i = CAST(i / ? AS DOUBLE)', 0.4],
   ['ALTER TABLE native MODIFY n INT'],
   ['SELECT * FROM native'],
+  ['DELETE FROM native WHERE x = 12'],
+  ["SELECT n FROM native WHERE v LIKE '%a' ORDER BY x"],
+  ['INSERT INTO native (n) VALUES (?)', 2],
+  ['SELECT id FROM bare WHERE s = ? ORDER BY s', 'a'],
+  ["INSERT INTO bare VALUES (1, 'a', 'a')"],
   ["SELECT DISTINCT padded FROM t, inherits WHERE inherits.s LIKE 'a%'"],
   ['DELETE FROM c0 WHERE id = 1'],
   ['REPLACE INTO c6 SELECT id FROM c5'],
@@ -126,31 +109,32 @@ test.each<[string, ...unknown[]]>([
     "SELECT column_name FROM information_schema.columns WHERE table_name = 't' AND data_type LIKE 'i%' ORDER BY 1",
   ],
   ["SHOW COLUMNS FROM t WHERE Field = 'i'"],
-])('%s runs with the setting', async (sql, ...values) => {
-  await client.query(turnOn);
+])('%s runs by default', async (sql, ...values) => {
   await expect(client.execute(sql, values)).resolves.toBeDefined();
 });
 
 test('a refused statement has no effect and leaves its transaction open, also if it is large', async () => {
   for (const sql of [turnOn, 'BEGIN', "INSERT INTO attribute VALUES ('x')"]) await client.query(sql);
-  const large = `DELETE FROM attribute WHERE s <> '${'y'.repeat(largeTextMin)}'`;
+  const large = `INSERT INTO prefixed VALUES ('x') /* ${'y'.repeat(largeTextMin)} */`;
   for (const sql of [large, 'CREATE TABLE b (s TEXT COLLATE latin1_german2_ci)'])
-    await expect(client.query(sql)).rejects.toThrow('; use COLLATE');
+    await expect(client.query(sql)).rejects.toThrow('; use ');
   expect(await rowsOf(client, 'SELECT s FROM attribute')).toEqual([['x']]);
   await client.query('ROLLBACK');
   expect(await rowsOf(client, 'SELECT s FROM attribute')).toEqual([]);
 });
 
-test("new sessions take the tenant's default, and may turn it off", async () => {
+test("new sessions take the tenant's default, which is on until it is turned off", async () => {
   const setting = 'SELECT @@ob_refuse_differences, @@global.ob_refuse_differences';
-  const differing = 'SELECT id FROM t WHERE f = 0.5';
+  const differing =
+    'WITH RECURSIVE r (n) AS (SELECT 1 UNION ALL SELECT n + 0.5 FROM r WHERE n < 1) SELECT n FROM r';
+  await expect(client.query(differing)).rejects.toThrow('recursive');
   await expect(client.query('SET GLOBAL ob_refuse_differences = 2')).rejects.toMatchObject({ errno: 1231 });
-  await client.query('SET GLOBAL ob_refuse_differences = ON');
-  expect(await rowsOf(client, setting)).toEqual([[0, 1]]);
+  await client.query('SET GLOBAL ob_refuse_differences = OFF');
+  expect(await rowsOf(client, setting)).toEqual([[1, 0]]);
   const later = await connect();
-  await expect(later.query(differing)).rejects.toThrow('FLOAT');
-  await later.query('SET ob_refuse_differences = OFF');
-  expect(await rowsOf(later, differing)).toEqual([]);
+  expect(await rowsOf(later, differing)).toEqual([[1]]);
+  await later.query(turnOn);
+  await expect(later.query(differing)).rejects.toThrow('recursive');
   await client.query('SET GLOBAL ob_refuse_differences = DEFAULT');
-  expect(await rowsOf(await connect(), setting)).toEqual([[0, 0]]);
+  expect(await rowsOf(await connect(), setting)).toEqual([[1, 1]]);
 });

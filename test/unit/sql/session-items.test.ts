@@ -69,7 +69,7 @@ const variables = {
   ob_optimistic_transactions: '1',
   ob_query_timeout: '70000000',
   ob_read_consistency: "'WEAK'",
-  ob_refuse_differences: '1',
+  ob_refuse_differences: '0',
   sql_mode: "'ANSI_QUOTES'",
   sql_safe_updates: '1',
   sql_select_limit: '7',

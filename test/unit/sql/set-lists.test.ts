@@ -16,7 +16,7 @@ test('NAMES and CHARACTER SET may stand anywhere in a list', async () => {
   expect(await rows('SELECT @a, @@character_set_client, @@wait_timeout')).toEqual([[1, 'latin1', 200]]);
   await rows('SET @a = 2, NAMES DEFAULT');
   expect(await rows('SELECT @@character_set_client, @@collation_connection')).toEqual([
-    ['utf8mb4', 'utf8mb4_bin'],
+    ['utf8mb4', 'utf8mb4_0900_ai_ci'],
   ]);
 });
 

@@ -182,7 +182,7 @@ test('the clock and a default of the current time follow the time zone', async (
 test('a tenant chooses the collation of new tables, and is warned of its limits', async () => {
   const client = await tableOf('INT');
   const warning = async (): Promise<unknown> => (await rowsOf(client, 'SHOW WARNINGS'))[0]?.[2];
-  await client.query('CREATE TABLE exact (s VARCHAR(9) UNIQUE)');
+  await client.query('CREATE TABLE exact (s VARCHAR(9) UNIQUE) NO_COLLATION');
   expect(await warning()).toContain('case-sensitively');
   await client.query('SET foreign_key_checks = 0, unique_checks = 0');
   await client.query('ALTER DATABASE COLLATE utf8mb4_swedish_ci');

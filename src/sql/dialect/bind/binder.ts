@@ -33,7 +33,6 @@ import {
 import type { Cell } from '../../../base/cell.ts';
 import type { ParameterKind } from '../../parameter-kinds.ts';
 import { isPortableCall } from '../differences/portable-calls.ts';
-import { checkCall } from '../differences/values.ts';
 import { defaultSqlMode } from '../session/variables.ts';
 
 export interface BindOptions {
@@ -209,7 +208,6 @@ export class Binder {
     const args = call.args.map(arg => this.value(arg, scope)) as readonly Value[] as Arguments<Value>;
     const clauses = call.clauses && this.#clauses(call.clauses, scope);
     const inferred = this.#collated(operation.type(args, clauses), args);
-    if (this.statement.refusesDifferences) checkCall(call.name, args, inferred, this.isOfTable);
     const isSigned =
       call.name === '-' && inferred.unsigned === true && this.hasMode(/NO_UNSIGNED_SUBTRACTION/);
     const type = isSigned ? { ...inferred, unsigned: false, length: inferred.length + 1 } : inferred;

@@ -26,7 +26,6 @@ import {
 import { knownShape } from './shape-lookup.ts';
 import type { Field, From, Outputs, Source } from './typed-tree.ts';
 import { viewQueryOf } from './view-queries.ts';
-import { checkComparison } from '../differences/values.ts';
 
 export interface Tables {
   readonly from: From;
@@ -194,7 +193,6 @@ function bindJoin(binder: Binder, join: Extract<syntax.From, { kind: 'join' }>, 
   const fields = [...kept.filter(isCommon), ...[...kept, ...other].filter(field => !isCommon(field))];
   const tables = { from, sources, fields, merged: [...merged, ...other.filter(isCommon)] };
   const common = [...kept, ...other].filter(isCommon);
-  if (binder.statement.refusesDifferences) for (const field of common) checkComparison([columnValue(field)]);
   const needsConversion = (field: Field): boolean =>
     allWeights.some(weights => weights === field.output.type.collation?.name) ||
     common.some(each => nameOf(each) === nameOf(field) && each.output.type.kind !== field.output.type.kind);

@@ -116,7 +116,7 @@ function checkUse(shape: TableShape, event: TableUse['event'], shapeOf: ShapeLoo
 }
 
 /** Call once the statement is translated. Throws OBS_SQL_DIFFERENCE_REFUSED, TableNeeded. */
-export function checkDefinitions({ uses }: StatementText, shapeOf: ShapeLookup): void {
+export function checkDefinitions({ uses }: Pick<StatementText, 'uses'>, shapeOf: ShapeLookup): void {
   if (uses.length === 0) return;
   const [pending, seen, needed] = [[...uses], new Set<string>(), new Set<string>()];
   for (const { table, event } of pending) {

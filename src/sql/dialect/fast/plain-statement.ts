@@ -11,7 +11,9 @@
 import { storedValue } from '../../../builtins/values/coercion.ts';
 import { areAccepted, kindOf, type ParameterKind } from '../../parameter-kinds.ts';
 import type { DialectContext, EnginePlan, TableShape } from '../../plan.ts';
-import { knownShape } from '../bind/shape-lookup.ts';
+import { knownShape, type ShapeLookup } from '../bind/shape-lookup.ts';
+import { checkDefinitions } from '../differences/definitions.ts';
+import type { TableUse } from '../differences/refusal.ts';
 import { storing, strictColumn } from '../print/column-values.ts';
 import { quoteCell, textOf } from '../print/fragment.ts';
 import { hasSpellings } from '../print/lenient-columns.ts';
@@ -149,15 +151,38 @@ class Scanner {
   }
 }
 
-/** Null for a view too, whose query the translation puts in its place. */
-function shapeNamed(context: DialectContext, name = ''): TableShape | null {
-  const shape = knownShape(name, each => context.table(each));
-  return shape?.view === true ? null : shape;
+/** A shape lasts for one version of the schema, and so does the verdict on its definitions. */
+const verdicts = new WeakMap<TableShape, Partial<Record<TableUse['event'], boolean>>>();
+
+function hasExactDefinitions(shape: TableShape, event: TableUse['event'], shapeOf: ShapeLookup): boolean {
+  try {
+    checkDefinitions({ uses: [{ table: shape.name, event }] }, shapeOf);
+    return true;
+  } catch (error) {
+    if (error instanceof ObError) return false;
+    throw error;
+  }
+}
+
+/**
+ * Null for a view too, whose query the translation puts in its place, and for a table whose definitions the
+ * translation may refuse. So a plan holds whether or not the session refuses differences.
+ */
+function shapeNamed(context: DialectContext, event: TableUse['event'], name = ''): TableShape | null {
+  const shapeOf: ShapeLookup = each => context.table(each);
+  const shape = knownShape(name, shapeOf);
+  if (shape === null || shape.view) return null;
+  const known = verdicts.get(shape) ?? {};
+  if (known[event] === undefined) {
+    known[event] = hasExactDefinitions(shape, event, shapeOf);
+    verdicts.set(shape, known);
+  }
+  return known[event] ? shape : null;
 }
 
 function plainSelect(text: string, context: DialectContext): EnginePlan | null {
   const head = selectHead.exec(text);
-  const shape = head && shapeNamed(context, head[3]);
+  const shape = head && shapeNamed(context, 'SELECT', head[3]);
   if (head === null || shape === null) return null;
   const [, distinct, list = ''] = head;
   const columns = plainColumns(shape);
@@ -173,7 +198,7 @@ function plainSelect(text: string, context: DialectContext): EnginePlan | null {
 
 function plainDelete(text: string, context: DialectContext): EnginePlan | null {
   const head = deleteHead.exec(text);
-  const shape = head && shapeNamed(context, head[1]);
+  const shape = head && shapeNamed(context, 'DELETE', head[1]);
   const scanner = head && shape && new Scanner(head, shape);
   if (scanner?.endsWrite() !== true || declaredTriggers(shape).length > 0) return null;
   return {
@@ -211,7 +236,7 @@ function assignedValue(shape: TableShape, column: string, value: string, operand
 
 function plainUpdate(text: string, context: DialectContext): EnginePlan | null {
   const head = updateHead.exec(text);
-  const shape = head && shapeNamed(context, head[2]);
+  const shape = head && shapeNamed(context, 'UPDATE', head[2]);
   if (head === null || shape === null || declaredTriggers(shape).length > 0) return null;
   const [, start = '', , column = '', value = '', operand] = head;
   const scanner = new Scanner(head, shape);

@@ -85,7 +85,7 @@ export class StatementText {
     if (!isKnown) this.warnings.push(new ObError(...warning));
   }
 
-  /** Warns of a difference that may change which rows are read or written, or refuses it. */
+  /** Refuses a difference that may change which rows are read or written, or warns if the session accepts it. */
   differs(what: string, remedy: string): void {
     if (this.refusesDifferences) throw refusal(what, remedy);
     this.warnOnce('OBS_SQL_DIFFERS', { what });
@@ -94,7 +94,7 @@ export class StatementText {
   /** Refuses a declaration that would give other results than in MySQL, unless it exists already. */
   declaresDifference(what: string, remedy: string): void {
     if (this.isNewDefinition) throw new ObError('OBS_SQL_DEFINITION_REFUSED', { what, remedy });
-    this.differs(what, remedy);
+    this.warnOnce('OBS_SQL_DIFFERS', { what });
   }
 
   #pair(): number {

@@ -9,7 +9,6 @@ import { type Collation, ignoresCase, type SqlType } from '../bind/types.ts';
 import { bare, called, type Fragment, grouped, rank, sql } from './fragment.ts';
 import type { Printer } from './printer.ts';
 import { changesCase } from '../schema/schema-warnings.ts';
-import { checkCollation } from '../differences/values.ts';
 
 type SqliteCollation = 'BINARY' | 'NOCASE' | 'RTRIM';
 
@@ -34,7 +33,6 @@ export function nameOfCollation({ kind, collation }: SqlType): string {
 
 /** Undefined where SQLite's own collations apply. A check, a generated column or an index has no others. */
 export function weightsIn({ binder }: Printer, collation: Collation | undefined): Weights | undefined {
-  if (binder.statement.refusesDifferences) checkCollation(collation);
   const name = collation?.name;
   const isSqlites = name === undefined || name === 'binary' || name === 'default' || name === 'nocase';
   return isSqlites || binder.options.shapeOf === undefined ? undefined : name;

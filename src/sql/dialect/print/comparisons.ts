@@ -51,8 +51,7 @@ import {
   numeralRangesMax,
 } from '../../../builtins/values/condition-functions.ts';
 import { searchedNumbersMax } from '../../limits.ts';
-import { isLenientNumber, isLenientText } from './lenient-columns.ts';
-import { checkComparison } from '../differences/values.ts';
+import { isLenientText } from './lenient-columns.ts';
 
 /** The first is compared with each of the others. */
 export type Operands = readonly [Value, ...Value[]];
@@ -135,27 +134,8 @@ export function comparisonClass(operand: Value, value: Value): string {
   return isTemporal(value.type) && !isTemporal(operand.type) ? 'date' : '';
 }
 
-/** An undeclared column may hold values of any type, so it keeps SQLite's comparison and its index. */
-function warnOfUndeclared(printer: Printer, operands: Operands, isEquality: boolean): void {
-  const isWord = (value: Value): boolean =>
-    value.type.holds === 'text' || (value.kind === 'string' && !mayBeNumber(value));
-  for (const value of operands) {
-    const output = value.kind === 'column' ? value.field?.output : undefined;
-    if (
-      isLenientText(output)
-        ? isEquality && operands.some(isNumber)
-        : isLenientNumber(output) && operands.some(isWord)
-    )
-      printer.warn('OBS_SQL_DIFFERS', {
-        what: `'${nameOf(value)}' compares texts with numbers as SQLite does, until ALTER TABLE … MODIFY declares it`,
-      });
-  }
-}
-
 export function comparable(printer: Printer, given: Operands, isEquality: boolean): readonly Fragment[] {
   if (given[0].kind === 'row') return comparableRows(printer, given, given[0].values.length, isEquality);
-  if (printer.binder.statement.refusesDifferences) checkComparison(given);
-  warnOfUndeclared(printer, given, isEquality);
   const indexed = asIndexed(printer, given);
   const operands = resolved(
     printer,

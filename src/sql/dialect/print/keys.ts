@@ -6,7 +6,6 @@ import { collationKey, weightsIn } from './collations.ts';
 import { asDocument, asNumber, settled } from './conversions.ts';
 import { bare, called, type Fragment, infix, joined, rank, sql } from './fragment.ts';
 import type { Printer } from './printer.ts';
-import { checkKey } from '../differences/values.ts';
 
 /**
  * An SQLite value that is ordered as MySQL orders documents. That of a JSON number or string is the number or
@@ -49,7 +48,6 @@ const meantBy = (value: Value): Value => (value.kind === 'item' ? value.value : 
 
 /** For GROUP BY, PARTITION BY and DISTINCT. */
 export function groupKey(printer: Printer, value: Value): Fragment {
-  if (printer.binder.statement.refusesDifferences) checkKey(value);
   if (needsGroupKey(printer, value)) return collationKey(printer, printer.value(value), value);
   return value.type.kind === 'json' ? jsonKey(printer, meantBy(value)) : reference(printer, value);
 }

@@ -36,7 +36,6 @@ import {
 import { groupKey, needsGroupKey, needsSortKey, sortKeys } from './keys.ts';
 import type { Printer } from './printer.ts';
 import { printCondition } from './filters.ts';
-import { checkKey } from '../differences/values.ts';
 
 /** Who reads a result. An expression, and INSERT too, needs no names for its columns. */
 export type Reader = 'client' | 'view' | 'compound' | 'table' | 'expression';
@@ -278,7 +277,6 @@ function printSelect(
 ): Fragment {
   const { from, isGrouped, outputs } = select;
   const values = select.distinct ? resultValues(select.items).map(({ value }) => value) : [];
-  if (printer.binder.statement.refusesDifferences) for (const value of values) checkKey(value);
   const isKeyed =
     outputs.isComplete && values.some(value => value.kind !== 'string' && needsGroupKey(printer, value));
   const isRegrouped = isKeyed && !isGrouped && !values.some(hasWindow);

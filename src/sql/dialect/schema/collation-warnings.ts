@@ -3,7 +3,7 @@ import { exactWeightsOf, weightsOf } from '../../../base/collations.ts';
 import { ObError } from '../../../base/errors.ts';
 import type { TableDefinition } from './create-table.ts';
 import type { StatementText } from '../lex/statement-text.ts';
-import { refusal, remedies } from '../differences/refusal.ts';
+import { remedies } from '../differences/refusal.ts';
 
 export function differenceOf(collation: string): string | undefined {
   if (/_(cs|ks)$/.test(collation)) return `${collation} compares and sorts as bytes`;
@@ -46,11 +46,8 @@ export function collationOfCharacterSet(
   return collation;
 }
 
-/** MySQL's default collation ignores case, so a text column without any collation differs from it. */
-export function warnOfBinaryDefault(
-  { warnings, refusesDifferences }: StatementText,
-  { columns }: TableDefinition,
-): void {
+/** Only the copy or the dump of a table without a collation has a text column without one. */
+export function warnOfBinaryDefault({ warnings }: StatementText, { columns }: TableDefinition): void {
   const column = columns.find(
     ({ collation, declared }) =>
       collation === null &&
@@ -58,7 +55,5 @@ export function warnOfBinaryDefault(
       /^(\w*char|\w*text)\b/.test(declared.type ?? ''),
   );
   if (column === undefined) return;
-  if (refusesDifferences)
-    throw refusal(`'${column.name}' has no collation and compares as bytes`, remedies.collation);
   warnings.push(new ObError('OBS_SQL_COLLATION_BINARY', { column: column.name }));
 }

@@ -105,7 +105,7 @@ export const systemVariables: ReadonlyMap<string, Cell> = new Map<string, Cell>(
   ['ob_tcp_invited_nodes', '%'],
   ['ob_trx_idle_timeout', 86400000000],
   ['ob_trx_timeout', 86400000000],
-  ['ob_refuse_differences', 0],
+  ['ob_refuse_differences', 1],
   ['ob_whole_doubles', 'real'],
   // The session computes it.
   ['ob_write_timeout', 0],

@@ -21,7 +21,6 @@ import { called, type Fragment, quoteCell, quoteName, quoteText } from '../print
 import { lenientValue } from '../print/lenient-columns.ts';
 import type { Printer } from '../print/printer.ts';
 import { implicitDefault } from '../schema/column-definition.ts';
-import { checkDestination, checkRounding } from '../differences/values.ts';
 
 /** A column that a statement writes. */
 export interface Destination {
@@ -43,7 +42,6 @@ export function destinationOf(
 ): Destination {
   const column = shape === null ? undefined : typedColumns(shape).get(name.toLowerCase())?.column;
   const typed = strictColumn(shape, name, ignores);
-  if (printer.binder.statement.refusesDifferences && shape !== null) checkDestination(shape, name);
   return {
     name,
     column,
@@ -125,8 +123,6 @@ export function convertedValue(printer: Printer, value: Value, { typed, column }
     const holdsText = /char|text|json/i.test(column?.declaredType ?? '');
     return lenientValue(holdsText ? printer.value(value) : asNative(printer, value), value, column);
   }
-  if (printer.binder.statement.refusesDifferences && typed.type.kind === 'integer')
-    checkRounding(value, false);
   if (typed.portable && !isStoredExactly(value.type, typed.type)) printer.binder.isApproximate = true;
   const stored = storing(
     printer.with({ checksOperands: !printer.isPortable }, () => forType(printer, value, typed.type)),

@@ -42,6 +42,7 @@ test('every stored setting reads back, and survives an export and an adoption', 
     ['transaction_isolation', 'REPEATABLE-READ'],
     ['ob_optimistic_transactions', 1],
     ['ob_refuse_differences', 1],
+    ['ob_refuse_differences', 0],
     ['foreign_key_checks', 0],
     ['ob_whole_doubles', 'integer'],
     ['ob_local_time_zone', 'Europe/Rome'],
@@ -75,6 +76,7 @@ test('every stored setting reads back, and survives an export and an adoption', 
   finishExport(path);
   expect(prepareCopy(path, path)).toEqual([expect.stringContaining('size limit (1')]);
   expect(hiddenRows(path)).toEqual({
+    accept_differences: [],
     collation: ['utf8mb4_general_ci'],
     dialect: ['mysql'],
     family: ['t', 'f', 3, 0],
@@ -82,7 +84,6 @@ test('every stored setting reads back, and survives an export and an adoption', 
     isolation: ['REPEATABLE-READ'],
     local_zone: ['Europe/Rome'],
     optimistic: [],
-    refuse_differences: [],
     size_limit: [1_048_576],
     whole_doubles: ['integer'],
   });
