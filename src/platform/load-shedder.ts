@@ -47,6 +47,7 @@ export class LoadShedder {
   #sampledAt: MonoMs;
   #delayMs = 0;
   #recoveredAt = 0;
+  #busyAt = Number.NEGATIVE_INFINITY;
 
   constructor(clock: Clock, leaseMs: number) {
     this.#clock = clock;
@@ -57,6 +58,11 @@ export class LoadShedder {
 
   get isBusy(): boolean {
     return this.#delayMs > busyMs;
+  }
+
+  /** When the server was last found busy. */
+  get busyAt(): number {
+    return this.#busyAt;
   }
 
   get isSaturated(): boolean {
@@ -118,6 +124,7 @@ export class LoadShedder {
     const lateMs = Math.min(now - this.#sampledAt - sampleMs, this.#leaseMs);
     this.#sampledAt = now;
     this.#delayMs += (lateMs - this.#delayMs) * smoothing;
+    if (this.isBusy) this.#busyAt = now;
     if (this.isSaturated) this.#recoveredAt = now + recoveryMs;
     for (const [kind, queue] of this.#queues) {
       queue.credit += this.isSaturated ? kinds[kind].perSample : drainPerSample;

@@ -204,8 +204,10 @@ export class Wake {
    */
   #isOnlySlow(): boolean {
     const { cluster, pressure } = this.#host;
-    if (!(pressure.loop.isBusy || pressure.sysCalls.repliesLate) || this.#stage === 'replaying') return false;
-    if (this.#stage !== 'electing' || cluster === null) return true;
+    const isLoaded = pressure.loop.isBusy || pressure.sysCalls.repliesLate;
+    if (this.#stage !== 'electing' || cluster === null) return isLoaded && this.#stage !== 'replaying';
+    // A crowd of wakes leaves this server idle at times, while it waits for the other members.
+    if (!isLoaded && pressure.loop.busyAt <= this.#since) return false;
     const others = this.#replica?.otherMembers ?? [];
     return 2 * others.filter(node => cluster.isConnected(node)).length >= others.length;
   }

@@ -125,7 +125,7 @@ async function restarted(
     return () => handlers.delete(tenantId);
   };
   const clock = new ManualClock();
-  const load = { isBusy: false, admit: async () => {} };
+  const load = { isBusy: false, busyAt: Number.NEGATIVE_INFINITY, admit: async () => {} };
   const host = {
     ...hostDefaults(clock, expect.unreachable),
     cluster: { links: { onMessages }, isConnected: () => false },
@@ -345,6 +345,16 @@ test('an election that a majority can still hold keeps its slot on a busy server
   host.cluster.isConnected = node => node === 'b';
   await pass(3 * wakeStageMs);
   expect(wakes.get('t0')).toMatchObject({ stage: 'electing', outcome: null });
+});
+
+test('such an election is late only after the server has been calm for a whole stage', async () => {
+  const { host, wakes, pass } = await stuck({ leader: null });
+  host.cluster.isConnected = node => node === 'b';
+  host.load.busyAt = host.clock.now() + 1;
+  await pass(wakeStageMs);
+  expect(wakes.get('t0')).toMatchObject({ stage: 'electing', outcome: null });
+  await pass(wakeStageMs);
+  expect(wakes.get('t0').outcome.code).toBe('OBS_SERVER_WAKE_TIMEOUT');
 });
 
 test.for(['the server calms down', 'its time is up'])(
