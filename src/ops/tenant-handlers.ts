@@ -266,10 +266,7 @@ export class TenantHandlers implements LocalOperations {
         parsed.location,
         parsed.location === old?.location ? 'write' : 'begin',
       );
-    const dest =
-      parsed === null
-        ? null
-        : { ...parsed, enabled: old?.enabled ?? false, deferred: old?.deferred ?? false };
+    const dest = parsed && { enabled: false, deferred: false, ...old, ...parsed };
     await this.#storeDest(userTenant, dest);
   }
 

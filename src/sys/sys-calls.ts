@@ -52,6 +52,7 @@ const calls = {
   setRestoreSource: repeatable((store, ...of: Of<'setRestoreSource'>) => store.setRestoreSource(...of)),
   setSourceEnd: repeatable((store, ...of: Of<'setSourceEnd'>) => store.setSourceEnd(...of)),
   setArchiveDest: repeatable((store, ...of: Of<'setArchiveDest'>) => store.setArchiveDest(...of)),
+  setArchiveFork: repeatable((store, ...of: Of<'setArchiveFork'>) => store.setArchiveFork(...of)),
   archiveId: repeatable((store, ...of: Of<'archiveId'>) => store.archiveId(...of)),
   archiveIds: repeatable((store, ...of: Of<'archiveIds'>) => store.archiveIds(...of)),
   offerArchiveId: repeatable((store, ...of: Of<'offerArchiveId'>) => store.offerArchiveId(...of)),

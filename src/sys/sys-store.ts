@@ -6,6 +6,7 @@
  * `sys-tables.ts` implements it on the sys tenant's leader, and `sys-client.ts` forwards to that leader from
  * other nodes. Must never be called on a path that serves client statements.
  */
+import type { LogPosition } from '../base/log-access.ts';
 import type { RoleEpoch, Scn, TenantId, WallMicros } from '../base/scalars.ts';
 import type { ArchivePromises } from '../role/fencing/archive-promise.ts';
 import type { RoleStore } from '../role/ports.ts';
@@ -41,6 +42,8 @@ export interface StoredArchiveDest extends ArchiveDest {
   readonly enabled: boolean;
   /** True if LOG_ARCHIVE_DEST_STATE is DEFER. */
   readonly deferred: boolean;
+  /** An end of the archive that the log does not pass through. It means nothing once that end moves. */
+  readonly forkedAt?: LogPosition | undefined;
 }
 
 export interface StoredFollower {
@@ -131,6 +134,8 @@ export interface SysStore {
   setRestoreSource(id: TenantId, source: StoredRestoreSource | null): Promise<void>;
   setSourceEnd(id: TenantId, end: StoredSourceEnd): Promise<void>;
   setArchiveDest(id: TenantId, dest: StoredArchiveDest | null): Promise<void>;
+  /** Sets `forkedAt` alone, and never undoes a concurrent change of the destination. */
+  setArchiveFork(id: TenantId, forkedAt: LogPosition): Promise<void>;
   /** `place` is the `placeOf` a location. */
   archiveId(place: string): Promise<StoredArchiveId | null>;
   /** A bounded number of rows for a paired site: those of these places, and then the oldest. */

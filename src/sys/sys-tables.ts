@@ -7,6 +7,7 @@ import { must } from '../base/assert.ts';
 import { coalesced } from '../base/coalesced.ts';
 import { ObError } from '../base/errors.ts';
 import { followersMax, sysEventsMax } from '../base/limits.ts';
+import type { LogPosition } from '../base/log-access.ts';
 import { type TenantId, tenantId, wallMicros } from '../base/scalars.ts';
 import { type Clock, nodeClock } from '../platform/clock.ts';
 import type { RoleStore } from '../role/ports.ts';
@@ -382,6 +383,17 @@ export class SysTables implements SysStore {
       'INSERT OR REPLACE INTO __obs_archive_dest (tenant_id, sealed) VALUES (?, ?)',
       id,
       sealed,
+    );
+  }
+
+  async setArchiveFork(id: TenantId, forkedAt: LogPosition): Promise<void> {
+    const [row] = await this.#session.rowsOf('__obs_archive_dest', id);
+    if (row === undefined) return;
+    await this.#session.run(
+      'UPDATE __obs_archive_dest SET sealed = ? WHERE tenant_id = ? AND sealed = ?',
+      this.#box.seal(JSON.stringify({ ...this.#openDest(id, row), forkedAt }), `archive ${id}`),
+      id,
+      bytesOf(row),
     );
   }
 

@@ -186,7 +186,11 @@ test.each([0, 1, 40])(
     first.close();
     const before = new Map(objects);
     const older = log.copyUpTo(must(log.positions()[4], 'a position').lsn, 2);
-    const archiver = world.archiver(older, world.store('b'));
+    let forkedAt;
+    const onForked = end => {
+      forkedAt = end;
+    };
+    const archiver = world.archiver(older, world.store('b'), { onForked });
     world.write(older, groups);
     archiver.start();
     await world.time.run(1_000);
@@ -201,6 +205,12 @@ test.each([0, 1, 40])(
     await world.time.run(30_000);
     expect(archiver.status()).toMatchObject(diverged());
     await world.time.until(archiver.stop());
+
+    const restarted = world.archiver(older, world.store('b'), { forkedAt });
+    restarted.start();
+    await world.time.run(30_000);
+    expect(restarted.status()).toMatchObject(diverged());
+    await world.time.until(restarted.stop());
     expect(objects).toEqual(before);
   },
 );

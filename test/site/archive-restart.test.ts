@@ -2,7 +2,7 @@
  * Log that a dead archive still lacks: kept for a Mandatory one, over restarts of all who have it; let go for
  * an Optional one.
  */
-import { renameSync } from 'node:fs';
+import { cpSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, expect, test, vi } from 'vitest';
 import { recycleAtShare } from '../../src/base/limits.ts';
@@ -81,4 +81,45 @@ test('an Optional archive that goes away stops no writes, however much more is w
     if (id % 5 === 0) await engine.checkpoint();
   }
   expect(archive.status()?.archivedLsn).toBeLessThan(logDiskBytesMax / 2);
+});
+
+test('an archive of another history stays untouched after its end is recycled and the server restarts', async () => {
+  cluster = await TenantNodes.start({ isAlone: true, settings: { logDiskBytesMax } });
+  const dest = destination(makeArchivePlace(join(cluster.root, 'archive')), 'Optional');
+  const fill = async (leader, bytes) => {
+    while (leader.userTenant.log.state().end.lsn < bytes)
+      await run(leader, 'INSERT INTO t VALUES (randomblob(20000))');
+  };
+  const restart = async (whileStopped = () => {}) => {
+    await Promise.all(cluster.running.map(node => node.close()));
+    whileStopped();
+    await cluster.startNode(cluster.ids[0]);
+    return cluster.writable();
+  };
+  const first = await cluster.writable();
+  await run(first, 'CREATE TABLE t (v)');
+  const [data, older] = [first.directory, `${first.directory}.older`];
+
+  const second = await restart(() => cpSync(data, older, { recursive: true }));
+  await second.userTenant.archive.setDest(dest);
+  await fill(second, 50_000);
+  await second.userTenant.archive.flushTo(second.userTenant.log.state().end.lsn, 10_000);
+
+  const third = await restart(() => {
+    rmSync(data, { recursive: true });
+    renameSync(older, data);
+  });
+  await fill(third, 10_000);
+  await cluster.store.setArchiveDest(cluster.record.id, dest);
+  await third.userTenant.archive.setDest(dest);
+  await until(() => third.userTenant.archive.dest.forkedAt !== undefined);
+  const { engine, log } = third.userTenant;
+  while (log.state().beginLsn <= third.userTenant.archive.dest.forkedAt.lsn) {
+    await fill(third, log.state().end.lsn + 100_000);
+    await engine.checkpoint();
+  }
+
+  const { archive } = (await restart()).userTenant;
+  await until(() => archive.status()?.state === 'INTERRUPTED' || archive.status()?.state === 'DOING');
+  expect(archive.fault).toBe('diverged');
 });

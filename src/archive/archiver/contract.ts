@@ -43,6 +43,10 @@ export interface ArchiverOptions extends ArchiveAccess {
   readonly logger: Logger;
   /** Called when a higher epoch owns the archive, which means that this site is no longer the primary. */
   readonly onFenced: (error: ObError) => void;
+  /** What `onForked` reported to an earlier archiver. The log that showed the fork may be recycled by now. */
+  readonly forkedAt?: LogPosition | undefined;
+  /** Called at each inspection that finds an end of the archive which the log does not pass through. */
+  readonly onForked?: (end: LogPosition) => void;
   /** Called when the archive turns out to be an older copy, which may lack other objects too. */
   readonly onPutBack?: () => void;
   /** Called when an invariant is violated. The process must exit. */

@@ -6,7 +6,8 @@
 import { AssertionError, assert, must, unreachable } from '../../base/assert.ts';
 import { isSurvivable, ObError } from '../../base/errors.ts';
 import { archiveChunksBytesMax, optionalHoldBytesDefault } from '../../base/limits.ts';
-import type { LogHold } from '../../base/log-access.ts';
+import type { LogHold, LogPosition } from '../../base/log-access.ts';
+import { samePosition } from '../../codec/clog.ts';
 import { type Lsn, lsn, type Scn, scn } from '../../base/scalars.ts';
 import type { SealRecord, SegmentRecord } from '../../codec/manifest.ts';
 import type { Timer } from '../../platform/clock.ts';
@@ -31,6 +32,7 @@ import {
   manifestDeletionsMax,
 } from '../limits.ts';
 import { type PooledChunk, readLogRange, readNextChunk } from './log-chunk.ts';
+import type { Inspection } from './integrity-core.ts';
 import { LongLag } from './long-lag.ts';
 import { ManifestChain } from '../chain/manifest-chain.ts';
 import { compareHistory } from './missed-epochs.ts';
@@ -69,6 +71,7 @@ export class Archiver {
   #formatIsChecked = false;
   /** The first inspection follows that check, and need not repeat it. */
   #hasInspected = false;
+  #forkedAt: LogPosition | undefined;
   #hold: LogHold | null = null;
   #unsubscribe: (() => void) | null = null;
   #wake: Timer | null = null;
@@ -85,6 +88,7 @@ export class Archiver {
     this.#meter = given.store.traits?.isBilled === true ? new RequestMeter(given.store, given.clock) : null;
     const options = { ...given, store: this.#meter?.store ?? given.store };
     this.#options = options;
+    this.#forkedAt = options.forkedAt;
     const longLag = this.#createLongLag();
     this.#longLag = longLag;
     this.#nonce = options.random.uuid();
@@ -399,14 +403,26 @@ export class Archiver {
   }
 
   async #inspect(effect: Extract<ArchiverEffect, { kind: 'inspect' }>): Promise<ActivityResult> {
-    const { log, store, tenant } = this.#options;
+    const { store, tenant } = this.#options;
     const { end } = effect.head.state;
-    const history = end === null ? 'same' : await compareHistory(log, end);
+    const history = end === null ? 'same' : await this.#historyAt(end);
     const mayLackFormat = this.#hasInspected;
     this.#hasInspected = true;
     if (effect.scope === 'full' && mayLackFormat) await repairFormat(store, tenant);
     const found = await inspectArchive(this.#options, effect.head, effect);
     return found === 'stale' ? { kind: 'manifestLost' } : { kind: 'inspected', found: { ...found, history } };
+  }
+
+  async #historyAt(end: LogPosition): Promise<Inspection['history']> {
+    const { log, onForked } = this.#options;
+    const compared = await compareHistory(log, end);
+    const wasForked = this.#forkedAt !== undefined && samePosition(this.#forkedAt, end);
+    const history = compared === 'unknown' && wasForked ? 'diverged' : compared;
+    if (history === 'diverged') {
+      this.#forkedAt = end;
+      onForked?.(end);
+    }
+    return history;
   }
 
   async #goQuiet(head: ChainHead): Promise<ActivityResult> {

@@ -35,7 +35,7 @@ import type { StoredTenant } from '../../sys/sys-store.ts';
 import type { TenantHost } from '../host.ts';
 import { openHostStore } from '../sites/host-store.ts';
 import { PeerLink } from '../leader/peer-link.ts';
-import { openingsOf } from '../leader/tenant-archive.ts';
+import { openingsOf } from '../leader/archive-epochs.ts';
 import { standbyPullMs } from '../limits.ts';
 import { openUserLog } from '../storage/replica-log.ts';
 import { mustHaveSpace, mustNotBeFull, noSpace } from './restore-space.ts';

@@ -42,7 +42,8 @@ import type { TenantHost } from '../host.ts';
 import { destinationsOf } from '../sites/host-store.ts';
 import type { LeaderTerm } from '../leader-term.ts';
 import type { StandbyPull } from './standby-pull.ts';
-import { chainHeadOf, type TenantArchive } from './tenant-archive.ts';
+import { chainHeadOf } from './archive-epochs.ts';
+import type { TenantArchive } from './tenant-archive.ts';
 
 export interface SiteArchivesOptions {
   readonly host: TenantHost;

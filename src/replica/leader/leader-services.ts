@@ -34,7 +34,8 @@ import { SharedProbe } from './shared-probe.ts';
 import { StandbyCall } from './standby-call.ts';
 import { StandbyProtection } from './standby-protection.ts';
 import { StandbyPull } from './standby-pull.ts';
-import { openingsOf, type TenantArchive } from './tenant-archive.ts';
+import { openingsOf } from './archive-epochs.ts';
+import type { TenantArchive } from './tenant-archive.ts';
 
 export interface TenantLeaderOptions {
   readonly host: TenantHost;
@@ -121,6 +122,7 @@ export abstract class LeaderServices {
       openings: () => ownOpenings(this.role.view().row),
       onFenced: ({ epoch, site }, openings) =>
         this.role.epochSeen({ epoch, site, address: null, certainty: 'claimed', openings }),
+      storeFork: end => host.store.setArchiveFork(record.id, end),
     });
     const lease = () => this.standbyProtection.lease(pull.status()?.knownEpoch ?? 0);
     this.local = new RoleTarget({

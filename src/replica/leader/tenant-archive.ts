@@ -30,6 +30,7 @@ import {
 import type { LogHold, LogPosition, ReplicatedLog } from '../../base/log-access.ts';
 import { type Lsn, lsn, type RoleEpoch, sysTenantId, type WallMicros } from '../../base/scalars.ts';
 import { SerialQueue } from '../../base/serial-queue.ts';
+import { samePosition } from '../../codec/clog.ts';
 import type { Timer } from '../../platform/clock.ts';
 import { briefError } from '../../role/procedure.ts';
 import type { ArchiveFence, ChainHead, EpochClaim } from '../../role/ports.ts';
@@ -39,6 +40,7 @@ import type { StoredArchiveDest } from '../../sys/sys-store.ts';
 import { FailureLog } from '../../platform/failure-log.ts';
 import type { TenantHost } from '../host.ts';
 import { responsivenessOf } from '../sites/host-store.ts';
+import { chainHeadOf, openingsOf } from './archive-epochs.ts';
 import { ArchiveMedia } from './archive-media.ts';
 import { OptionalArchive } from './optional-archive.ts';
 
@@ -66,6 +68,8 @@ export interface TenantArchiveOptions {
   readonly openings: () => readonly EpochStart[];
   /** Called when the chain belongs to a higher epoch. */
   readonly onFenced: (claim: EpochClaim, openings: readonly EpochStart[]) => void;
+  /** Stores `forkedAt` with the destination. */
+  readonly storeFork: (end: LogPosition) => Promise<void>;
 }
 
 export class TenantArchive implements ArchiveFence {
@@ -462,6 +466,8 @@ export class TenantArchive implements ArchiveFence {
       clock,
       random,
       logger: host.logger.child({ tenant: tenant.name }),
+      forkedAt: dest.forkedAt,
+      onForked: end => void this.#noteFork(end).catch(host.onFatal),
       onFenced: () => void this.#tellFenced(),
       onPutBack: () => void this.#tellPutBack().catch(host.onFatal),
       onFatal: host.onFatal,
@@ -526,6 +532,17 @@ export class TenantArchive implements ArchiveFence {
     await new FailureLog(host, tenant.name).attempt('report an older copy of its archive', adding);
   }
 
+  /** The archiver reports a fork at each inspection, so a failed write is repeated. */
+  async #noteFork(forkedAt: LogPosition): Promise<void> {
+    const { host, tenant, storeFork } = this.#options;
+    const known = this.#dest?.forkedAt;
+    if (known !== undefined && samePosition(known, forkedAt)) return;
+    const storing = storeFork(forkedAt).then(() => {
+      this.#dest &&= { ...this.#dest, forkedAt };
+    });
+    await new FailureLog(host, tenant.name).attempt('record that its archive has diverged', storing);
+  }
+
   async #tellFenced(): Promise<void> {
     const { host, tenant } = this.#options;
     try {
@@ -562,31 +579,3 @@ const sameTerms = (one: StoredArchiveDest | null, other: StoredArchiveDest | nul
   one?.binding === other?.binding &&
   one?.lagTargetMs === other?.lagTargetMs &&
   one?.pieceSwitchIntervalMs === other?.pieceSwitchIntervalMs;
-
-/** The role manager's view of an archive. */
-export function chainHeadOf(head: ArchiveHead): ChainHead {
-  const { begin, end } = head;
-  return {
-    epoch: head.epoch,
-    site: head.owner?.siteId ?? '',
-    operationId: head.owner?.operationId ?? null,
-    openings: openingsOf(head),
-    log: begin === null || end === null ? null : { begin: begin.lsn, end },
-  };
-}
-
-/**
- * Returns where each epoch of a chain began, as far back as that is certain. The chain's first epoch began no
- * later than its first round.
- */
-export function openingsOf({ epochs, rounds }: Pick<ArchiveHead, 'epochs' | 'rounds'>): EpochStart[] {
-  const openings: EpochStart[] = [];
-  for (const [index, { epoch, siteId, cut }] of epochs.entries()) {
-    const before = index === 0 ? null : (epochs[index - 1]?.sealed ?? null);
-    const sealedAt = before === null ? null : { lsn: before.lsn, scn: before.scn, checksum: before.checksum };
-    const start = cut ?? sealedAt ?? (index === 0 ? (rounds[0]?.start ?? null) : null);
-    if (start === null) openings.length = 0;
-    else openings.push({ epoch, site: siteId, cut: start });
-  }
-  return openings;
-}

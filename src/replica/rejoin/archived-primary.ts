@@ -13,7 +13,7 @@ import type { ChainHead } from '../../role/ports.ts';
 import type { RoleRow } from '../../role/row.ts';
 import { showsNewPrimary } from '../../role/switchover/archived-successor.ts';
 import type { TenantHost } from '../host.ts';
-import { chainHeadOf } from '../leader/tenant-archive.ts';
+import { chainHeadOf } from '../leader/archive-epochs.ts';
 import { archivedPrimaryWait, lossReportWaitMs } from '../limits.ts';
 import { withHostStore } from '../sites/host-store.ts';
 import type { UserTenant } from '../user-tenant.ts';
