@@ -121,6 +121,7 @@ export const operations = {
       rootPassword: z.string().max(256).default(''),
       upload: z.strictObject({ id: name, node: name }),
       origin: z.string().max(128).optional(),
+      foreignKeys: z.enum(['on', 'off']).optional(),
       ...placement,
     }),
     changes: true,

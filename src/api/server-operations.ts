@@ -92,6 +92,7 @@ export interface ServerOperations
       rootPassword: string;
       upload: { id: string; node: string };
       origin?: string;
+      foreignKeys?: 'on' | 'off';
     },
     progress?: Progress,
   ): Promise<void>;

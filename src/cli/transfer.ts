@@ -26,7 +26,7 @@ import { printAboveLiveLine } from './live-line.ts';
 import type { ForeignKeyChoice } from './options/foreign-keys.ts';
 import { printable } from './text/printable.ts';
 
-type Adoption = Omit<OperationInput<'tenant-adopt'>, 'upload' | 'origin'> & {
+type Adoption = Omit<OperationInput<'tenant-adopt'>, 'upload' | 'origin' | 'foreignKeys'> & {
   readonly dialect?: 'mysql' | 'sqlite' | undefined;
   readonly foreignKeys?: ForeignKeyChoice;
 };

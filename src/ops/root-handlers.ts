@@ -110,11 +110,11 @@ export class RootHandlers
     options: Parameters<RootOperations['adoptTenant']>[0],
     progress: Progress,
   ): Promise<void> {
-    const { name, rootPassword, upload, origin } = options;
+    const { name, rootPassword, upload, origin, foreignKeys } = options;
     checkTenantName(name);
     await this.#root.tenants.clearName(name);
     const place = { ...placeOf(options), supersedes: (await this.#claim(name)) ?? [] };
-    await this.#copy(name, place, { kind: 'adopt', ...upload, rootPassword }, progress, origin);
+    await this.#copy(name, place, { kind: 'adopt', ...upload, rootPassword, foreignKeys }, progress, origin);
   }
 
   async createFromTemplate(

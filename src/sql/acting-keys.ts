@@ -7,6 +7,11 @@ import { firstRow } from './internal-session.ts';
 export const childTablesSql = `SELECT t.name, max(f.on_delete NOT IN ('NO ACTION', 'RESTRICT') OR f.on_update NOT IN ('NO ACTION', 'RESTRICT')) AS acts
   FROM sqlite_schema AS t JOIN pragma_foreign_key_list(t.name) AS f WHERE t.type = 'table' GROUP BY t.name`;
 
+export const storeForeignKeysSql = (choice: 'on' | 'off'): string =>
+  choice === 'on'
+    ? 'DROP TABLE IF EXISTS __obs_foreign_keys_off'
+    : 'CREATE TABLE IF NOT EXISTS __obs_foreign_keys_off (unused)';
+
 /**
  * For a file that was uploaded without the command, which would have asked. Throws OBS_ADOPT_FOREIGN_KEYS.
  */
@@ -21,6 +26,6 @@ export async function refuseActingKeys(session: EngineSession): Promise<void> {
     path: 'the upload',
     tables: String(table),
     nextStep:
-      'No tenant was created. Adopt the file with obstandby tenant create --from-sqlite, and --foreign-keys on or off.',
+      'No tenant was created. Upload the file again, and call tenant-adopt with foreignKeys set to on or off.',
   });
 }

@@ -14,7 +14,7 @@ import { doubleHash } from '../mysql/scrambles.ts';
 import type { Random } from '../platform/random.ts';
 import type { EngineSession, TenantEngine } from '../tenant/engine.ts';
 import { accountOf, anyHost, hostSeparator } from './accounts.ts';
-import { refuseActingKeys } from './acting-keys.ts';
+import { refuseActingKeys, storeForeignKeysSql } from './acting-keys.ts';
 import { inWriteTransaction, withInternalSession } from './internal-session.ts';
 import { passwordLengthMax, rememberedUsersMax, scramIterations, userNameLengthMax } from './limits.ts';
 import { type DialectName, readTenantDialect, storeDialectSql } from './native/tenant-dialect.ts';
@@ -99,7 +99,7 @@ export async function createInitialUsers(
   session: EngineSession,
   rootPassword: string,
   random: Random,
-  isAdopted = false,
+  { isAdopted = false, foreignKeys }: { isAdopted?: boolean; foreignKeys?: 'on' | 'off' | undefined } = {},
 ): Promise<void> {
   const credentials = await credentialsOf(rootPassword, random);
   await inWriteTransaction(session, async () => {
@@ -107,9 +107,10 @@ export async function createInitialUsers(
     if ((await findUser(session, rootUser)) !== undefined) return;
     // In the same commit, so that no copy of a new tenant can be taken for one that was stored without it.
     await initializeWholeDoubles(session, 'auto');
+    if (foreignKeys !== undefined) await run(session, storeForeignKeysSql(foreignKeys), []);
     // The command stores the dialect before it uploads a file, but other callers of the API do not.
     if (isAdopted && !(await hasTable(session, '__obs_dialect'))) {
-      await refuseActingKeys(session);
+      if (foreignKeys === undefined) await refuseActingKeys(session);
       for (const sql of storeDialectSql('sqlite')) await run(session, sql, []);
     }
     await storeUser(session, rootWith(credentials));

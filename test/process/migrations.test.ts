@@ -35,13 +35,13 @@ const everywhere = (state: string, exitCode = 0) => ({
 });
 
 /** Adopts a file through the API alone. */
-async function upload(name: string, script: string): Promise<void> {
+async function upload(name: string, script: string, foreignKeys?: 'on' | 'off'): Promise<void> {
   const path = join(temporaryDirectory(), 'upload.db');
   new Database(path).exec(`PRAGMA journal_mode = WAL; ${script}`).close();
   const bytes = readFileSync(path);
   const begun = await site.api.beginUpload(bytes.length);
   await site.api.uploadChunk(begun.id, 0, bytes);
-  await site.api.call('tenant-adopt', { name, upload: begun });
+  await site.api.call('tenant-adopt', { name, upload: begun, foreignKeys });
 }
 
 describe('a created tenant, its restored copy and an uploaded file', { tags: 'shard2' }, () => {
@@ -129,8 +129,11 @@ describe('a created tenant, its restored copy and an uploaded file', { tags: 'sh
       ['off', 1],
     ] as const) {
       expect(await create(name, '--foreign-keys', name)).toMatchObject({ exitCode: 0 });
-      const script = { name, sql: 'REPLACE INTO p VALUES (1); SELECT count(*) FROM c' };
-      expect((await site.api.call('tenant-sql', script)).results[0].rows).toEqual([[left]]);
+      await upload(`api-${name}`, keyed, name);
+      for (const tenant of [name, `api-${name}`]) {
+        const script = { name: tenant, sql: 'REPLACE INTO p VALUES (1); SELECT count(*) FROM c' };
+        expect((await site.api.call('tenant-sql', script)).results[0].rows).toEqual([[left]]);
+      }
     }
   });
 

@@ -88,7 +88,7 @@ export async function adoptSmall(
   context: RootContext,
   record: StoredTenant,
   place: Place,
-  { pageBytes, ...content }: SmallUpload & { readonly rootPassword: string },
+  { pageBytes, ...content }: SmallUpload & Pick<FinishOrder, 'rootPassword' | 'foreignKeys'>,
   progress: Progress,
 ): Promise<Made> {
   try {

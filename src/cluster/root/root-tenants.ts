@@ -117,9 +117,9 @@ export class RootTenants {
       const request = isDeferred ? await given() : given;
       if (request.kind === 'adopt') {
         const small = await takeSmallUpload(this.#context, record, chosen, request);
-        const { rootPassword } = request;
+        const { rootPassword, foreignKeys } = request;
         if (small !== null)
-          return adoptSmall(this.#context, record, whole, { ...small, rootPassword }, progress);
+          return adoptSmall(this.#context, record, whole, { ...small, rootPassword, foreignKeys }, progress);
       }
       const [first] = rootState
         .seenServers(null)

@@ -41,6 +41,7 @@ export interface LocalProvisionerOptions {
 export interface TenantDefaults {
   readonly collation?: string | undefined;
   readonly isAdopted?: boolean;
+  readonly foreignKeys?: FinishOrder['foreignKeys'];
 }
 
 /** What a copy follows, where it comes from, and how far it goes. */
@@ -58,9 +59,9 @@ export class LocalProvisioner implements Provisioner {
   }
 
   async finish(order: FinishOrder): Promise<void> {
-    const { collation, database } = order;
+    const { collation, database, foreignKeys } = order;
     this.#options.host.pool.budget?.admitTenant();
-    await this.#initialize(order, database === undefined ? { collation } : { isAdopted: true });
+    await this.#initialize(order, database === undefined ? { collation } : { isAdopted: true, foreignKeys });
   }
 
   async takeSmallUpload(id: string): Promise<SmallUpload | null> {
@@ -159,7 +160,7 @@ export class LocalProvisioner implements Provisioner {
   async #adopt(
     spec: ReplicaSpec,
     record: StoredTenant,
-    { id, rootPassword }: Extract<CopyRequest, { kind: 'adopt' }>,
+    { id, rootPassword, foreignKeys }: Extract<CopyRequest, { kind: 'adopt' }>,
     progress: Progress,
   ): Promise<Pick<StoredTenant, 'incarnation' | 'pageBytes'>> {
     const { host, registry, staging } = this.#options;
@@ -178,7 +179,10 @@ export class LocalProvisioner implements Provisioner {
       return { incarnation, pageBytes };
     });
     await userTenant.whenLed();
-    await this.#initialize({ tenantId: record.id, rootPassword, autoVacuum: false }, { isAdopted: true });
+    await this.#initialize(
+      { tenantId: record.id, rootPassword, autoVacuum: false },
+      { isAdopted: true, foreignKeys },
+    );
     return { incarnation, pageBytes: userTenant.record.pageBytes };
   }
 

@@ -13,12 +13,21 @@ export interface TenantPlace {
   readonly arbitration: boolean | null;
 }
 
+/** Whether an adopted tenant enforces foreign keys, if the caller has said so. */
+const foreignKeys = z.enum(['on', 'off']).optional();
+
 /** The source of a copy, as the operator gave it. It may contain a password. */
 export const copyRequestSchema = z.discriminatedUnion('kind', [
   /** A LOG_RESTORE_SOURCE, which is copied and then followed. */
   z.object({ kind: z.literal('standby'), source: z.string() }),
   /** An upload, which becomes a primary on the server that has it. */
-  z.object({ kind: z.literal('adopt'), id: z.string(), node: z.string(), rootPassword: z.string() }),
+  z.object({
+    kind: z.literal('adopt'),
+    id: z.string(),
+    node: z.string(),
+    rootPassword: z.string(),
+    foreignKeys,
+  }),
   /** An archive, which is copied up to an SCN or to its end, and not followed. */
   z.object({ kind: z.literal('restore'), from: z.string(), untilScn: z.int().nullable() }),
 ]);
@@ -49,6 +58,7 @@ export const finishOrderSchema = z.object({
   collation: z.string().max(64).optional(),
   /** The file of a `SmallUpload` that the tenant adopts. */
   database: z.string().optional(),
+  foreignKeys,
   /** An encrypted `{rootPassword}`. */
   sealed: z.string(),
 });

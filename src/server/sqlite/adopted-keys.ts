@@ -25,14 +25,6 @@ export function mustNeedNoChoice(copy: Database.Database, source: string): void 
     throw new ObError('OBS_ADOPT_FOREIGN_KEYS', { path: source, tables: listed(tables) });
 }
 
-export function storeForeignKeys(copy: Database.Database, choice: 'on' | 'off'): void {
-  copy.exec(
-    choice === 'on'
-      ? 'DROP TABLE IF EXISTS __obs_foreign_keys_off'
-      : 'CREATE TABLE IF NOT EXISTS __obs_foreign_keys_off (unused)',
-  );
-}
-
 /** Rows without a parent suggest that the application runs without foreign keys. */
 export function orphanWarnings(copy: Database.Database): string[] {
   if (serverTablesOf(copy).includes('__obs_foreign_keys_off')) return [];

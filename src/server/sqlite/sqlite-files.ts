@@ -12,10 +12,11 @@ import { withCollated, withoutCollated } from '../../base/collations.ts';
 import { isObError, messageOf, ObError } from '../../base/errors.ts';
 import { doubleQuoted } from '../../base/sqlite-script.ts';
 import { registerFunctions } from '../../builtins/functions/registry.ts';
+import { storeForeignKeysSql } from '../../sql/acting-keys.ts';
 import type { DialectName } from '../../sql/native/tenant-dialect.ts';
 import { createUserTable, upsertUser } from '../../sql/users.ts';
 import { hiddenTables } from '../../tenant/hidden-tables.ts';
-import { mustNeedNoChoice, orphanWarnings, storeForeignKeys, tablesNeedingChoice } from './adopted-keys.ts';
+import { mustNeedNoChoice, orphanWarnings, tablesNeedingChoice } from './adopted-keys.ts';
 import { adaptDefinitions, settleLocalZone } from './adoption-differences.ts';
 import { settleForAdoption, settleForExport, settleWholeDoubles } from './carried-settings.ts';
 import { editSchema, schemaOf, serverTablesOf, withDatabase } from './closed-database.ts';
@@ -109,7 +110,7 @@ export function prepareCopy(
       const isEmpty = source.endsWith('.sql') && schemaOf(database).length === 0;
       if (foreignKeys === undefined) mustNeedNoChoice(database, source);
       const ofSettings = settleForAdoption(database, dialect);
-      if (foreignKeys !== undefined) storeForeignKeys(database, foreignKeys);
+      if (foreignKeys !== undefined) database.exec(storeForeignKeysSql(foreignKeys));
       // A tenant's own file brings its users with it; the new tenant gets its own.
       dropServerTables(database, 'export');
       rewriteSchema(database, withCollated);

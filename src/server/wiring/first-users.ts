@@ -30,7 +30,7 @@ export async function createUsers(
   if (defaults.collation !== undefined) await storeTenantCollation(engine, defaults.collation);
   const session = engine.openSession({ internal: true });
   try {
-    await createInitialUsers(session, password, nodeRandom, defaults.isAdopted);
+    await createInitialUsers(session, password, nodeRandom, defaults);
   } finally {
     await session.close();
   }
