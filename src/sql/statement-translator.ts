@@ -10,6 +10,7 @@ import { ColumnstoreDialect } from './columnstore-dialect.ts';
 import { readDatabaseInfo } from './database-statements.ts';
 import { isNestedTooDeeply } from './dialect/print/fragment.ts';
 import { largeTextMin, tableRequestsMax } from './limits.ts';
+import { nestStoredJson } from './native/stored-json.ts';
 import { NativeDialect } from './native/dialect.ts';
 import { readLocalZone, requireLocalZone, takeZoneOfServer, usesLocalTime } from './native/local-zone.ts';
 import { dialectVariable, readTenantDialect } from './native/tenant-dialect.ts';
@@ -209,6 +210,7 @@ export class StatementTranslator {
       const [tenant, wholeDoubles] = await Promise.all([readTenantDialect(engine), readWholeDoubles(engine)]);
       const local = tenant.mayHaveZone ? await readLocalZone(engine) : undefined;
       if (local?.isNeeded === true) void takeZoneOfServer(this.#state.owner.tenant);
+      if (tenant.mayNestJson) await nestStoredJson(this.#state.owner.tenant);
       this.#state.localZone = local?.zone;
       this.#state.storedWholeDoubles = wholeDoubles;
       this.#isUtf16 = tenant.isUtf16;

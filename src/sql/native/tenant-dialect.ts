@@ -5,6 +5,7 @@ import { ObError } from '../../base/errors.ts';
 import { tokenUserPrefix } from '../../base/tenant-token.ts';
 import type { TenantEngine } from '../../tenant/engine.ts';
 import { firstRow, withInternalSession, writeInternally } from '../internal-session.ts';
+import { mayNestJsonSql } from './stored-json.ts';
 import { mentionsModifierSql } from './local-zone.ts';
 
 export type DialectName = 'mysql' | 'sqlite';
@@ -36,15 +37,17 @@ interface TenantDialect {
   readonly databaseName: string | null;
   /** If false, it neither has nor needs a zone for local time. */
   readonly mayHaveZone: boolean;
+  /** If false, no view or trigger has JSON from a subquery. */
+  readonly mayNestJson: boolean;
 }
 
 /** Also reads the database's text encoding, default collation and name, on which translation depends too. */
 export const readTenantDialect = (engine: TenantEngine): Promise<TenantDialect> =>
   withInternalSession(engine, { weak: true }, async session => {
-    const [hasDialect, hasCollation, hasName, letterBytes, mentionsZone] = await firstRow(
+    const [hasDialect, hasCollation, hasName, letterBytes, mentionsZone, mentionsJson] = await firstRow(
       session,
       `SELECT sum(name = '__obs_dialect'), sum(name = '__obs_collation'), sum(name = '__obs_database'), length(CAST('a' AS BLOB)),
-        sum(name = '__obs_local_zone' OR ${mentionsModifierSql}) FROM sqlite_schema`,
+        sum(name = '__obs_local_zone' OR ${mentionsModifierSql}), sum(${mayNestJsonSql}) FROM sqlite_schema`,
     );
     const [name] =
       Number(hasDialect) === 0 ? [] : await firstRow(session, 'SELECT name FROM __obs_dialect LIMIT 1');
@@ -58,6 +61,7 @@ export const readTenantDialect = (engine: TenantEngine): Promise<TenantDialect> 
       collation: typeof collation === 'string' ? collation : usualCollation,
       databaseName: typeof databaseName === 'string' ? databaseName : null,
       mayHaveZone: Number(mentionsZone) > 0,
+      mayNestJson: Number(mentionsJson) > 0,
     };
   });
 

@@ -2,6 +2,7 @@
 import { createClient } from '@libsql/client';
 import { expect, test } from 'vitest';
 import { withNestedJson } from '../../../src/sql/native/json-subqueries.ts';
+import { definitionClause } from '../../../src/base/stored-schema.ts';
 import { rowsOf, useSqlClients } from '../../support/sql-clients.ts';
 
 const { connect } = useSqlClients();
@@ -92,4 +93,23 @@ test('a subquery that filters by its own result is refused, with the way round',
   const subquery = `(SELECT json_extract('[[1]]', '$[0]') AS v WHERE v > 0)`;
   await expect(client.query(`SELECT json_array(${subquery})`)).rejects.toThrow('write json((SELECT');
   expect(await rowsOf(client, `SELECT json_array(json(${subquery}))`)).toEqual([['[[1]]']]);
+});
+
+test('a view and a trigger that were stored as written nest their JSON from the next login on', async () => {
+  const admin = await connect();
+  const document = "json_object('a', (SELECT json_array(1)))";
+  const trigger = (name: string, value: string) =>
+    `CREATE TRIGGER ${name} INSTEAD OF INSERT ON stored BEGIN INSERT INTO kept VALUES (${value}); END`;
+  await admin.query('CREATE TABLE kept (s TEXT)');
+  const definitions = [
+    `CREATE VIEW stored AS SELECT ${document} AS d`,
+    trigger('a', document),
+    trigger('b', "'b'"),
+  ];
+  await admin.query(`CREATE VIEW stored ${definitionClause(definitions)}`);
+  const client = await connect();
+  await client.query("SET ob_sql_dialect = 'sqlite'");
+  await client.query('INSERT INTO stored VALUES (1)');
+  const rows = await rowsOf(client, 'SELECT d FROM stored UNION ALL SELECT s FROM kept');
+  expect(rows.flat()).toEqual(['{"a":[1]}', 'b', '{"a":[1]}']);
 });

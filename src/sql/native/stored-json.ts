@@ -1,0 +1,57 @@
+/**
+ * Makes stored views and triggers nest the JSON of a subquery. Up to release 0.7.0 they were stored as they
+ * were written, and the API's adoption still stores them so.
+ */
+import { isObError, unlessFailed } from '../../base/errors.ts';
+import { doubleQuoted } from '../../base/sqlite-script.ts';
+import { isNativeTrigger } from '../../base/stored-schema.ts';
+import type { EngineSession } from '../../tenant/engine.ts';
+import type { TenantAccess } from '../directory.ts';
+import { firstRow, withInternalSession, writeInternally } from '../internal-session.ts';
+import { tableShapesOf } from '../table-shapes.ts';
+import { withNestedJson } from './json-subqueries.ts';
+
+/** A condition on a row of `sqlite_schema`. */
+export const mayNestJsonSql = "type IN ('view', 'trigger') AND sql LIKE '%json%select%'";
+
+type Definition = readonly [type: string, name: string, table: string, sql: string];
+
+function nested([type, name, , sql]: Definition): string {
+  if (type === 'view' ? sql.includes('/*mysql {') : !isNativeTrigger(name, sql)) return sql;
+  try {
+    return withNestedJson(sql);
+  } catch (error) {
+    if (isObError(error, 'OBS_SQL_NOT_SUPPORTED')) return sql; // Only its author can say what it means.
+    throw error;
+  }
+}
+
+/** A table's triggers are all created again, because their order decides which fires first. */
+async function rewritingSql(session: EngineSession): Promise<string[]> {
+  const [list] = await firstRow(
+    session,
+    `SELECT json_group_array(json_array(type, name, lower(tbl_name), sql) ORDER BY rowid) FROM sqlite_schema
+      WHERE type IN ('view', 'trigger') AND lower(tbl_name) IN (SELECT lower(tbl_name) FROM sqlite_schema WHERE ${mayNestJsonSql})`,
+  );
+  const all = JSON.parse(String(list)) as Definition[];
+  const tables = new Set(all.filter(each => nested(each) !== each[3]).map(([, , table]) => table));
+  const affected = all.filter(([, , table]) => tables.has(table));
+  return [
+    ...affected.toReversed().map(([type, name]) => `DROP ${type} ${doubleQuoted(name)}`),
+    ...affected.map(nested),
+  ];
+}
+
+/** Call outside a transaction. A standby gets the change from its primary. After a failure, call again. */
+export async function nestStoredJson(tenant: TenantAccess): Promise<void> {
+  const { engine } = tenant;
+  if ((await withInternalSession(engine, { weak: true }, rewritingSql)).length === 0) return;
+  // A server that is about to lead can write.
+  await tenant.admit()?.catch(() => undefined);
+  if (!tenant.writable()) return;
+  const rewrite = (): Promise<void> =>
+    writeInternally(engine, async session => {
+      for (const sql of await rewritingSql(session)) await firstRow(session, sql);
+    });
+  await unlessFailed(tableShapesOf(engine).change(rewrite));
+}
