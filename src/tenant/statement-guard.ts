@@ -101,7 +101,8 @@ export function guardStatement(sql: string, options: { internal: boolean }): Sta
   if (options.internal && sql === autoVacuumSql) return 'alone';
   const next = tokensOf(sql);
   const first = next().kind;
-  if (!options.internal) refuseHiddenNames(sql, first === 'update' || first === 'insert');
+  if (!options.internal)
+    refuseHiddenNames(sql, first === 'update' || first === 'insert' || first === 'replace');
   if (actingNames.test(sql)) refuseActingNames(sql);
   if (first !== 'explain') return kindOf(first, next, sql);
   let explained = next().kind;

@@ -11,6 +11,7 @@ import type { DialectContext, Plan, PlanParameter, RowsAnswer, TableShape } from
 import { registerFunctions } from '../../src/builtins/functions/registry.ts';
 import { rememberingFunction } from '../../src/tenant/remembered-id.ts';
 import { guardStatement } from '../../src/tenant/statement-guard.ts';
+import { refusingFunction } from '../../src/builtins/values/refusal-function.ts';
 import { kindsOf } from '../../src/sql/parameter-kinds.ts';
 
 type Mutable<T> = { -readonly [Key in keyof T]: T[Key] };
@@ -31,7 +32,11 @@ export class DialectSession {
 
   constructor(context: Partial<DialectContext> = {}) {
     registerFunctions(this.database);
-    this.database.function(rememberingFunction, { varargs: true }, (value: unknown) => value);
+    this.database.function(
+      rememberingFunction,
+      { varargs: true },
+      (...args: unknown[]) => args[2] ?? args[0],
+    );
     this.context = {
       tenant: 'shop',
       sys: false,
@@ -121,7 +126,10 @@ export class DialectSession {
     takeExtraChanges();
     const statement = this.database.prepare<unknown[], unknown[]>(sql);
     const given = parameters.map(value => (Number.isInteger(value) ? BigInt(value as number) : value));
-    if (!statement.reader) {
+    if (
+      !statement.reader ||
+      [rememberingFunction, refusingFunction].includes(statement.columns()[0]?.name ?? '')
+    ) {
       const { changes, lastInsertRowid } = statement.run(...given);
       this.context.lastInsertId = lastInsertRowid;
       this.context.rowCount = changes + takeExtraChanges();

@@ -85,6 +85,11 @@ export const sqlValueErrors = {
     hint: 'Use ANY_VALUE of it, or remove ONLY_FULL_GROUP_BY from sql_mode.',
     mysql: { number: 1140, sqlState: '42000' },
   },
+  OBS_SQL_TARGET_IN_SUBQUERY: {
+    message: "You can't specify target table '{table}' for update in FROM clause",
+    hint: 'Read the table through a derived table: (SELECT id FROM (SELECT id FROM t) AS copy).',
+    mysql: { number: 1093, sqlState: 'HY000' },
+  },
   OBS_SQL_DEFINITION_REFUSED: {
     message: 'This definition is refused because, unlike in MySQL, {what}; {remedy}',
     hint: 'A dump, which turns foreign_key_checks and unique_checks off, loads with a warning instead.',

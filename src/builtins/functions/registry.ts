@@ -15,6 +15,7 @@ import { schemaFunctions } from './schema.ts';
 import { serverVersions } from './server-versions.ts';
 import { stringOperations } from './strings.ts';
 import { textSearchFunctions } from './text-search.ts';
+import { refusalFunctions } from '../values/refusal-function.ts';
 import { conditionFunctions } from '../values/condition-functions.ts';
 
 const tables: readonly FunctionTable[] = [
@@ -24,6 +25,7 @@ const tables: readonly FunctionTable[] = [
   stringOperations,
   valueFunctions,
   conditionFunctions,
+  refusalFunctions,
   decimalFunctions,
   serverVersions,
   collationFunctions,

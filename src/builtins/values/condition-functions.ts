@@ -60,7 +60,8 @@ export const conditionFunctions: FunctionTable = {
   checked_condition: {
     volatile: true,
     scalar: (holds, table) => {
-      if (table !== undefined) return table === runningContext().table ? 0n : holds;
+      const context = runningContext();
+      if (table !== undefined) return table === context.table || context.keysOff === true ? 0n : holds;
       if (holds === 1n) failOnWarning();
       else tolerateWarnings();
       return holds;

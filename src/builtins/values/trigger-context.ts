@@ -10,6 +10,8 @@ export interface TriggerContext {
   readonly table?: string;
   /** True if the rows that REPLACE removes fire DELETE triggers. */
   readonly replaces?: boolean;
+  /** True if the session has turned foreign keys off, so that none of them acts. */
+  readonly keysOff?: true;
 }
 
 const opening = ' /*triggers ';

@@ -24,7 +24,7 @@ import { translateJoinedWrite } from './writes/joined.ts';
 import { convertedValue, destinationOf } from './writes/stored-values.ts';
 import { translateDelete, translateUpdate } from './writes/update-delete.ts';
 import type { Write } from './writes/write.ts';
-import { writtenTables } from './differences/refusal.ts';
+import { refuseReadingTarget, writtenTables } from './differences/changed-tables.ts';
 
 /** The tokens [from, to) of a statement. */
 export type TokenRange = readonly [from: number, to: number];
@@ -155,6 +155,8 @@ export function translateData(
     return { class: 'select', steps, alsoNeeds: [], locks: parser.locks, ids: undefined, query: described };
   }
   if (statement.refusesDifferences) statement.uses.push(...writtenTables(tree));
+  if (statement.refusesDifferences && parser.tables.length > 1)
+    refuseReadingTarget(tree, parser.commonTables);
   printer.isStrictWrite = !printer.isPortable && options.isLenient !== true && tree.resolution !== 'IGNORE';
   const common = bindWith(binder, tree.with, scope);
   // The engine allows the function that reports an id only in a statement that starts with its verb.

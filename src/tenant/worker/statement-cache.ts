@@ -36,6 +36,7 @@ import {
   triggerContextIn,
   withTriggerContext,
 } from '../../builtins/values/trigger-context.ts';
+import { refusingFunction } from '../../builtins/values/refusal-function.ts';
 import { LocalTime } from './local-time.ts';
 import { VirtualTables } from './virtual-tables.ts';
 
@@ -48,7 +49,7 @@ export class PreparedStatement {
   readonly kind: StatementKind;
   /** Both SQLite and the statement's kind say that it changes nothing. */
   readonly readOnly: boolean;
-  /** False if the rows serve only to report the first generated id. */
+  /** False if the rows serve only to report the first generated id, or to check what was written. */
   readonly returnsRows: boolean;
   /** The statement may fail after writing, and SQLite would not roll that back. */
   readonly mayFailHalfDone: boolean;
@@ -113,7 +114,7 @@ export class PreparedStatement {
     const isUpsert =
       this.#inserts && this.#remembered === undefined && !this.#counts && /\bdo\s+update\b/i.test(sql);
     this.#lastRowid = isUpsert ? lastRowidOf(connection) : undefined;
-    this.returnsRows = this.#statement.reader && !(this.#remembered !== undefined && this.#tellsFirstId());
+    this.returnsRows = this.#statement.reader && (this.readOnly || !this.#returnsForServer());
     const writesRows = !this.readOnly && (kind === 'write' || kind === 'with');
     this.mayLoseCounters = kind === 'schema' && counterLosingWords.has(verb);
     this.mayFailHalfDone =
@@ -158,8 +159,9 @@ export class PreparedStatement {
     this.#limited = undefined;
   }
 
-  #tellsFirstId(): boolean {
-    return this.#statement.columns()[0]?.name === rememberingFunction;
+  #returnsForServer(): boolean {
+    const name = this.#statement.columns()[0]?.name;
+    return name === refusingFunction || (name === rememberingFunction && this.#remembered !== undefined);
   }
 
   columns(): readonly Column[] {

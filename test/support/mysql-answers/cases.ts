@@ -1,5 +1,6 @@
 /** All cases, by title. */
 import { definitionCases } from './definitions.ts';
+import { tableCases } from './tables.ts';
 import { valueCases } from './values.ts';
 
-export const mysqlAnswers = Object.entries({ ...valueCases, ...definitionCases });
+export const mysqlAnswers = Object.entries({ ...valueCases, ...definitionCases, ...tableCases });

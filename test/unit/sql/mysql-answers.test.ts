@@ -88,7 +88,6 @@ test.each([
   ['(s TEXT CHARACTER SET latin1)', 'utf8mb4'],
   ['(s TEXT COLLATE utf8mb4_swedish_ci)', 'utf8mb4_0900_ai_ci'],
   ['(s TEXT) COLLATE utf8mb4_0900_as_cs', 'utf8mb4_0900_bin'],
-  ['(s VARCHAR(9), PRIMARY KEY (s(2)))', 'UNIQUE'],
   ['(s VARCHAR(9) COLLATE utf8mb4_0900_bin, UNIQUE KEY ((LOWER(s))))', '_ci collation'],
   ['(s TEXT, u TEXT AS (UPPER(s)))', '_ci collation'],
   ['(s TEXT CHECK (s = LOWER(s)))', '_ci collation'],

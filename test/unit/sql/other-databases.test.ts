@@ -90,7 +90,7 @@ describe('a tenant with tables', () => {
     ['UPDATE users SET DB.users.n = 9', 1054],
     ['WITH c AS (SELECT 1) UPDATE DB.users SET n = 9', 1146],
     ['DELETE QUICK FROM DB.users WHERE id = 1', 1146],
-    ['DELETE FROM users WHERE id IN (SELECT id FROM DB.users)', 1146],
+    ['DELETE FROM users WHERE id IN (SELECT id FROM (SELECT id FROM DB.users) AS u)', 1146],
     ['TRUNCATE DB.users', 1146],
     ['DROP TABLE DB.users', 1051],
     ['DROP INDEX k ON DB.users', 1146],

@@ -55,11 +55,10 @@ test.each<[string, string, ...unknown[]]>([
     'recursive',
   ],
   ["SELECT id FROM t WHERE MATCH (exact) AGAINST ('word')", 'full-text'],
-  ["INSERT INTO prefixed VALUES ('abc')", 'prefix'],
   ['UPDATE c6 SET id = 1', "trigger of 'earlier'"],
-  ['UPDATE earlier SET id = 1', 'earlier release'],
-  ['INSERT INTO halved (d) VALUES (1.25)', 'half'],
-  ['SELECT y FROM computed', 'reads a date'],
+  ['UPDATE earlier SET id = 1', 'stored with SQLite'],
+  ['INSERT INTO halved (d) VALUES (1.25)', "column 'i'"],
+  ["INSERT INTO computed (s) VALUES ('2024-1-5')", "column 'y'"],
 ])('%s is refused over %s, unless the setting is off', async (sql, difference, ...values) => {
   await client.query('SET ob_refuse_differences = OFF');
   await client.execute(sql, values);
@@ -93,6 +92,9 @@ test.each<[string, ...unknown[]]>([
   ['UPDATE t SET i = CAST(i / ? AS DOUBLE)', 0.4],
   ['ALTER TABLE native MODIFY n INT'],
   ['SELECT * FROM native'],
+  ['SELECT * FROM computed, keyed'],
+  ["INSERT INTO prefixed VALUES ('abc')"],
+  ['INSERT INTO checked VALUES (1)'],
   ['DELETE FROM native WHERE x = 12'],
   ["SELECT n FROM native WHERE v LIKE '%a' ORDER BY x"],
   ['INSERT INTO native (n) VALUES (?)', 2],
@@ -115,9 +117,9 @@ test.each<[string, ...unknown[]]>([
 
 test('a refused statement has no effect and leaves its transaction open, also if it is large', async () => {
   for (const sql of [turnOn, 'BEGIN', "INSERT INTO attribute VALUES ('x')"]) await client.query(sql);
-  const large = `INSERT INTO prefixed VALUES ('x') /* ${'y'.repeat(largeTextMin)} */`;
+  const large = `INSERT INTO halved (d) VALUES (1.25) /* ${'y'.repeat(largeTextMin)} */`;
   for (const sql of [large, 'CREATE TABLE b (s TEXT COLLATE latin1_german2_ci)'])
-    await expect(client.query(sql)).rejects.toThrow('; use ');
+    await expect(client.query(sql)).rejects.toMatchObject({ errno: 1235 });
   expect(await rowsOf(client, 'SELECT s FROM attribute')).toEqual([['x']]);
   await client.query('ROLLBACK');
   expect(await rowsOf(client, 'SELECT s FROM attribute')).toEqual([]);

@@ -191,8 +191,8 @@ test('an id that an expression leaves to the table is remembered', async () => {
   expect(await add("INSERT INTO word (w) VALUES ('k')")).toBe(16);
   await client.query("INSERT INTO word VALUES (-1, 'l')");
   expect(await lastOf(client)).toBe(16);
-  // An id that the query supplies counts as generated.
-  expect(await add("INSERT INTO word SELECT id + 100, 'm' FROM word WHERE id = 5")).toBe(105);
+  const [{ insertId }] = await client.query<ResultSetHeader>("INSERT INTO word SELECT 105, 'm'");
+  expect([insertId, await lastOf(client)]).toEqual([105, 16]);
 });
 
 test('INSERT IGNORE tells the first id that a row has', async () => {

@@ -198,7 +198,7 @@ test.each([
   ['SELECT 9223372036854775807 + 1', 1690],
   ['SELECT id * 9223372036854775807 FROM v', 1690],
   ['SELECT (SELECT id FROM v)', 1242],
-  ['UPDATE v SET c = 1 WHERE id = (SELECT o.id FROM v AS o WHERE o.id >= v.id)', 1242],
+  ['UPDATE v SET c = 1 WHERE id = (SELECT o.id FROM (SELECT id FROM v) AS o WHERE o.id >= v.id)', 1242],
 ])('%s fails', async (query, errno) => {
   const client = await tableOf('INT');
   await client.query('INSERT INTO v VALUES (2, 2)');

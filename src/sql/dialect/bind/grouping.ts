@@ -1,6 +1,6 @@
 /**
- * Finds a selected or sorted column that ONLY_FULL_GROUP_BY refuses: one that is neither grouped nor
- * aggregated, and that no unique key or equality ties to the grouped ones. When in doubt it finds none.
+ * Finds a column that ONLY_FULL_GROUP_BY refuses: one that is neither grouped nor aggregated, and that no
+ * unique key or equality ties to the grouped ones. When in doubt it finds none.
  */
 import type { Scope } from './scope.ts';
 import {
@@ -10,72 +10,153 @@ import {
   type From,
   isAggregate,
   isCall,
+  type Output,
+  type Outputs,
   type Query,
+  type QueryBody,
   type Select,
   type Source,
   type Value,
 } from './typed-tree.ts';
 
-/** The columns that a value reads outside aggregates. */
-function fieldsIn(value: Value): Field[] {
-  if (value.kind === 'column') return value.field === undefined ? [] : [value.field];
-  return isAggregate(value) || isCall(value, 'any_value') ? [] : childrenOf(value).flatMap(fieldsIn);
-}
+/** The queries of common table expressions, which a table in FROM knows only by their outputs. */
+export const commonQueries = new WeakMap<Outputs, QueryBody>();
 
-const conditionsOf = (from: From | null): Value[] =>
-  from?.kind === 'join'
-    ? [...conditionsOf(from.left), ...conditionsOf(from.right), ...(from.on === null ? [] : [from.on])]
-    : [];
+/** Equal for two values that are the same expression of the same columns. */
+type Id = string;
+/** The values on the left decide those on the right. */
+type Dependency = readonly [readonly Id[], readonly Id[]];
 
-const equalitiesIn = (condition: Value): (readonly Value[])[] =>
-  isCall(condition, '=') || (isCall(condition, 'in') && condition.args.length === 2)
-    ? [condition.args]
-    : childrenOf(condition).flatMap(equalitiesIn);
+const partsOf = (from: From | null): From[] =>
+  from?.kind === 'join' ? [from, ...partsOf(from.left), ...partsOf(from.right)] : from === null ? [] : [from];
 
-/** The names of the columns of each unique key. Any column of a view or a derived table may be one. */
-function uniqueKeys({ shape, outputs }: Source): (readonly (string | null)[])[] {
-  if (shape === null || shape.view) return outputs.list.map(({ name }) => [name]);
-  const unique = shape.keys.filter(key => key.unique).map(key => key.columns.map(({ name }) => name));
-  return [shape.primaryKey, ...unique].filter(key => key.length > 0);
+const equalitiesIn = (condition: Value): (readonly Value[])[] => {
+  if (isCall(condition, 'and')) return condition.args.flatMap(equalitiesIn);
+  if (!isCall(condition, '=') && !(isCall(condition, 'in') && condition.args.length === 2)) return [];
+  const [left, right] = condition.args;
+  return left.kind === 'row' && right.kind === 'row'
+    ? left.values.map((value, at) => [value, right.values[at] ?? value])
+    : [condition.args];
+};
+
+const itemValues = ({ items }: Select): Value[] =>
+  items.flatMap(item => (item.kind === 'value' ? item.value : item.values));
+
+class Dependencies {
+  readonly #all: Dependency[] = [];
+  readonly #numbers = new Map<Source, number>();
+  /** The queries of derived tables that have been added. */
+  readonly #added = new Set<QueryBody>();
+
+  column(source: Source, name: string | null): Id {
+    if (!this.#numbers.has(source)) this.#numbers.set(source, this.#numbers.size);
+    return `${this.#numbers.get(source)} ${name?.toLowerCase()}`;
+  }
+
+  id(value: Value): Id {
+    if (value.kind === 'item') return this.id(value.value);
+    if (value.kind === 'column' && value.field !== undefined)
+      return this.column(value.field.source, value.field.output.name);
+    const name = value.kind === 'call' ? value.syntax.name : 'text' in value ? value.text : value.kind;
+    return `${name}(${childrenOf(value)
+      .map(child => this.id(child))
+      .join()})`;
+  }
+
+  /** The columns that a value reads outside aggregates, and outside the expressions that are `grouped`. */
+  fieldsIn(value: Value, grouped?: ReadonlySet<Id>): Field[] {
+    if (value.kind === 'column') return value.field === undefined ? [] : [value.field];
+    if (isAggregate(value) || isCall(value, 'any_value') || grouped?.has(this.id(value)) === true) return [];
+    return childrenOf(value).flatMap(child => this.fieldsIn(child, grouped));
+  }
+
+  /** Adds what the tables and conditions of a query imply. A column of an outer query is a constant. */
+  addQuery({ from, where }: Select): (value: Value) => Id[] {
+    const parts = partsOf(from);
+    const sources = parts.flatMap(part => (part.kind === 'join' ? [] : part.source));
+    const idsIn = (value: Value): Id[] =>
+      this.fieldsIn(value).flatMap(({ source, output }) =>
+        sources.includes(source) ? this.column(source, output.name) : [],
+      );
+    const conditions = [where, ...parts.map(part => (part.kind === 'join' ? part.on : null))];
+    for (const sides of conditions.flatMap(condition => (condition === null ? [] : equalitiesIn(condition))))
+      for (const [at, side] of sides.entries())
+        this.#all.push([sides.toSpliced(at, 1).flatMap(idsIn), [this.id(side)]]);
+    for (const part of parts)
+      if (part.kind === 'join') this.#addUsing(part);
+      else this.#addTable(part.source, part.kind === 'derived' ? part.query.body : undefined);
+    return idsIn;
+  }
+
+  #addUsing(join: Extract<From, { kind: 'join' }>): void {
+    const { using } = join;
+    const isCommon = ({ name }: Output): boolean =>
+      using === 'natural' || using.some(({ text }) => text.toLowerCase() === name.toLowerCase());
+    const columns = partsOf(join).flatMap(part =>
+      part.kind === 'join'
+        ? []
+        : part.source.outputs.list.filter(isCommon).map(({ name }) => ({ name, source: part.source })),
+    );
+    for (const same of Map.groupBy(columns, ({ name }) => name.toLowerCase()).values()) {
+      const ids = same.map(({ source, name }) => this.column(source, name));
+      for (const id of ids) this.#all.push([[id], ids]);
+    }
+  }
+
+  #addTable(source: Source, query = commonQueries.get(source.outputs)): void {
+    const { shape, outputs } = source;
+    const columns = outputs.list.map(({ name }) => this.column(source, name));
+    if (shape?.view === false) {
+      const unique = shape.keys.filter(key => key.unique).map(key => key.columns.map(({ name }) => name));
+      for (const key of [shape.primaryKey, ...unique].filter(names => names.length > 0))
+        this.#all.push([key.map(name => this.column(source, name)), columns]);
+    } else if (query?.kind === 'select' && outputs.isComplete && !this.#added.has(query)) {
+      this.#added.add(query);
+      const idsIn = this.addQuery(query);
+      for (const [at, value] of itemValues(query).entries()) {
+        const [column, inner] = [columns.slice(at, at + 1), [this.id(value)]];
+        this.#all.push([column, inner], [inner, column]);
+        if (!contains(value, isAggregate)) this.#all.push([idsIn(value), column]);
+      }
+      if (query.isGrouped) this.#all.push([query.group.map(key => this.id(key)), columns]);
+    } else if (query?.kind !== 'compound') this.#all.push([[], columns]);
+  }
+
+  /** All that the values decide. */
+  closureOf(ids: Iterable<Id>): ReadonlySet<Id> {
+    const fixed = new Set(ids);
+    for (let size = -1; size < fixed.size; ) {
+      size = fixed.size;
+      for (const [from, to] of this.#all)
+        if (from.every(id => fixed.has(id))) for (const id of to) fixed.add(id);
+    }
+    return fixed;
+  }
 }
 
 export function ungroupedColumn(
   select: Select,
   order: Query['order'],
-  { sources, merged = [] }: Scope,
+  { sources }: Scope,
 ): string | undefined {
-  const idOf = (source: Source, name: string | null): string =>
-    `${sources.indexOf(source)} ${name?.toLowerCase()}`;
-  const idsIn = (value: Value): string[] =>
-    fieldsIn(value).flatMap(({ source, output }) =>
-      sources.includes(source) ? idOf(source, output.name) : [],
-    );
-  // A grouped expression counts for its columns, since the select list may repeat it inside a larger one.
-  const fixed = new Set(select.group.flatMap(idsIn));
-  const isLoose = ({ source, output }: Field): boolean =>
-    source.shape !== null &&
-    sources.includes(source) &&
-    output.origin?.typed.column.generated !== true &&
-    !fixed.has(idOf(source, output.name));
+  const dependencies = new Dependencies();
+  const grouped = new Set(select.group.map(key => dependencies.id(key)));
   const used = [
-    ...select.items.flatMap(item => (item.kind === 'value' ? item.value : item.values)),
+    ...itemValues(select),
+    ...(select.having === null ? [] : [select.having]),
     // Without GROUP BY there is one row, and MySQL ignores its order.
     ...(select.group.length === 0 ? [] : order.map(({ value }) => value)),
   ];
-  const loose = used.flatMap(fieldsIn).filter(isLoose);
+  const isLoose = (fixed: ReadonlySet<Id>, { source, output }: Field): boolean =>
+    sources.includes(source) &&
+    output.origin?.typed.column.generated !== true &&
+    !fixed.has(dependencies.column(source, output.name));
+  const loose = used
+    .flatMap(value => dependencies.fieldsIn(value, grouped))
+    .filter(field => isLoose(grouped, field));
   const isUnresolved = (value: Value): boolean => value.kind === 'column' && value.field === undefined;
-  if (loose.length === 0 || merged.length > 0 || select.group.some(key => contains(key, isUnresolved)))
-    return undefined;
-
-  const conditions = [...conditionsOf(select.from), ...(select.where === null ? [] : [select.where])];
-  const equal = conditions.flatMap(equalitiesIn).map(sides => sides.map(idsIn));
-  const isFixed = (ids: readonly string[]): boolean => ids.every(id => fixed.has(id));
-  for (let size = -1; size < fixed.size; ) {
-    size = fixed.size;
-    for (const sides of equal) if (sides.some(isFixed)) for (const id of sides.flat()) fixed.add(id);
-    for (const source of sources)
-      if (uniqueKeys(source).some(key => isFixed(key.map(name => idOf(source, name)))))
-        for (const { name } of source.outputs.list) fixed.add(idOf(source, name));
-  }
-  return loose.find(isLoose)?.output.name;
+  if (loose.length === 0 || select.group.some(key => contains(key, isUnresolved))) return undefined;
+  dependencies.addQuery(select);
+  const fixed = dependencies.closureOf(grouped);
+  return loose.find(field => isLoose(fixed, field))?.output.name;
 }

@@ -5,7 +5,7 @@ import type * as syntax from '../parse/tree.ts';
 import type { Expression, Limit, Name } from '../parse/tree.ts';
 import { quoteName } from '../print/fragment.ts';
 import type { Binder } from './binder.ts';
-import { ungroupedColumn } from './grouping.ts';
+import { commonQueries, ungroupedColumn } from './grouping.ts';
 import { columnValue, lower, type Scope, sourceOf, unknownOutputs } from './scope.ts';
 import { bindTables, fieldsOf, renamed, type Tables } from './tables.ts';
 import {
@@ -42,6 +42,7 @@ export function bindWith(
       void commonTables.set(lower(table.name), renamed(outputs, table.columns));
     const query = binder.nested(() => bindQuery(binder, table.query, scope, define));
     define(query.body.outputs);
+    commonQueries.set(commonTables.get(lower(table.name)) ?? query.body.outputs, query.body);
     return { ...table, query };
   });
   return { with: { recursive: common.recursive, tables }, scope };
@@ -325,7 +326,7 @@ function bindSelect(
     windows: select.windows.map(({ name, window }) => ({ name, window: binder.window(window, scope) })),
     isGrouped,
   };
-  const column = isGrouped && !binder.isInView ? ungroupedColumn(body, order, scope) : undefined;
+  const column = isGrouped ? ungroupedColumn(body, order, scope) : undefined;
   if (column !== undefined && binder.hasMode(/ONLY_FULL_GROUP_BY|\bANSI\b/))
     throw new ObError(group.length > 0 ? 'OBS_SQL_UNGROUPED_COLUMN' : 'OBS_SQL_UNAGGREGATED_COLUMN', {
       column,

@@ -1,9 +1,14 @@
 /**
- * Applies `ob_refuse_differences` to the views, triggers and tables that a statement reaches. They may be
- * older than the setting, so their MySQL text is translated again with it, and the translation is discarded.
+ * Applies `ob_refuse_differences` to the views, triggers and foreign key actions that a statement reaches.
+ * They may be older than the setting or than a change of their tables, so their MySQL text is translated
+ * again, and the translation is discarded. Definitions of the SQLite dialect keep SQLite's meaning.
  */
 import { isObError } from '../../../base/errors.ts';
-import { declarationOf, partsOf } from '../../../base/stored-schema.ts';
+import { sqliteTokens, tokenName } from '../../../base/sqlite-script.ts';
+import { declarationOf } from '../../../base/stored-schema.ts';
+import { withoutCollated } from '../../../base/collations.ts';
+import { functionPrefix } from '../../../builtins/functions/definition.ts';
+import { localFunction, utcFunction } from '../../../builtins/values/value-functions.ts';
 import type { TableShape } from '../../plan.ts';
 import {
   knownShape,
@@ -12,122 +17,177 @@ import {
   type ShapeLookup,
   TableNeeded,
 } from '../bind/shape-lookup.ts';
-import { translateQuery } from '../data-statements.ts';
 import { viewSource } from '../bind/view-queries.ts';
-import { defaultMode, mysqlName } from '../lex/portable-text.ts';
+import { translateExpression } from '../data-statements.ts';
+import { defaultMode } from '../lex/portable-text.ts';
 import { StatementText } from '../lex/statement-text.ts';
-import { warnOfApproximations } from '../schema/schema-warnings.ts';
+import { reservedWords } from '../parse/parser.ts';
+import { textOf } from '../print/fragment.ts';
 import { bodyText, storedBody } from '../schema/trigger-body.ts';
-import { cascadeGuards } from '../schema/triggers.ts';
-import { declaredTable } from '../session/show-create.ts';
-import { prefixDifference, refusal, remedies, type TableUse } from './refusal.ts';
-import { printed } from '../bind/typed-tree.ts';
-import { typedColumns } from '../print/column-values.ts';
-import { checkRounding } from './values.ts';
+import { cascadeGuards, stampsOnActions } from '../schema/triggers.ts';
+import { declaredTriggers } from '../writes/fired-triggers.ts';
+import { refusal, remedies, type TableUse } from './refusal.ts';
 
-function checkedText(text: string): StatementText {
-  const statement = new StatementText(text, { ...defaultMode, refusesDifferences: true });
-  warnOfApproximations(statement);
-  return statement;
+/** What a statement does to a table, itself or through a trigger or a foreign key's action. */
+interface Use extends TableUse {
+  readonly by?: 'trigger' | 'action';
 }
 
-const withoutSource = (kind: string): Error =>
-  refusal(`a ${kind} without its MySQL text follows SQLite's rules`, remedies.again);
+const checkedText = (text: string): StatementText =>
+  new StatementText(text, { ...defaultMode, refusesDifferences: true });
 
-const acceptedTables = new WeakSet<TableShape>();
+const usesZone = (sql: string): boolean => sql.includes(localFunction) || sql.includes(utcFunction);
+const byTrigger = ({ uses }: StatementText): Use[] => uses.map(use => ({ ...use, by: 'trigger' }));
 
-/** Checks the primary key, and the expressions of checks, generated columns and keys. */
-function checkTable(shape: TableShape, shapeOf: ShapeLookup): void {
-  if (acceptedTables.has(shape)) return;
-  const primary = partsOf(shape.sql).parts.find(({ words }) => words[0] === 'PRIMARY');
-  if (partsOf(primary?.text ?? '').parts.some(({ declaration }) => declaration.prefix !== undefined))
-    throw refusal(...prefixDifference);
-  const table = checkedText(declaredTable(shape, false));
-  const generated = [...typedColumns(shape).values()].filter(({ column }) => column.generated);
-  for (let at = 0; at < table.tokens.length; at++) {
-    if (table.symbol(at) !== '(') continue;
-    const end = table.partner(at);
-    if (!/^(check|as|[(,])$/.test(table.word(at - 1) || table.symbol(at - 1))) continue;
-    const query = checkedText(`SELECT ${table.source(at, end + 1)} FROM ${mysqlName(shape.name)}`);
-    const { body } = translateQuery(query, { shapeOf: portableLookup(shapeOf) }, [
-      0,
-      query.tokens.length,
-    ]).query;
-    const column = table.word(at - 1) === 'as' ? generated.shift() : undefined;
-    if (column?.type.kind === 'integer')
-      for (const { type } of body.outputs.list) checkRounding(printed([], type), true);
-    at = end;
-  }
-  acceptedTables.add(shape);
-}
-
-/** The bodies of the triggers that the event fires. The server's own triggers have a `$` in their names. */
-const triggersOf = ({ attached }: TableShape, event: TableUse['event']): string[] =>
-  attached.flatMap(({ kind, name, sql }) => {
-    if (kind !== 'trigger') return [];
-    const { trigger } = declarationOf(sql);
-    if (trigger === undefined && !name.includes('$')) throw withoutSource('trigger');
-    return trigger?.event === event ? [trigger.body] : [];
+function checkView(shape: TableShape, { by }: Use, isUtc: boolean, shapeOf: ShapeLookup): readonly Use[] {
+  if (declarationOf(shape.sql).source === undefined) return [];
+  const text = viewSource(shape);
+  if (text === undefined) throw refusal('a view has followed a rename of what it reads', remedies.again);
+  if (by !== 'trigger') return [];
+  // A trigger runs the view's SQLite text.
+  const view = checkedText(text);
+  const query = checkedText(
+    `EXISTS (${view.source(view.find(0, view.tokens.length, 'as') + 1, view.tokens.length)})`,
+  );
+  const { fragment, isApproximate } = translateExpression(query, [0, query.tokens.length], {
+    shapeOf: portableLookup(shapeOf),
+    triggerTable: shape.name,
   });
+  if (isApproximate || (!isUtc && usesZone(textOf(fragment))))
+    throw refusal(
+      "a trigger reads a view with SQLite's functions, in UTC",
+      "write the view's query into the trigger",
+    );
+  return byTrigger(query);
+}
 
-const storesAll = ({ attached }: TableShape, texts: readonly string[]): boolean =>
-  texts.every(text => attached.some(({ sql }) => sql.includes(text)));
+/** The names of tables and columns, and some keywords. */
+function namesIn(sql: string): Set<string> {
+  const tokens = [...sqliteTokens(sql)];
+  return new Set(
+    tokens.flatMap((token, at) =>
+      token.text === "'" || tokens[at + 1]?.text === '(' ? [] : tokenName(sql, token),
+    ),
+  );
+}
 
-function checkCascades(parent: TableShape, event: TableUse['event'], shapeOf: ShapeLookup): TableUse[] {
-  knownShapes(parent.referencedBy, shapeOf);
-  const children = [parent, ...parent.referencedBy.flatMap(name => knownShape(name, shapeOf) ?? [])];
+/** Whether the trigger names a column that its stored text no longer has, because SQLite renamed it there. */
+function followsRename(body: StatementText, current: string, stored: string): boolean {
+  const [wanted, present] = [namesIn(current), namesIn(stored)];
+  return body.tokens.some(({ kind, text }) => {
+    const name = text.toLowerCase();
+    const isName = kind === 'quoted' || (kind === 'word' && !reservedWords.includes(name) && name !== 'end');
+    return isName && wanted.has(name) && !present.has(name);
+  });
+}
+
+const storedTriggers = ({ attached }: TableShape): string =>
+  attached.flatMap(({ kind, sql }) => (kind === 'trigger' ? sql : [])).join(';');
+
+function checkTrigger(shape: TableShape, body: string, isUtc: boolean, shapeOf: ShapeLookup): readonly Use[] {
+  const [statement, stored] = [checkedText(bodyText(body)), storedTriggers(shape)];
+  const { steps } = storedBody(statement, shapeOf, shape.name);
+  const outdated = steps
+    .flatMap(({ conditions, sql }) => [...conditions, sql])
+    .filter(sql => !stored.includes(sql))
+    .join(';');
+  if (followsRename(statement, outdated, stored))
+    throw refusal('a trigger has followed a rename of what it names', remedies.again);
+  if (
+    withoutCollated(outdated)
+      .replaceAll(/\/\*\w+\*\//g, '')
+      .includes(functionPrefix) ||
+    (!isUtc && usesZone(outdated))
+  )
+    throw refusal(
+      "a trigger was stored with SQLite's functions and UTC, or for other tables",
+      remedies.again,
+    );
+  return byTrigger(statement);
+}
+
+/** Returns what the actions of foreign keys do to the children of the rows. */
+function checkActions(parent: TableShape, { event, columns }: Use, shapeOf: ShapeLookup): Use[] {
+  const children = [parent, ...knownShapes(parent.referencedBy, shapeOf).flatMap(child => child ?? [])];
   return children.flatMap(child =>
-    child.foreignKeys.flatMap(({ table, to, onDelete, onUpdate }) => {
+    child.foreignKeys.flatMap(({ table, from, to, onDelete, onUpdate }): Use[] => {
       const action = event === 'DELETE' ? onDelete : onUpdate;
-      if (table.toLowerCase() !== parent.name.toLowerCase() || !/CASCADE|SET/.test(action)) return [];
+      const referenced = to.length === 0 ? parent.primaryKey : to;
+      const isChanged =
+        event === 'DELETE' || referenced.some(name => columns?.includes(name.toLowerCase()) ?? true);
+      if (table.toLowerCase() !== parent.name.toLowerCase() || !/CASCADE|SET/.test(action) || !isChanged)
+        return [];
       const caused = action === 'CASCADE' ? event : 'UPDATE';
-      if (
-        triggersOf(child, caused).length > 0 &&
-        !(to.length > 0 && storesAll(child, cascadeGuards(child, caused)))
-      )
+      const isGuarded = (): boolean =>
+        to.length > 0 && cascadeGuards(child, caused).every(guard => storedTriggers(child).includes(guard));
+      if (declaredTriggers(child).some(trigger => trigger.event === caused) && !isGuarded())
         throw refusal(`a cascade fires a trigger of '${child.name}'`, remedies.again);
-      return [{ table: child.name, event: caused }];
+      if (caused === 'UPDATE' && stampsOnActions(child))
+        throw refusal(
+          `a foreign key's action sets the ON UPDATE columns of '${child.name}'`,
+          `run ALTER TABLE ${child.name} ALGORITHM=INSTANT once`,
+        );
+      return [
+        { table: child.name, event: caused, columns: from.map(name => name.toLowerCase()), by: 'action' },
+      ];
     }),
   );
 }
 
 /** Returns the uses that this one causes. */
-function checkUse(shape: TableShape, event: TableUse['event'], shapeOf: ShapeLookup): readonly TableUse[] {
-  if (shape.view && viewSource(shape) === undefined) throw withoutSource('view');
-  if (shape.view) return [];
-  const readsExpressions =
-    shape.columns.some(({ generated }) => generated) ||
-    shape.keys.some(({ columns }) => columns.some(({ name }) => name === null));
-  if (readsExpressions || event === 'INSERT' || event === 'UPDATE') checkTable(shape, shapeOf);
-  if (event === 'SELECT') return [];
-  const fired = triggersOf(shape, event).flatMap(body => {
-    const statement = checkedText(bodyText(body));
-    const { steps } = storedBody(statement, shapeOf, shape.name);
-    if (
-      !storesAll(
-        shape,
-        steps.flatMap(({ conditions, sql }) => [...conditions, sql]),
-      )
-    )
-      throw refusal('a trigger was translated by an earlier release, or for other tables', remedies.again);
-    return statement.uses;
-  });
-  return event === 'INSERT' ? fired : [...fired, ...checkCascades(shape, event, shapeOf)];
+function checkUse(shape: TableShape, use: Use, isUtc: boolean, shapeOf: ShapeLookup): readonly Use[] {
+  if (shape.view) return checkView(shape, use, isUtc, shapeOf);
+  if (use.event === 'SELECT') return [];
+  const fired = declaredTriggers(shape).flatMap(({ event, body }) =>
+    event === use.event && use.by !== 'action' ? checkTrigger(shape, body, isUtc, shapeOf) : [],
+  );
+  return use.event === 'INSERT' ? fired : [...fired, ...checkActions(shape, use, shapeOf)];
+}
+
+/** The uses that have passed, each with the tables that decided it. A write with literals is not cached. */
+const passed = new WeakMap<
+  TableShape,
+  Map<
+    string,
+    { readonly tables: ReadonlyMap<string, TableShape | null | undefined>; readonly uses: readonly Use[] }
+  >
+>();
+const passedMax = 64;
+
+function checkOnce(shape: TableShape, use: Use, isUtc: boolean, shapeOf: ShapeLookup): readonly Use[] {
+  if (use.event === 'SELECT' && !shape.view) return [];
+  const key = `${isUtc} ${JSON.stringify(use)}`;
+  const byKey = passed.get(shape) ?? new Map<string, never>();
+  const known = byKey.get(key);
+  if (known !== undefined && [...known.tables].every(([name, table]) => shapeOf(name) === table))
+    return known.uses;
+  const tables = new Map<string, TableShape | null | undefined>();
+  const uses = checkUse(shape, use, isUtc, name => tables.set(name, shapeOf(name)).get(name));
+  passed.set(shape, new Map([...byKey].slice(-passedMax)).set(key, { tables, uses }));
+  return uses;
 }
 
 /** Call once the statement is translated. Throws OBS_SQL_DIFFERENCE_REFUSED, TableNeeded. */
-export function checkDefinitions({ uses }: Pick<StatementText, 'uses'>, shapeOf: ShapeLookup): void {
+export function checkDefinitions(
+  { uses, timeZone }: { readonly uses: readonly TableUse[]; readonly timeZone?: string | undefined },
+  shapeOf: ShapeLookup,
+): void {
   if (uses.length === 0) return;
-  const [pending, seen, needed] = [[...uses], new Set<string>(), new Set<string>()];
-  for (const { table, event } of pending) {
-    if (seen.has(event + table)) continue;
-    seen.add(event + table);
+  const pending: Use[] = [...uses];
+  const [seen, needed] = [new Set<string>(), new Set<string>()];
+  for (const use of pending) {
+    const key = JSON.stringify(use);
+    if (seen.has(key)) continue;
+    seen.add(key);
     try {
-      const shape = knownShape(table, shapeOf);
-      if (shape !== null) pending.push(...checkUse(shape, event, shapeOf));
+      const shape = knownShape(use.table, shapeOf);
+      if (shape !== null) pending.push(...checkOnce(shape, use, timeZone === undefined, shapeOf));
     } catch (error) {
       if (isObError(error, 'OBS_SQL_DIFFERENCE_REFUSED'))
-        throw refusal(`${String(error.details['what'])} (see '${table}')`, String(error.details['remedy']));
+        throw refusal(
+          `${String(error.details['what'])} (see '${use.table}')`,
+          String(error.details['remedy']),
+        );
       if (!(error instanceof TableNeeded)) throw error;
       // A statement may ask for tables only a few times, so the requests are combined.
       for (const name of error.tables) needed.add(name);

@@ -13,10 +13,14 @@ import { areAccepted, kindOf, type ParameterKind } from '../../parameter-kinds.t
 import type { DialectContext, EnginePlan, TableShape } from '../../plan.ts';
 import { knownShape, type ShapeLookup } from '../bind/shape-lookup.ts';
 import { checkDefinitions } from '../differences/definitions.ts';
+import { mayBeRespelled } from '../differences/foreign-keys.ts';
 import type { TableUse } from '../differences/refusal.ts';
+import { rowChecksOf } from '../differences/row-checks.ts';
 import { storing, strictColumn } from '../print/column-values.ts';
 import { quoteCell, textOf } from '../print/fragment.ts';
 import { hasSpellings } from '../print/lenient-columns.ts';
+import { actedColumns } from '../schema/create-table.ts';
+import { stampedOf } from '../schema/triggers.ts';
 import { reading } from '../schema/reading.ts';
 import { uncountingUnchanged } from '../writes/affected-rows.ts';
 import { declaredTriggers } from '../writes/fired-triggers.ts';
@@ -234,6 +238,12 @@ function assignedValue(shape: TableShape, column: string, value: string, operand
   }
 }
 
+/** Whether the translation adds a check or a timestamp to an update of the column. */
+const needsMore = (shape: TableShape, column: string): boolean =>
+  rowChecksOf(shape, [column]).length > 0 ||
+  mayBeRespelled(shape, column) ||
+  (actedColumns(shape).includes(column.toLowerCase()) && stampedOf(shape).length > 0);
+
 function plainUpdate(text: string, context: DialectContext): EnginePlan | null {
   const head = updateHead.exec(text);
   const shape = head && shapeNamed(context, 'UPDATE', head[2]);
@@ -241,6 +251,7 @@ function plainUpdate(text: string, context: DialectContext): EnginePlan | null {
   const [, start = '', , column = '', value = '', operand] = head;
   const scanner = new Scanner(head, shape);
   if (!plainColumns(shape).has(column) || !scanner.endsWrite()) return null;
+  if (needsMore(shape, column)) return null;
   const stored = assignedValue(shape, column, value, operand);
   if (stored === null) return null;
   const changes = `${column} COLLATE BINARY IS NOT ${operand === undefined ? stored : value}`;

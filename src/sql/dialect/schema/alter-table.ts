@@ -14,6 +14,7 @@ import {
   isGenerated,
 } from './column-definition.ts';
 import {
+  actedColumns,
   collatedOf,
   lastGivenId,
   newSequenceSql,
@@ -26,8 +27,8 @@ import {
   tableOptions,
   withCollation,
 } from './create-table.ts';
-import { quoteName, quoteText } from '../print/fragment.ts';
-import { addKeySql, dropKeySql, hasPrefix, renameKeySql, uniqueKeyOn } from './indexes.ts';
+import { quoteName, quoteText, textOf } from '../print/fragment.ts';
+import { addKeySql, dropKeySql, renameKeySql, uniqueKeyOn } from './indexes.ts';
 import { mysqlName } from '../lex/portable-text.ts';
 import { vacuumSql } from './maintenance.ts';
 import { notSupported, type StatementText } from '../lex/statement-text.ts';
@@ -46,11 +47,14 @@ import { draftOf, rebuildTable, sameName, zeroOf } from './table-rebuild.ts';
 import { knownShape, type ShapeLookup } from '../bind/shape-lookup.ts';
 import { existingShape, findKey, loadTableShape } from './table-shape.ts';
 import { TokenCursor } from '../lex/token-cursor.ts';
-import { markStamps, retranslateTriggers } from './triggers.ts';
+import { markStamps, retranslateTriggers, stampsOnActions } from './triggers.ts';
 import { renameKeepingDependents } from './rename.ts';
 import { retranslateViews } from './views.ts';
 import { constraintsSql } from './generated-names.ts';
-import { prefixDifference } from '../differences/refusal.ts';
+import { Binder } from '../bind/binder.ts';
+import { failingRow, rowChecksOf } from '../differences/row-checks.ts';
+import { Printer } from '../print/printer.ts';
+import { clausesFor } from './table-expressions.ts';
 
 /** Returns the table's shape, which must be loaded and exist. Throws TableNeeded, OBS_SQL_NO_SUCH_TABLE. */
 export function shapeOrThrow(shapeOf: ShapeLookup, table: string): TableShape {
@@ -87,16 +91,31 @@ export function planAlterTable(
     return { kind: 'engine', class: 'ddl', sql: vacuumSql };
   }
   const apply = async (query: SchemaQuery): Promise<void> => {
-    const alteration = new Alteration(
-      query,
-      await existingShape(query, table),
-      checksForeignKeys,
-      statement.timeZone,
-    );
+    const shape = await existingShape(query, table);
+    const alteration = new Alteration(query, shape, checksForeignKeys, statement.timeZone);
+    if (changes.length === 1 && cursor.word() === 'algorithm' && cursor.has('copy')) alteration.copyRows();
     for (const [from, to] of changes) await alteration.change(new TokenCursor(statement, from, to));
-    await alteration.finish();
+    const altered = await alteration.finish();
+    if (statement.refusesDifferences) await checkRows(query, statement, shape, altered);
   };
   return { kind: 'alter', apply };
+}
+
+/** Checks the existing rows against the table's new expressions. Throws OBS_SQL_DIFFERENCE_REFUSED. */
+async function checkRows(
+  query: SchemaQuery,
+  statement: StatementText,
+  before: TableShape,
+  after: TableShape,
+): Promise<void> {
+  const known = new Set(rowChecksOf(before).map(({ subject }) => subject));
+  const added = rowChecksOf(after).filter(({ subject }) => !known.has(subject));
+  if (added.length === 0) return;
+  const printer = new Printer(
+    new Binder(statement, { shapeOf: () => null, zone: statement.timeZone }),
+    false,
+  );
+  await query(`SELECT count(${textOf(failingRow(printer, added))}) FROM ${quoteName(after.name)}`);
 }
 
 const options =
@@ -149,15 +168,22 @@ class Alteration {
   }
 
   /** Rebuilds what is pending, and checks the foreign keys that a rebuild may have broken. */
-  async finish(): Promise<void> {
+  async finish(): Promise<TableShape> {
     await this.#rebuild();
+    if (stampsOnActions(this.#shape))
+      await this.#inPlace(shape =>
+        stampsAnew(
+          shape,
+          shape.columns.map(({ name }) => name),
+        ),
+      );
     await markStamps(this.#query, this.#shape);
     await this.#refuseLostKeys();
-    if (this.#rebuiltFrom === null) return;
+    if (this.#rebuiltFrom === null) return this.#shape;
     await retranslateViews(this.#query, this.#shape.name);
     await retranslateTriggers(this.#query, this.#shape.name);
     const { name, foreignKeys } = this.#shape;
-    if (!this.#checksForeignKeys) return;
+    if (!this.#checksForeignKeys) return this.#shape;
     const known = this.#rebuiltFrom.foreignKeys.map(key => JSON.stringify(key));
     for (const [id, key] of foreignKeys.entries()) {
       if (known.includes(JSON.stringify(key))) continue;
@@ -168,6 +194,7 @@ class Alteration {
           constraint: ` (${mysqlName(name)}, CONSTRAINT ${mysqlName(storedTable(name, this.#shape.sql).foreignKeys.at(-1 - id)?.name ?? '')})`,
         });
     }
+    return this.#shape;
   }
 
   /** SQLite rejects every write to a table whose foreign key has no unique key in the parent. */
@@ -190,6 +217,11 @@ class Alteration {
       id,
     ]);
     return found.rows.length > 0;
+  }
+
+  /** Asks for a rebuild, which stores the table as this release does. */
+  copyRows(): void {
+    this.#pending ??= draftOf(this.#shape);
   }
 
   get #draft(): TableDefinition {
@@ -240,8 +272,6 @@ class Alteration {
     if (cursor.word() === 'partition') throw notSupported('ALTER TABLE … ADD PARTITION');
     const item = tableConstraint(cursor);
     if (item?.kind === 'key') return this.#inPlace(shape => addKeySql(shape, item.key));
-    if (item?.kind === 'primary' && hasPrefix(item.key))
-      cursor.statement.declaresDifference(...prefixDifference);
     if (item?.kind === 'primary') return addPrimaryKey(this.#draft, item.key);
     if (item !== null) return addConstraint(this.#draft, item.constraint);
     cursor.take('column');
@@ -420,7 +450,8 @@ function stampsAnew(
   const stamp = triggers.find(item => item.name === name);
   const before = stamp === undefined ? [] : stampedColumns(stamp.sql);
   const stamped = [...before.filter(column => columns.includes(column)), ...added.map(column => column.name)];
-  const others = columns.filter(column => !stamped.includes(column));
+  const acted = actedColumns(shape);
+  const others = columns.filter(column => !stamped.includes(column) && !acted.includes(column.toLowerCase()));
   const typeOf = (column: string): string | undefined =>
     added.find(other => other.name === column)?.declared.type ??
     shape.columns.find(other => other.name === column)?.mysqlType;
@@ -432,12 +463,17 @@ function stampsAnew(
 
 function appendColumn(shape: TableShape, written: ColumnDefinition): readonly string[] {
   const stored = storedTable(shape.name, shape.sql);
+  const collated = withCollation(written, stored.collation);
+  const typed = clausesFor([collated], shape.columns);
   const checks = constraintsSql(
     shape.name,
-    written.checks,
+    written.checks.map(check => ({ ...check, sql: typed(check.sql) })),
     stored.checks.map(({ name }) => name),
   );
-  const column = withCollation({ ...written, clauses: [...written.clauses, ...checks] }, stored.collation);
+  const column = {
+    ...collated,
+    clauses: [...written.clauses.map(each => typed(each, written.name)), ...checks],
+  };
   const mustFill = column.notNull && column.defaultSql === null && !isGenerated(column);
   const filled = mustFill
     ? { ...column, defaultSql: zeroOf(column), declared: { ...column.declared, noDefault: true } }

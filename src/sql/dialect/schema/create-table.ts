@@ -25,7 +25,6 @@ import {
   beginsWith,
   type CollatedColumns,
   createKeySql,
-  hasPrefix,
   indexName,
   type KeyDefinition,
   uniqueKeyOn,
@@ -33,10 +32,10 @@ import {
 import { definitionAt, mustCreate, nativeStatements } from './native-definitions.ts';
 import { knownShape, type ShapeLookup, TableNeeded } from '../bind/shape-lookup.ts';
 import { notSupported, type StatementText } from '../lex/statement-text.ts';
-import { draftOf } from './table-rebuild.ts';
+import { draftOf, sameName } from './table-rebuild.ts';
 import { TokenCursor } from '../lex/token-cursor.ts';
 import { constraintsSql, freeKeyName } from './generated-names.ts';
-import { prefixDifference } from '../differences/refusal.ts';
+import { clausesFor } from './table-expressions.ts';
 
 export interface TableDefinition {
   options: Declaration;
@@ -61,6 +60,12 @@ export const stampedColumns = (triggerSql: string): string[] =>
     (match[1] ?? '').replaceAll('""', '"'),
   );
 
+/** The lower-case names of the columns that the actions of the table's foreign keys change. */
+export const actedColumns = ({ foreignKeys }: TableShape): string[] =>
+  foreignKeys.flatMap(({ from, onDelete, onUpdate }) =>
+    onDelete.startsWith('SET') || /SET|CASCADE/.test(onUpdate) ? from.map(name => name.toLowerCase()) : [],
+  );
+
 /** The current time with the fraction digits of a declared type. SQLite's clock has milliseconds. */
 export function currentTimeAs(typeText = ''): string {
   const type = valueType(typeText);
@@ -72,7 +77,8 @@ export function currentTimeAs(typeText = ''): string {
  * The triggers that maintain ON UPDATE CURRENT_TIMESTAMP columns. Their text is canonical, so it is
  * recognised when a table is renamed. The last one sets the timestamp when one of the `others` changed. The
  * rest restore a value that the statement assigned explicitly, even if it equals the old value. They must run
- * after it, and SQLite runs the newest trigger first.
+ * after it, and SQLite runs the newest trigger first. A foreign key's action sets no timestamp in MySQL, so
+ * `others` lacks the columns that one changes, and a statement that assigns them sets the timestamp itself.
  */
 export function stampTriggers(
   table: string,
@@ -277,8 +283,6 @@ export function tableDefinition(
     else definition.constraints.push(item.constraint);
     cursor.expectEnd();
   }
-  if (definition.primaryKey !== null && hasPrefix(definition.primaryKey))
-    statement.declaresDifference(...prefixDifference);
   if (definition.columns.length === 0) throw statement.errorAt(to);
   return definition;
 }
@@ -365,7 +369,11 @@ export function tableStatements(
   const isPrimary = (column: ColumnDefinition): boolean =>
     primary.some(name => name.toLowerCase() === column.name.toLowerCase());
   const rowId = rowIdColumn(columns, primary, generated[0]);
-  const lines = columns.map(column => columnSql(column, column === rowId, isPrimary(column)));
+  const typed = clausesFor(columns);
+  const lines = columns.map(column => {
+    const clauses = column.clauses.map(clause => typed(clause, column.name));
+    return columnSql({ ...column, clauses }, column === rowId, isPrimary(column));
+  });
   const inlineKeys = columns.flatMap(column =>
     column.unique && column !== rowId ? uniqueKeyOn([column.name]) : [],
   );
@@ -380,7 +388,13 @@ export function tableStatements(
     columns.some(
       column => column.name.toLowerCase() === name.toLowerCase() && column.declared.type !== undefined,
     );
-  lines.push(...constraintsSql(table, constraints, earlierNames));
+  lines.push(
+    ...constraintsSql(
+      table,
+      constraints.map(each => ({ ...each, sql: typed(each.sql) })),
+      earlierNames,
+    ),
+  );
   for (const key of constraints.flatMap(constraint => constraint.key ?? [])) {
     const isServed = [uniqueKeyOn(primary), ...allKeys].some(other => beginsWith(other, key));
     // A copy of a table without declarations gets no index that the original lacks.
@@ -397,7 +411,13 @@ export function tableStatements(
   // SQLite makes the first index of a primary key itself.
   if (rowId === undefined)
     statements.push(
-      ...createKeySql(table, 'PRIMARY', uniqueKeyOn(primary), collations, ifNotExists).slice(1),
+      ...createKeySql(
+        table,
+        'PRIMARY',
+        definition.primaryKey ?? uniqueKeyOn(primary),
+        collations,
+        ifNotExists,
+      ).slice(1),
     );
   for (const key of allKeys)
     statements.push(...createKeySql(table, names.get(key) ?? '', key, collations, ifNotExists));
@@ -405,7 +425,12 @@ export function tableStatements(
     .filter(({ declared }) => declared.onUpdate !== undefined)
     .map(column => column.name);
   if (stamped.length === 0) return statements;
-  const others = columns.map(({ name }) => name).filter(name => !stamped.includes(name));
+  const acted = constraints.flatMap(({ key, sql }) =>
+    key !== undefined && / ON (DELETE SET|UPDATE (SET|CASCADE))/.test(sql) ? key.columns : [],
+  );
+  const others = columns
+    .map(({ name }) => name)
+    .filter(name => !stamped.includes(name) && !acted.some(column => sameName(column.name, name)));
   const triggers = stampTriggers(
     table,
     stamped,

@@ -11,6 +11,7 @@ import type { TableKey, TableShape } from '../../plan.ts';
 import { quoteName } from '../print/fragment.ts';
 import { createFullTextSql, dropSearchSql, renameSearchSql } from './full-text-keys.ts';
 import { collatedIndexSuffix, prefixIndexSuffix } from './shadow-tables.ts';
+import { expressionOfPart, weightsOfExpression } from './table-expressions.ts';
 import { findKey } from './table-shape.ts';
 import { notSupported } from '../lex/statement-text.ts';
 import { freeKeyName } from './generated-names.ts';
@@ -44,8 +45,7 @@ export const indexName = (table: string, key: string): string => `${table}$${key
 
 const prefixOf = (sql: string): number | undefined => partsOf(`(${sql})`).parts[0]?.declaration.prefix;
 
-export const hasPrefix = (key: KeyDefinition): boolean =>
-  key.columns.some(({ sql }) => prefixOf(sql) !== undefined);
+const hasPrefix = (key: KeyDefinition): boolean => key.columns.some(({ sql }) => prefixOf(sql) !== undefined);
 
 /** Whether `key` can serve every lookup of `other`. */
 export const beginsWith = (key: KeyDefinition, other: KeyDefinition | TableKey): boolean =>
@@ -81,13 +81,18 @@ export function createKeySql(
     `CREATE ${key.unique ? 'UNIQUE ' : ''}INDEX ${condition}${quoteName(indexName(table, name) + suffix)} ON ${quoteName(table)} (${key.isImplicit === true ? implicitMark : ''}${parts.join(', ')})`;
   const weightsOf = (column: string): Weights | undefined =>
     allWeights.find(weights => weights === collations.get(column.toLowerCase()));
+  const weightsOfPart = (sql: string): Weights | undefined => {
+    const stored = key.unique ? expressionOfPart(sql) : undefined;
+    return stored === undefined ? undefined : weightsOfExpression(stored, collations);
+  };
   const parts = (cutsPrefixes: boolean): readonly string[] =>
     key.columns.map(({ name: own, sql, caseChanged }) => {
       const column = caseChanged !== undefined && weightsOf(caseChanged) !== undefined ? caseChanged : own;
       const [length, weights] = [cutsPrefixes ? prefixOf(sql) : undefined, weightsOf(column)];
       const value = length === undefined ? quoteName(column) : `substr(${quoteName(column)}, 1, ${length})`;
-      if (weights !== undefined)
-        return `${collated('key', weights)}(${value})${sql.endsWith(' DESC') ? ' DESC' : ''}`;
+      const [computed, direction] = [weightsOfPart(sql), sql.endsWith(' DESC') ? ' DESC' : ''];
+      if (weights !== undefined) return `${collated('key', weights)}(${value})${direction}`;
+      if (computed !== undefined) return `${collated('key', computed)}(${expressionOfPart(sql)})${direction}`;
       if (length === undefined) return sql;
       const collation = collations.get(column.toLowerCase());
       return collation === undefined ? value : `${value} COLLATE ${collation}`;
@@ -95,7 +100,8 @@ export function createKeySql(
   const unweighted = key.columns.filter(column => weightsOf(column.caseChanged ?? column.name) === undefined);
   // A statement uses the index of an expression only if that is exact, but a unique key always applies it.
   if (key.unique) for (const column of unweighted) column.mustBeExact?.();
-  const hasWeights = unweighted.length < key.columns.length;
+  const hasWeights =
+    unweighted.length < key.columns.length || unweighted.some(({ sql }) => weightsOfPart(sql) !== undefined);
   const hasUniquePrefix = key.unique && hasPrefix(key);
   return [
     create(
@@ -128,7 +134,7 @@ export function addKeySql(
   ];
 }
 
-const collatedColumns = ({ name, sql }: TableShape): CollatedColumns =>
+export const collatedColumns = ({ name, sql }: TableShape): CollatedColumns =>
   new Map(
     Object.entries(storedTable(name, sql).columns).flatMap(([column, { caseless, pads, weights }]) =>
       caseless || pads ? [[column.toLowerCase(), pads ? 'RTRIM' : (weights ?? 'NOCASE')] as const] : [],

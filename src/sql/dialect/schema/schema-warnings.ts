@@ -27,24 +27,17 @@ export function checkDroppedOptions(statement: StatementText): void {
   }
 }
 
-const fractionDifference = 'drops the fraction of a second';
 /** A table and its keys call SQLite's own functions, so that other programs can read the file. */
-const approximations: ReadonlyMap<string, string> = new Map([
-  ...['interval', 'timestampadd', 'timediff', 'unix_timestamp', 'from_unixtime'].map(
-    name => [name, fractionDifference] as const,
-  ),
-  ...['json_set', 'json_insert'].map(name => [name, 'creates the missing parents of a path'] as const),
-  ['/', 'divides in floating point, and never fails over a zero'],
-]);
-
 export function warnOfApproximations(statement: StatementText): void {
   if (!/^(table|index|unique)$/.test(statement.word(1))) return;
-  const used = statement.tokens.map(({ lower }, at) =>
-    statement.symbol(at + 1) === '(' || lower === 'interval' ? lower : statement.symbol(at),
-  );
-  for (const [name, difference] of approximations)
-    if (used.includes(name))
-      statement.differs(`${name.toUpperCase()} in a stored definition ${difference}`, remedies.stored);
+  for (const [at, { lower }] of statement.tokens.entries())
+    if (/^json_(set|insert)$/.test(lower) && statement.symbol(at + 1) === '(')
+      statement.differs(
+        `${lower.toUpperCase()} in a table or a key creates the missing parents of a path`,
+        remedies.stored,
+      );
+  if (!statement.refusesDifferences && statement.tokens.some((_, at) => statement.symbol(at) === '/'))
+    statement.differs('a table divides in floating point', remedies.stored);
 }
 
 export const changesCase = (name: string): boolean => /^(upper|lower|ucase|lcase)$/.test(name);

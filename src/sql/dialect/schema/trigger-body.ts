@@ -8,7 +8,8 @@
 import type { ObError } from '../../../base/errors.ts';
 import { type Fragment, finish, quoteText } from '../print/fragment.ts';
 import { translateData, translateExpression, type TranslationOptions } from '../data-statements.ts';
-import { portableLookup, type ShapeLookup } from '../bind/shape-lookup.ts';
+import { refuseUnchecked, rowChecksOf } from '../differences/row-checks.ts';
+import { knownShape, portableLookup, type ShapeLookup } from '../bind/shape-lookup.ts';
 import { notSupported, type StatementText } from '../lex/statement-text.ts';
 import { parseExpression } from '../parse/expressions.ts';
 import { Parser } from '../parse/parser.ts';
@@ -152,6 +153,8 @@ export class TriggerBody {
       throw refusedInTrigger('variables');
     const { name } = cursor.qualifiedName();
     if (!cursor.takeSymbol(':=')) cursor.expectSymbol('=');
+    if (cursor.statement.refusesDifferences)
+      refuseUnchecked(rowChecksOf(knownShape(this.#options.triggerTable ?? '', this.#shapeOf), [name]));
     this.steps.push({ conditions, assigns: name, sql: this.#expression(cursor.at, cursor.end, name) });
     this.#assigned = [...this.#assigned, name.toLowerCase()];
   }

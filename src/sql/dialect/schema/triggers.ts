@@ -15,7 +15,7 @@ import { declarationComment, declarationOf } from '../../../base/stored-schema.t
 import type { AlterPlan, Privilege, SchemaQuery, TableShape } from '../../plan.ts';
 import { cascadeFunction } from '../../../builtins/values/condition-functions.ts';
 import { declaredTriggers, type Trigger } from '../writes/fired-triggers.ts';
-import { stampedColumns, stampName } from './create-table.ts';
+import { actedColumns, stampedColumns, stampName } from './create-table.ts';
 import { quoteName, quoteText } from '../print/fragment.ts';
 import { definitionAt, nativeStatements } from './native-definitions.ts';
 import { assigningTable } from './shadow-tables.ts';
@@ -126,6 +126,12 @@ function firingStatement({ name, columns }: TableShape, event: string): string {
 export const stampedOf = (shape: TableShape): readonly string[] =>
   stampedColumns(shape.attached.find(item => item.name === stampName(shape.name))?.sql ?? '');
 
+/** Up to release 0.7.0, a foreign key's action set the table's ON UPDATE columns. */
+export function stampsOnActions(shape: TableShape): boolean {
+  const stamp = shape.attached.find(item => item.name === stampName(shape.name))?.sql.toLowerCase() ?? '';
+  return actedColumns(shape).some(name => stamp.includes(`new.${quoteName(name)} collate binary`));
+}
+
 /** Refuses what would not run as in MySQL beside the table's other triggers. */
 function mustFitTable(shape: TableShape, trigger: Trigger): void {
   const others = declaredTriggers(shape).filter(other => other.event === trigger.event);
@@ -144,8 +150,11 @@ function mustFitTable(shape: TableShape, trigger: Trigger): void {
   }
 }
 
-/** The conditions that keep a trigger from firing for the actions of its table's foreign keys. */
-export function cascadeGuards({ name, foreignKeys }: TableShape, event: string): string[] {
+/**
+ * For each foreign key whose action causes the event: the condition that `row` has lost its parent, and that
+ * no statement names its table. The action then changes the row, unless it was an orphan before.
+ */
+export function lostParents({ name, foreignKeys }: TableShape, event: string, row: string) {
   return foreignKeys.flatMap(({ table, from, to, onDelete, onUpdate }) => {
     const acts =
       event === 'DELETE'
@@ -153,21 +162,24 @@ export function cascadeGuards({ name, foreignKeys }: TableShape, event: string):
         : event === 'UPDATE' && (onDelete.startsWith('SET') || /CASCADE|SET/.test(onUpdate));
     // A key of the SQLite dialect may omit its parent's columns.
     if (!acts || to.length === 0) return [];
-    const row = (version: string, columns = from): string =>
+    const values = (version: string, columns = from): string =>
       `(${columns.map(column => `${version}.${quoteName(column)}`).join(', ')})`;
     const isOwn = table.toLowerCase() === name.toLowerCase();
     const hasNoParent = [
-      ...from.map(column => `OLD.${quoteName(column)} NOT NULL`),
-      ...(event === 'UPDATE' ? [`${row('OLD')} IS NOT ${row('NEW')}`] : []),
-      ...(isOwn ? [`${row('OLD')} IS NOT ${row('OLD', to)}`] : []),
-      `NOT EXISTS (SELECT 1 FROM ${quoteName(table)} AS parent WHERE ${row('parent', to)} = ${row('OLD')})`,
+      ...from.map(column => `${row}.${quoteName(column)} NOT NULL`),
+      ...(event === 'UPDATE' && row === 'OLD' ? [`${values('OLD')} IS NOT ${values('NEW')}`] : []),
+      ...(isOwn ? [`${values(row)} IS NOT ${values(row, to)}`] : []),
+      `NOT EXISTS (SELECT 1 FROM ${quoteName(table)} AS "$parent" WHERE ${values('"$parent"', to)} = ${values(row)})`,
     ].join(' AND ');
     // A statement on a table that references itself cascades within that table.
-    return isOwn
-      ? `NOT (${hasNoParent})`
-      : `NOT ${cascadeFunction}(${hasNoParent}, ${quoteText(name.toLowerCase())})`;
+    const sql = `${cascadeFunction}(${hasNoParent}, ${quoteText(isOwn ? '' : name.toLowerCase())})`;
+    return { from, isOwn, sql };
   });
 }
+
+/** The conditions that keep a trigger from firing for the actions of its table's foreign keys. */
+export const cascadeGuards = (shape: TableShape, event: string): string[] =>
+  lostParents(shape, event, 'OLD').map(({ sql }) => `NOT ${sql}`);
 
 function stepSql(
   shape: TableShape,

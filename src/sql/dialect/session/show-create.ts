@@ -111,7 +111,8 @@ function declaredText(stored: string): string {
   return text ?? mysqlText(sql);
 }
 
-const inParentheses = (stored: string): string => `(${declaredText(stored.slice(1, -1))})`;
+/** The MySQL text of a table's parenthesised expression. */
+export const inParentheses = (stored: string): string => `(${declaredText(stored.slice(1, -1))})`;
 
 /** Converts an SQLite default for MySQL. Literals and CURRENT_TIMESTAMP stay; expressions get parentheses. */
 function mysqlDefault(text: string): string {
@@ -195,7 +196,10 @@ function definition(shape: TableShape): string {
       tableCollation: stored.collation,
     }),
   );
-  if (primary.length > 0) lines.push(`PRIMARY KEY (${primary.map(name).join(',')})`);
+  const declared = partsOf(shape.sql).parts.find(({ words }) => words[0] === 'PRIMARY');
+  const prefixes = partsOf(declared?.text ?? '').parts.map(({ declaration }) => declaration.prefix);
+  const keyed = primary.map((column, at) => name(column) + (prefixes[at] ? `(${prefixes[at]})` : ''));
+  if (primary.length > 0) lines.push(`PRIMARY KEY (${keyed.join(',')})`);
   for (const key of shape.keys) if (key.name !== 'PRIMARY' && key !== moved) lines.push(keyLine(shape, key));
   shape.foreignKeys.toReversed().forEach((key, at) => {
     const { name: constraint = '', deferred = false } = stored.foreignKeys[at] ?? {};

@@ -12,7 +12,8 @@ import { comparableTexts } from '../print/collations.ts';
 import { bare, type Fragment, joined, quoteName, sql } from '../print/fragment.ts';
 import type { Printer } from '../print/printer.ts';
 import type { Binder } from '../bind/binder.ts';
-import { assignmentList, changesRow, type StoredAssignment, withLocalStamps } from './assignments.ts';
+import { assignmentList, changesRow, type StoredAssignment, withStamps } from './assignments.ts';
+import { refusingRespelledParents } from '../differences/foreign-keys.ts';
 import { hasDeleteTrigger } from './fired-triggers.ts';
 
 /** The writes of a trigger do not count. */
@@ -61,14 +62,19 @@ export function countingReplaced(
   return sql`WITH "new rows"(${names.map((_, at) => `c${at}`).join(', ')}) AS MATERIALIZED (${rows}) SELECT * FROM "new rows" AS new WHERE ${countFunction}(${replaced})`;
 }
 
-/** The SET list of an UPDATE, which counts as the client asks and sets the local ON UPDATE columns. */
+/** The SET list of an UPDATE, which counts as the client asks and sets the ON UPDATE columns. */
 export function updateList(
   printer: Printer,
   shape: TableShape | null,
   given: readonly StoredAssignment[],
   table = '',
 ): Fragment {
-  const assignments = withLocalStamps(printer, shape, given, table);
+  const assignments = withStamps(
+    printer,
+    shape,
+    refusingRespelledParents(printer, shape, given, table),
+    table,
+  );
   // Of two assignments to a column, SQLite evaluates only the last.
   const last = assignments.at(-1);
   if (printer.binder.options.countsChangedRows !== true || last?.columns.length !== 1)

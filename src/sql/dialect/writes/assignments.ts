@@ -12,7 +12,7 @@ import { printed, type Source } from '../bind/typed-tree.ts';
 import type { Assignment, WrittenValue } from '../parse/tree.ts';
 import { bare, type Fragment, joined, quoteName, sql, textOf } from '../print/fragment.ts';
 import { strictColumn, zoned } from '../print/column-values.ts';
-import { currentTimeAs } from '../schema/create-table.ts';
+import { actedColumns, currentTimeAs } from '../schema/create-table.ts';
 import { stampedOf } from '../schema/triggers.ts';
 import { readBack } from '../print/lenient-columns.ts';
 import type { Printer } from '../print/printer.ts';
@@ -61,26 +61,31 @@ export function changesRow(assignments: readonly StoredAssignment[], table = '')
 }
 
 /**
- * Adds the assignments of the table's ON UPDATE CURRENT_TIMESTAMP columns that hold the session's local time.
- * The table's own triggers set the others, and all of them in UTC.
+ * Adds the assignments of the ON UPDATE CURRENT_TIMESTAMP columns that the table's own triggers would not set
+ * as MySQL does. Those store UTC, and ignore the columns that a foreign key's action changes.
  */
-export function withLocalStamps(
+export function withStamps(
   { zone }: Printer,
   shape: TableShape | null,
   assignments: readonly StoredAssignment[],
   table = '',
 ): readonly StoredAssignment[] {
-  if (zone === undefined || shape === null) return assignments;
-  const assigned = new Set(assignments.flatMap(({ columns }) => columns.map(name => name.toLowerCase())));
+  if (shape === null || stampedOf(shape).length === 0) return assignments;
+  const assigned = new Set(assignedColumns(assignments).map(name => name.toLowerCase()));
+  const isUnnoticed = actedColumns(shape).some(name => assigned.has(name));
   const stamps = stampedOf(shape).flatMap(name => {
     const typed = strictColumn(shape, name);
-    if (typed?.type.kind !== 'datetime' || assigned.has(name.toLowerCase())) return [];
-    const now = zoned(localFunction, [currentTimeAs(typed.typeText)], zone);
+    const local = typed?.type.kind === 'datetime' ? zone : undefined;
+    if ((local === undefined && !isUnnoticed) || assigned.has(name.toLowerCase())) return [];
+    const now = zoned(localFunction, [currentTimeAs(typed?.typeText)], local);
     const value = sql`iif(${changesRow(assignments, table)}, ${now}, ${table}${quoteName(name)})`;
     return { columns: [name], value, readsItself: false };
   });
   return [...assignments, ...stamps];
 }
+
+export const assignedColumns = (assignments: readonly StoredAssignment[]): string[] =>
+  assignments.flatMap(({ columns }) => columns);
 
 export interface AssignmentOptions {
   readonly target: Source;

@@ -1,7 +1,8 @@
 /** Makes a write fire its table's triggers as MySQL does. */
-import { type Declaration, declarationOf } from '../../../base/stored-schema.ts';
+import { type Declaration, declarationOf, storedTable } from '../../../base/stored-schema.ts';
 import { triggerContextComment } from '../../../builtins/values/trigger-context.ts';
 import type { TableShape } from '../../plan.ts';
+import type { Binder } from '../bind/binder.ts';
 import { defaultMode } from '../lex/portable-text.ts';
 import { StatementText } from '../lex/statement-text.ts';
 import { quoteName } from '../print/fragment.ts';
@@ -21,8 +22,31 @@ export function declaredTriggers(shape: TableShape | null): readonly Trigger[] {
   return triggers;
 }
 
+export const isOff = ({ options }: Binder, variable: string): boolean =>
+  /^(0|off|false)$/i.test(String(options.setting?.(variable)));
+
 export const hasDeleteTrigger = (shape: TableShape | null): boolean =>
   declaredTriggers(shape).some(({ event }) => event === 'DELETE');
+
+/**
+ * For a write that skips, updates or replaces a row over a constraint. SQLite looks at the constraints before
+ * SET NEW.column takes effect. Throws OBS_SQL_DIFFERENCE_REFUSED.
+ */
+export function refuseLateKeys({ binder }: Printer, shape: TableShape | null, event: string): void {
+  const assigned = declaredTriggers(shape).flatMap(each => (each.event === event ? each.assigns : []));
+  if (shape === null || assigned.length === 0) return;
+  const constrained = [
+    ...shape.primaryKey,
+    ...shape.keys.flatMap(key => (key.unique ? key.columns.map(({ name }) => name) : [])),
+    ...storedTable(shape.name, shape.sql).checks.flatMap(({ sql }) => sql.match(/[\w$]+/g) ?? []),
+  ];
+  const column = assigned.find(name => constrained.some(other => other?.toLowerCase() === name));
+  if (column !== undefined)
+    binder.statement.differs(
+      `IGNORE, REPLACE and upserts test the constraints of '${column}' before a trigger assigns it`,
+      'supply the value in the statement instead of the trigger',
+    );
+}
 
 /**
  * The comment that ends a write to the table. A write inside a trigger has the context of the outermost one.
@@ -32,7 +56,13 @@ export function contextFor({ binder, zone }: Printer, shape: TableShape | null, 
   if (shape === null || triggers.length === 0 || binder.options.triggerTable !== undefined) return '';
   const replaces =
     (isReplace && hasDeleteTrigger(shape)) || triggers.some(({ body }) => /\breplace\s+[^(\s]/i.test(body));
-  return triggerContextComment({ zone, table: shape.name.toLowerCase(), replaces });
+  const table = shape.name.toLowerCase();
+  return triggerContextComment({
+    zone,
+    table,
+    replaces,
+    ...(isOff(binder, 'foreign_key_checks') && { keysOff: true }),
+  });
 }
 
 /**

@@ -9,6 +9,8 @@ export interface GeneratedId {
   readonly column: string;
   /** The same as the plan's `ids`. */
   readonly sources: readonly IdSource[];
+  /** True if a query's rows report the first id themselves, since their count does not tell it. */
+  readonly isReported?: true;
 }
 
 const areMade = (sources: readonly IdSource[]): boolean => sources.every(source => source === 'made');
@@ -35,13 +37,17 @@ export function generatedId(
   shape: TableShape | null,
   names: readonly string[],
   keepsZero: boolean,
+  canReport: boolean,
 ): GeneratedId | undefined {
   const generated = shape?.columns.find(({ autoIncrement }) => autoIncrement)?.name;
   const column = generated ?? (shape === null ? undefined : rowIdKey(shape));
   if (column === undefined) return undefined;
   const at = names.findIndex(name => name.toLowerCase() === column.toLowerCase());
-  if (source.kind === 'query')
-    return generated === undefined && at >= 0 ? undefined : { column, sources: [] };
+  if (source.kind === 'query') {
+    if (generated === undefined && at >= 0) return undefined;
+    const isReported = canReport && (at >= 0 || resolution === 'REPLACE');
+    return isReported ? { column, sources: ['given'], isReported } : { column, sources: [] };
+  }
   // Without sources the session counts affected rows, which for REPLACE is not the number inserted.
   if (at < 0 && resolution !== 'REPLACE') return { column, sources: [] };
   const sources = source.rows.map(({ [at]: value }) =>
@@ -52,10 +58,10 @@ export function generatedId(
 
 /**
  * A row that IGNORE skips also gets an id, so the first used id cannot be derived from the count. The row
- * that uses it reports it instead.
+ * that uses it reports it instead, in this column of RETURNING.
  */
 export const firstUsedId = (id: GeneratedId): Fragment =>
-  sql` RETURNING ${rememberingFunction}(NULL, ${quoteName(id.column)}) AS ${rememberingFunction}`;
+  sql`${rememberingFunction}(NULL, ${quoteName(id.column)}) AS ${rememberingFunction}`;
 
 /** Wraps the value of a row's column if it may be an id from the client, which `firstUsedId` must skip. */
 export function markSuppliedId(id: GeneratedId, row: number, column: string, value: Fragment): Fragment {
@@ -70,5 +76,6 @@ export function markSuppliedId(id: GeneratedId, row: number, column: string, val
 export function foundId(id: GeneratedId | undefined): Fragment {
   if (id === undefined) return [];
   const name = quoteName(id.column);
+  if (id.isReported === true) return sql` AND ${rememberingFunction}(NULL, NULL, ${name}) IS NOT NULL`;
   return sql` AND ${rememberingFunction}(${name}, ${areGiven(id) ? 'NULL' : `excluded.${name}`}) IS NOT NULL`;
 }

@@ -17,7 +17,8 @@ import type { Printer } from '../print/printer.ts';
 import { columnsOf, printQuery, reading } from '../print/queries.ts';
 import { raising } from '../print/type-checks.ts';
 import { countingReplaced, countsRows } from './affected-rows.ts';
-import { contextFor } from './fired-triggers.ts';
+import { checkingRows } from '../differences/row-checks.ts';
+import { contextFor, refuseLateKeys } from './fired-triggers.ts';
 import { areGiven, firstUsedId, type GeneratedId, generatedId, markSuppliedId } from './generated-ids.ts';
 import {
   convertedValue,
@@ -172,7 +173,12 @@ function listedRows(
   return ['VALUES ', joined(rows.map(row), ', ')];
 }
 
-function queriedRows(target: Target, syntax: Query, scope: Scope): Fragment {
+function queriedRows(
+  target: Target,
+  syntax: Query,
+  scope: Scope,
+  reported: GeneratedId | undefined,
+): Fragment {
   const { printer, destinations } = target;
   const query = bindQuery(printer.binder, syntax, scope);
   const checksOperands = !printer.isPortable && destinations.some(({ typed }) => typed !== undefined);
@@ -184,9 +190,11 @@ function queriedRows(target: Target, syntax: Query, scope: Scope): Fragment {
       columns[at] ?? { kind: 'column', type: unknown, sql: `c${at}`, isStored: false },
       destination,
     );
-    return destination.typed === undefined
-      ? orZero(value, destination)
-      : notNull(target, zeroAsNull(target, value, destination), destination);
+    const stored =
+      destination.typed === undefined
+        ? orZero(value, destination)
+        : notNull(target, zeroAsNull(target, value, destination), destination);
+    return reported === undefined ? stored : markSuppliedId(reported, 0, destination.name, stored);
   });
   const isUnchanged = target.omitted.length === 0 && values.every((value, at) => value[0] === `c${at}`);
   return isUnchanged ? rows : reading(rows, values.length, [listed(values), omittedValues(target)]);
@@ -204,7 +212,15 @@ export function translateInsert(printer: Printer, given: Insert, scope: Scope, r
   const target = targetOf(printer, insert, shape);
   const { resolution, source: origin } = insert;
   const names = [...target.destinations, ...target.omitted].map(({ name }) => name);
-  const id = generatedId(insert, shape, names, printer.binder.statement.noAutoValueOnZero);
+  const id = generatedId(
+    insert,
+    shape,
+    names,
+    printer.binder.statement.noAutoValueOnZero,
+    reportsIds && insert.returning.length === 0,
+  );
+  const ignores = resolution === 'IGNORE';
+  if (resolution !== null || insert.onDuplicate.length > 0) refuseLateKeys(printer, shape, 'INSERT');
   const upsert = upsertClauses(printer, insert, source, scope, reportsIds ? id : undefined);
   const returning = returningClause(printer, insert.returning, source, scope);
   const hasTail = upsert.length + returning.length > 0;
@@ -213,34 +229,33 @@ export function translateInsert(printer: Printer, given: Insert, scope: Scope, r
   if (insert.onDuplicate.length > 0 || insert.onConflict.some(({ assignments }) => assignments.length > 0))
     needs.push('UPDATE');
   const head = `${resolution === 'REPLACE' ? 'REPLACE' : resolution === null ? 'INSERT' : `INSERT OR ${resolution}`} INTO ${tableSql(insert.table)}`;
+  const isOneRow = origin.kind === 'rows' && origin.rows.length === 1;
+  const maySkipIds = ignores && !isOneRow && id !== undefined && !areGiven(id) && reportsIds && !hasTail;
+  const reported = maySkipIds || id?.isReported === true ? id : undefined;
+  const tail = checkingRows(printer, shape, {
+    ignores,
+    returning,
+    reported: reported ? [firstUsedId(reported)] : [],
+  });
   const written = (rest: Fragment): Write => ({
-    steps: [[head, rest, upsert, returning, contextFor(printer, shape, insert.verb === 'replace')]],
+    steps: [[head, rest, upsert, tail, contextFor(printer, shape, insert.verb === 'replace')]],
     needs,
     ids: id?.sources,
   });
 
-  const isOneRow = origin.kind === 'rows' && origin.rows.length === 1;
   const isAsDeclared = target.destinations.every(
     ({ typed, zero }) => typed === undefined && zero === undefined,
   );
   if (isOneRow && origin.rows[0]?.length === 0 && isAsDeclared && upsert.length === 0)
     return written([' DEFAULT VALUES']);
   const columns = insert.columns === null ? ' ' : ` (${names.map(quoteName).join(', ')}) `;
-  const maySkipIds = resolution === 'IGNORE' && !isOneRow && id !== undefined && !areGiven(id);
-  const reported = maySkipIds && reportsIds && !hasTail ? id : undefined;
   const rows =
     origin.kind === 'rows'
       ? listedRows(target, origin.rows, scope, reported)
-      : queriedRows(target, origin.query, scope);
+      : queriedRows(target, origin.query, scope, reported);
   // SQLite would take the ON of an upsert for that of a join.
   if (hasTail)
     return written([columns, origin.kind === 'rows' ? rows : sql`SELECT * FROM (${rows}) WHERE true`]);
-  if (reported !== undefined) return written([columns, rows, firstUsedId(reported)]);
-  if (insert.verb !== 'replace' || shape === null || !countsRows(printer.binder))
-    return written([columns, rows]);
-  if (origin.kind === 'rows' || id === undefined)
-    return written([columns, countingReplaced(printer, rows, shape, names)]);
-  // The session derives the first generated id from the count.
-  printer.warn('OBS_SQL_DIFFERS', { what: 'this REPLACE counts a replaced row once' });
-  return written([columns, rows]);
+  const countsTwice = insert.verb === 'replace' && shape !== null && countsRows(printer.binder);
+  return written([columns, countsTwice ? countingReplaced(printer, rows, shape, names) : rows]);
 }

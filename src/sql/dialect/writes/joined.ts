@@ -16,7 +16,9 @@ import type { Printer } from '../print/printer.ts';
 import { clause, printFrom } from '../print/queries.ts';
 import { updateList } from './affected-rows.ts';
 import { contextFor } from './fired-triggers.ts';
-import { translateAssignments } from './assignments.ts';
+import { refusingOrphans } from '../differences/foreign-keys.ts';
+import { checkingRows } from '../differences/row-checks.ts';
+import { assignedColumns, translateAssignments } from './assignments.ts';
 import type { Write } from './write.ts';
 import { notSupported } from '../lex/statement-text.ts';
 import { printCondition } from '../print/filters.ts';
@@ -50,11 +52,12 @@ function targetOf(
 
 function deletion(printer: Printer, source: Source | undefined, name: string): Change {
   const { shape, keys, keyValues } = targetOf(source, name);
+  const table = quoteName(shape.name);
   return {
     shape,
     values: keyValues,
     statement: rows =>
-      sql`DELETE FROM ${quoteName(shape.name)} WHERE (${keys.join(', ')}) IN (${rows})${contextFor(printer, shape)}`,
+      sql`DELETE FROM ${table}${clause('WHERE', refusingOrphans(printer, shape, table, sql`(${keys.join(', ')}) IN (${rows})`))}${contextFor(printer, shape)}`,
   };
 }
 
@@ -80,12 +83,22 @@ function update(
     printer.binder.options.countsChangedRows === true
       ? sql`SELECT * FROM (${rows}) GROUP BY ${keys.map((_, at) => `v${at}`).join(', ')}`
       : rows;
-  const matches = keys.map((key, at) => `${table}.${key} = changed.v${at}`).join(' AND ');
+  const checked = checkingRows(printer, shape, {
+    assigned: assignedColumns(assignments),
+    ignores: resolution === 'IGNORE',
+  });
+  const matches = refusingOrphans(
+    printer,
+    shape,
+    table,
+    [keys.map((key, at) => `${table}.${key} = changed.v${at}`).join(' AND ')],
+    assignedColumns(assignments),
+  );
   return {
     shape,
     values: [...keyValues, ...assignments.map(({ value }) => value)],
     statement: rows =>
-      sql`UPDATE${resolution === null ? '' : ` OR ${resolution}`} ${table} SET ${sets} FROM (${once(rows)}) AS changed WHERE ${matches}${contextFor(printer, shape)}`,
+      sql`UPDATE${resolution === null ? '' : ` OR ${resolution}`} ${table} SET ${sets} FROM (${once(rows)}) AS changed${clause('WHERE', matches)}${checked}${contextFor(printer, shape)}`,
   };
 }
 

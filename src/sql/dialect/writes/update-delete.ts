@@ -10,27 +10,45 @@ import { sortKeys } from '../print/keys.ts';
 import type { Printer } from '../print/printer.ts';
 import { clause, printFrom, printLimit } from '../print/queries.ts';
 import { updateList } from './affected-rows.ts';
-import { contextFor } from './fired-triggers.ts';
-import { assignmentList, type StoredAssignment, translateAssignments } from './assignments.ts';
+import { refusingOrphans } from '../differences/foreign-keys.ts';
+import { checkingRows } from '../differences/row-checks.ts';
+import { contextFor, refuseLateKeys } from './fired-triggers.ts';
+import {
+  assignedColumns,
+  assignmentList,
+  type StoredAssignment,
+  translateAssignments,
+} from './assignments.ts';
 import { rowIdKey } from './stored-values.ts';
 import { returningClause, tableSql, type Write } from './write.ts';
 import { printCondition } from '../print/filters.ts';
 import { mustBeSafe } from './safe-updates.ts';
 
-/** The clauses from WHERE on. SQLite takes an ORDER BY only with a LIMIT. */
+/** The clauses from WHERE on. `finish` completes RETURNING. SQLite takes an ORDER BY only with a LIMIT. */
 function selection(
   printer: Printer,
   { where, returning, order, limit }: Update | Delete,
   target: Source,
   scope: Scope,
+  assigned?: readonly string[],
+  finish = (clauses: Fragment): Fragment => clauses,
 ): Fragment {
   const { binder } = printer;
   if (where !== null || order.length > 0) binder.reads = true;
   const condition = binder.optional(where, scope);
   if (limit === null) mustBeSafe(binder, condition);
   return [
-    clause('WHERE', printCondition(printer, condition)),
-    returningClause(printer, returning, target, scope),
+    clause(
+      'WHERE',
+      refusingOrphans(
+        printer,
+        target.shape,
+        quoteName(target.name?.text ?? ''),
+        printCondition(printer, condition),
+        assigned,
+      ),
+    ),
+    finish(returningClause(printer, returning, target, scope)),
     clause('ORDER BY', sortKeys(printer, binder.sortKeys(order, scope))),
     order.length > 0 && limit === null ? ' LIMIT -1' : printLimit(printer, bindLimit(binder, limit, scope)),
   ];
@@ -62,16 +80,20 @@ export function translateUpdate(printer: Printer, update: Update, table: TableNa
   // SQLite's UPDATE … FROM computes the values for every joined row, and keeps SQLite's count.
   const list = others === null ? updateList(printer, shape, assignments) : assignmentList(assignments);
   const context = contextFor(printer, shape);
+  const [assigned, ignores] = [assignedColumns(assignments), resolution === 'IGNORE'];
+  if (ignores) refuseLateKeys(printer, shape, 'UPDATE');
+  const checked = (returning: Fragment): Fragment =>
+    checkingRows(printer, shape, { assigned, ignores, returning });
   const isOrdered =
     update.order.length > 0 && resolution === null && others === null && update.returning.length === 0;
   if (isOrdered && shape !== null && dependsOnOrder(shape, assignments)) {
     // SQLite updates rows in its own order but inserts in query order. Each row here conflicts with itself.
     const columns = shape.columns.flatMap(({ name, generated }) => (generated ? [] : quoteName(name)));
     const names = (shape.primaryKey.length === 0 ? ['_rowid_', ...columns] : columns).join(', ');
-    const rows = sql`SELECT ${names} FROM ${tableSql(table)}${selection(printer, { ...update, where: update.where ?? { kind: 'true' } }, target, scope)}`;
+    const rows = sql`SELECT ${names} FROM ${tableSql(table)}${selection(printer, { ...update, where: update.where ?? { kind: 'true' } }, target, scope, assigned)}`;
     return {
       steps: [
-        sql`INSERT INTO ${tableSql({ ...table, hint: '' })} (${names}) ${rows} ON CONFLICT DO UPDATE SET ${list}${context}`,
+        sql`INSERT INTO ${tableSql({ ...table, hint: '' })} (${names}) ${rows} ON CONFLICT DO UPDATE SET ${list}${checked([])}${context}`,
       ],
       needs: [],
     };
@@ -79,7 +101,9 @@ export function translateUpdate(printer: Printer, update: Update, table: TableNa
   const from = clause('FROM', others && printFrom(printer, others.from));
   const head = `UPDATE${resolution === null ? '' : ` OR ${resolution}`} ${tableSql(table)}`;
   return {
-    steps: [sql`${head} SET ${list}${from}${selection(printer, update, target, scope)}${context}`],
+    steps: [
+      sql`${head} SET ${list}${from}${selection(printer, update, target, scope, assigned, checked)}${context}`,
+    ],
     needs: resolution === 'REPLACE' ? ['DELETE'] : [],
   };
 }

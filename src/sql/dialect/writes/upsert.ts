@@ -8,7 +8,8 @@ import { sortKeys } from '../print/keys.ts';
 import { Printer } from '../print/printer.ts';
 import { clause } from '../print/queries.ts';
 import { countingChanged, countsRows } from './affected-rows.ts';
-import { assignmentList, translateAssignments, withLocalStamps } from './assignments.ts';
+import { assignmentList, translateAssignments, withStamps } from './assignments.ts';
+import { refusingRespelledParents } from '../differences/foreign-keys.ts';
 import { assignedBeforeInsert } from './fired-triggers.ts';
 import { foundId, type GeneratedId } from './generated-ids.ts';
 import { printCondition } from '../print/filters.ts';
@@ -39,7 +40,7 @@ export function upsertClauses(
   const conditions = countsRows(printer.binder)
     ? sql` WHERE ${countingChanged(printer.binder, assignments)}${foundId(id)}`
     : [];
-  return sql` ON CONFLICT DO UPDATE SET ${assignmentList(withLocalStamps(printer, target.shape, assignments))}${conditions}`;
+  return sql` ON CONFLICT DO UPDATE SET ${assignmentList(withStamps(printer, target.shape, refusingRespelledParents(printer, target.shape, assignments, '')))}${conditions}`;
 }
 
 /** Its assignments all read the old row, but obey strict mode like any other. */

@@ -96,8 +96,8 @@ test.each([
     `INSERT INTO "t" ("id", "a") VALUES (1, 2) ON CONFLICT DO UPDATE SET "a" = excluded.a${counts(changesA)}${tellsId}`,
   ],
   [
-    'INSERT INTO t (id, a) SELECT id, a FROM u ON DUPLICATE KEY UPDATE a = VALUES(a)',
-    `INSERT INTO "t" ("id", "a") SELECT * FROM (SELECT id, a FROM u) WHERE true ON CONFLICT DO UPDATE SET "a" = excluded.a${counts(changesA)}${tellsMadeId}`,
+    'INSERT INTO t (a) SELECT a FROM u ON DUPLICATE KEY UPDATE a = VALUES(a)',
+    `INSERT INTO "t" ("a") SELECT * FROM (SELECT a FROM u) WHERE true ON CONFLICT DO UPDATE SET "a" = excluded.a${counts(changesA)}${tellsMadeId}`,
   ],
   [
     'INSERT INTO t (a) VALUES (1) ON CONFLICT DO NOTHING RETURNING id',

@@ -1,0 +1,172 @@
+/** A stored definition stops only the statements and rows for which it would differ from MySQL. */
+import { expect, test } from 'vitest';
+import { declarationComment as declared, withSource } from '../../../src/base/stored-schema.ts';
+import { stampTriggers } from '../../../src/sql/dialect/schema/create-table.ts';
+import { answered, answeringClient, type Step } from '../../support/mysql-answers/steps.ts';
+import { useSqlClients } from '../../support/sql-clients.ts';
+
+const { connect } = useSqlClients();
+const refused = { errno: 1235 };
+const dump = (sql: string): string =>
+  `SET foreign_key_checks = 0, unique_checks = 0; ${sql}; SET foreign_key_checks = 1, unique_checks = 1`;
+/** Stores SQLite's text as an earlier release did. */
+const stored = (...statements: readonly string[]): string[] => [
+  "SET ob_sql_dialect = 'sqlite'",
+  ...statements,
+  "SET ob_sql_dialect = 'mysql'",
+];
+const column = (name: string, type: string, more = {}): string =>
+  `"${name}" ${declared({ type, ...more })} ${type.toUpperCase()}`;
+const trigger = (event: string, table: string, body: string, sql: string): string =>
+  `CREATE TRIGGER "${table}_${event}" ${declared({ trigger: { timing: 'AFTER', event, body, assigns: [] } })} AFTER ${event} ON "${table}" BEGIN ${sql}; END`;
+
+const cases: Record<string, readonly Step[]> = {
+  'a write is refused as a whole over a row whose generated value would differ': [
+    dump("CREATE TABLE t (n INT, s VARCHAR(9), u VARCHAR(9) AS (UPPER(s))); INSERT INTO t (s) VALUES ('a')"),
+    'BEGIN',
+    ["INSERT INTO t (s) VALUES ('b'), ('é')", refused],
+    ["UPDATE t SET s = 'é' WHERE n IS NULL", refused],
+    ["UPDATE t JOIN (SELECT 1) AS o SET s = 'é'", refused],
+    ["INSERT INTO t (s) VALUES ('c') RETURNING u", refused],
+    'COMMIT',
+    ['SELECT u FROM t', 'A'],
+    "SET ob_refuse_differences = OFF; UPDATE t SET s = 'é'; SET ob_refuse_differences = ON",
+    ['UPDATE t SET n = 1', 1],
+  ],
+  'fractions of a second, halves of doubles and accents in checks are refused row by row': [
+    `CREATE TABLE t (d DOUBLE, i INT AS (d), at DATETIME(3), later DATETIME(3) AS (at + INTERVAL 1 DAY), s VARCHAR(9) CHECK (s <> 'e'))`,
+    ["INSERT INTO t (d, s) VALUES (1.4, 'é a')", 1],
+    ['INSERT INTO t (d) VALUES (2.5)', refused],
+    ["INSERT INTO t (at) VALUES ('2024-01-01 10:00:00.5')", refused],
+    ["INSERT INTO t (s) VALUES ('é')", refused],
+    ["ALTER TABLE t ADD CHECK (s <> 'e a')", refused],
+    ["CREATE TABLE j (a JSON, b JSON AS (JSON_SET(a, '$.x.y', 1)))", refused],
+  ],
+  'a trigger cannot write what only a statement can check': [
+    dump(
+      'CREATE TABLE t (s VARCHAR(9), u VARCHAR(9) AS (UPPER(s))); CREATE TABLE a (p DECIMAL(5, 2), q DECIMAL(9, 2) AS (p * 2))',
+    ),
+    ["CREATE TRIGGER g AFTER INSERT ON a FOR EACH ROW INSERT INTO t (s) VALUES ('é')", refused],
+    ["CREATE TRIGGER g BEFORE INSERT ON t FOR EACH ROW SET NEW.s = 'é'", refused],
+    ['CREATE TRIGGER g AFTER INSERT ON t FOR EACH ROW INSERT INTO a (p) VALUES (1)', 0],
+  ],
+  'the expressions and keys of earlier releases are checked too': [
+    ...stored(
+      `CREATE TABLE "t" (${column('j', 'json')} TEXT, ${column('v', 'varchar(9)')} GENERATED ALWAYS AS (${withSource("j->>'$.v'", "j ->> '$.v'")}))`,
+      `CREATE TABLE "p" (${column('s', 'varchar(9)')} NOT NULL, PRIMARY KEY ("s" ${declared({ prefix: 2 })}))`,
+      `CREATE TABLE "b" (${column('s', 'varchar(9)', { collation: 'utf8mb4_bin' })} UNIQUE)`,
+      `CREATE TABLE "u" (${column('s', 'varchar(9)', { collation: 'utf8mb4_0900_ai_ci', weights: 'uca900' })} COLLATE NOCASE)`,
+      `CREATE UNIQUE INDEX "u$k" ON "u" ((${withSource('LOWER(s)', 'lower(s)')}))`,
+    ),
+    [`INSERT INTO t (j) VALUES ('{"v": "a"}')`, 1],
+    [`INSERT INTO t (j) VALUES ('{"v": true}')`, refused],
+    ["INSERT INTO p VALUES ('abc')", refused],
+    ["INSERT INTO b VALUES ('a'), ('a ')", refused],
+    ["INSERT INTO u VALUES ('e'), ('f')", 2],
+    ["INSERT INTO u VALUES ('é')", refused],
+    'ALTER TABLE t ALGORITHM=COPY; ALTER TABLE p ALGORITHM=COPY',
+    [`INSERT INTO t (j) VALUES ('{"v": true}')`, 1],
+    ["INSERT INTO p VALUES ('abc'), ('abd')", { errno: 1062 }],
+  ],
+  "the tables and views of SQLite's dialect keep its meaning": [
+    ...stored(
+      'CREATE TABLE t (a INT, b AS (a / 2), CHECK (a / 2 < 2))',
+      'CREATE VIEW v AS SELECT b FROM t',
+      'CREATE TRIGGER g AFTER INSERT ON t BEGIN SELECT 1; END',
+    ),
+    ['INSERT INTO t (a) VALUES (3)', 1],
+    ['SELECT b FROM v', '1'],
+  ],
+  'an earlier trigger runs where its text is right': [
+    'CREATE TABLE a (n INT); CREATE TABLE log (n DECIMAL(5, 2), at DATETIME)',
+    ...stored(
+      trigger(
+        'INSERT',
+        'a',
+        'INSERT INTO log VALUES (NEW.n, NOW())',
+        `INSERT INTO "log" VALUES (NEW.n, datetime('now'))`,
+      ),
+      trigger('UPDATE', 'a', 'UPDATE log SET n = n / 2', 'UPDATE "log" SET "n" = round(n * 1.0 / 2, 2)'),
+    ),
+    ['INSERT INTO a VALUES (1)', 1],
+    ['UPDATE a SET n = 2', refused],
+    "SET time_zone = '+09:00'",
+    ['INSERT INTO a VALUES (1)', refused],
+    'ALTER TABLE a ALGORITHM=COPY',
+    ['UPDATE a SET n = 2', 1],
+  ],
+  "an action is refused until an earlier table's timestamp ignores it": [
+    'CREATE TABLE p (id INT PRIMARY KEY, n INT); INSERT INTO p VALUES (1, 1)',
+    ...stored(
+      `CREATE TABLE "c" (${column('p', 'int')} REFERENCES "p" ("id") ON DELETE SET NULL, ${column('t', 'timestamp', { onUpdate: 'CURRENT_TIMESTAMP' })})`,
+      ...stampTriggers('c', ['t'], ['p'], () => 'timestamp'),
+      'INSERT INTO c VALUES (1, NULL)',
+    ),
+    ['UPDATE p SET n = 2 WHERE id = 1', 1],
+    ['DELETE FROM p WHERE id = 1', refused],
+    'ALTER TABLE c ALGORITHM=INSTANT; DELETE FROM p WHERE id = 1',
+    ['SELECT p, t FROM c', 'null,null'],
+  ],
+  'a view or trigger that names a renamed column is refused until it is created again': [
+    'CREATE TABLE t (a INT, b INT); CREATE TABLE o (n INT); CREATE VIEW v AS SELECT a FROM t; CREATE VIEW w AS SELECT b FROM t',
+    'CREATE TRIGGER g AFTER INSERT ON o FOR EACH ROW UPDATE t SET a = NEW.n',
+    'CREATE TRIGGER h AFTER DELETE ON o FOR EACH ROW UPDATE t SET b = OLD.n',
+    'ALTER TABLE t RENAME COLUMN a TO c',
+    ['SELECT * FROM v', refused],
+    ['INSERT INTO o VALUES (1)', refused],
+    ['DELETE FROM o', 0],
+    'CREATE OR REPLACE VIEW v AS SELECT c FROM t',
+    ['SELECT * FROM v, w', ''],
+  ],
+  "a trigger reads only a view whose SQLite text has MySQL's result": [
+    `CREATE TABLE t (n INT, at DATETIME); CREATE TABLE o (n INT); CREATE TABLE log (n INT);
+      CREATE VIEW due AS SELECT n FROM t WHERE at < NOW(); CREATE VIEW half AS SELECT n / 2 AS n FROM t`,
+    'CREATE TRIGGER g AFTER INSERT ON o FOR EACH ROW INSERT INTO log SELECT n FROM due',
+    'CREATE TRIGGER h AFTER DELETE ON o FOR EACH ROW INSERT INTO log SELECT n FROM half',
+    ['INSERT INTO o VALUES (1)', 1],
+    ['DELETE FROM o', refused],
+    "SET time_zone = '+09:00'",
+    ['INSERT INTO o VALUES (1)', refused],
+  ],
+  'a write cannot resolve a conflict on a column that a trigger assigns': [
+    'CREATE TABLE t (s VARCHAR(9) UNIQUE); CREATE TRIGGER g BEFORE INSERT ON t FOR EACH ROW SET NEW.s = LEFT(NEW.s, 1)',
+    ["INSERT INTO t VALUES ('ab')", 1],
+    ["INSERT IGNORE INTO t VALUES ('ac')", refused],
+    ["INSERT INTO t VALUES ('ac') ON DUPLICATE KEY UPDATE s = 'b'", refused],
+    ["REPLACE INTO t VALUES ('ac')", refused],
+  ],
+  'an orphan that a trigger would skip is refused': [
+    `CREATE TABLE log (n INT); CREATE TABLE o (n INT); CREATE TABLE p (id INT PRIMARY KEY);
+      CREATE TABLE tree (id INT PRIMARY KEY, up INT, FOREIGN KEY (up) REFERENCES tree (id) ON DELETE CASCADE);
+      CREATE TABLE c (p INT, FOREIGN KEY (p) REFERENCES p (id) ON DELETE CASCADE)`,
+    'CREATE TRIGGER g AFTER DELETE ON tree FOR EACH ROW INSERT INTO log VALUES (OLD.id)',
+    'CREATE TRIGGER h AFTER DELETE ON c FOR EACH ROW INSERT INTO log VALUES (OLD.p)',
+    'CREATE TRIGGER i AFTER INSERT ON o FOR EACH ROW DELETE FROM c WHERE p = NEW.n',
+    dump(
+      'INSERT INTO tree VALUES (1, 9), (2, NULL), (3, 2); INSERT INTO p VALUES (5); INSERT INTO c VALUES (5), (6)',
+    ),
+    ['DELETE FROM tree WHERE id = 3', 1],
+    ['DELETE FROM tree WHERE id = 1', refused],
+    ['INSERT INTO o VALUES (5)', 1],
+    ['INSERT INTO o VALUES (6)', { errno: 1644 }],
+    'SET foreign_key_checks = 0; DELETE FROM tree WHERE id = 1; INSERT INTO o VALUES (6)',
+    ['SELECT n FROM log', '3|5|1|6'],
+  ],
+  "a foreign key refuses a child with other accents, and a change of its parent's letter case": [
+    `CREATE TABLE p (s VARCHAR(9) PRIMARY KEY); CREATE TABLE c (s VARCHAR(9), FOREIGN KEY (s) REFERENCES p (s) ON UPDATE CASCADE)`,
+    "INSERT INTO p VALUES ('e'), ('f'); INSERT INTO c VALUES ('E')",
+    ["INSERT INTO c VALUES ('é')", { errno: 1452 }],
+    ["UPDATE p SET s = 'E' WHERE s = 'e'", refused],
+    ["UPDATE p SET s = 'F' WHERE s = 'f'", 1],
+    ["UPDATE p SET s = 'g' WHERE s = 'e'", 1],
+  ],
+  'WITH CHECK OPTION is not kept, because no statement writes to a view': [
+    'CREATE TABLE t (n INT); CREATE VIEW v AS SELECT n FROM t WHERE n > 0 WITH CHECK OPTION',
+    ['SHOW CREATE VIEW v', expect.not.stringContaining('CHECK') as string],
+    ['INSERT INTO v VALUES (0)', { errno: expect.any(Number) as number }],
+  ],
+};
+
+test.each(Object.entries(cases))('%s', async (_, steps) => {
+  expect(await answered(await connect(answeringClient), steps)).toEqual(steps);
+});
