@@ -25,6 +25,8 @@ export interface Column {
   readonly attributes?: number;
   /** A computed DECIMAL whose values are not rounded to its scale, since its source may have more digits. */
   readonly keepsDigits?: true;
+  /** A FLOAT of the MySQL dialect, which is sent without the digits that single precision adds. */
+  readonly isSingle?: true;
   /** Its integers are all bigints, so each number is a REAL. The declared type keeps its spelling. */
   readonly isExact?: true;
 }

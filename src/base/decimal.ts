@@ -48,6 +48,21 @@ export function doubleText(value: number): string {
   return size < 1e-6 ? fixedText(value, 0, false) : String(value);
 }
 
+/** Whether a double cannot hold a literal with a fraction. */
+export function losesDigits(text: string): boolean {
+  const written = text.length > 16 && /^-?\d*\.\d+$/.test(text) ? parseDecimal(text) : null;
+  return written !== null && fixedText(Number(text), written.scale, false) !== formatDecimal(written);
+}
+
+/** The double with the fewest digits that has the same value in single precision. */
+export function shortestSingle(value: number): number {
+  for (let digits = 6; digits <= 9; digits++) {
+    const short = Number(value.toPrecision(digits));
+    if (Math.fround(short) === value) return short;
+  }
+  return value;
+}
+
 /** A computed double without its last bits, which would decide how a half is rounded to `scale`. */
 export const withoutNoise = (value: number | bigint, scale: number): string =>
   typeof value === 'number' && Math.abs(value) < 10 ** (exactDigits - 1 - scale)

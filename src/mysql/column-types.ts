@@ -23,6 +23,8 @@ export interface ColumnType {
   readonly decimals: number;
   /** True for a computed DECIMAL, whose values are rounded to `decimals` as they are sent. */
   readonly rounds?: boolean;
+  /** As in `Column`. */
+  readonly isSingle?: boolean;
 }
 
 const binary = (code: number, length: number): ColumnType => ({
@@ -113,7 +115,7 @@ export function declaredColumnType(column: Column): ColumnType {
 
 function parseDeclaredType(
   declaration: string,
-  { table, length: given, attributes = 0, keepsDigits }: Column,
+  { table, length: given, attributes = 0, keepsDigits, isSingle }: Column,
 ): ColumnType {
   const [, name = '', size, scale = '0'] =
     /^([A-Z_]+)\s*(?:\(\s*(\d{1,5})\s*(?:,\s*(\d+))?)?/.exec(declaration) ?? [];
@@ -134,7 +136,7 @@ function parseDeclaredType(
     const isShorter = isUnsigned && known !== longlong;
     return { ...flagged, length: given ?? (isBoolean ? 1 : known.length - Number(isShorter)) };
   }
-  if (known === double) return { ...flagged, length: given ?? known.length };
+  if (known === double) return { ...flagged, length: given ?? known.length, isSingle: isSingle === true };
   if (known.type === type.json)
     return given === undefined ? flagged : { ...flagged, length: inBytes(given), decimals: notFixed };
   const characters = given ?? (size === undefined || known.type === type.blob ? undefined : Number(size));

@@ -4,7 +4,7 @@
  * allocating per row.
  */
 import type { Cell, Column } from '../base/cell.ts';
-import { doubleText, fixedText } from '../base/decimal.ts';
+import { doubleText, fixedText, shortestSingle } from '../base/decimal.ts';
 import { ObError } from '../base/errors.ts';
 import { encodeEnd } from './answers.ts';
 import type { CharacterSet } from './character-sets.ts';
@@ -87,7 +87,8 @@ function encodeRows(
   protocol: 'text' | 'binary',
   { characterSet, localTime }: ResultFrame,
 ): void {
-  const formats = localTime !== undefined || types.some(each => each.type === type.newDecimal);
+  const formats =
+    localTime !== undefined || types.some(each => each.type === type.newDecimal || each.isSingle === true);
   for (const stored of rows) {
     const shown = formats ? formatted(stored, types, localTime) : stored;
     const row = characterSet === undefined ? shown : converted(shown, types, characterSet);
@@ -105,7 +106,7 @@ export function shownRows(
   return rows.map(row => formatted(row, types, localTime));
 }
 
-/** Decimals at their scale, and timestamps in the session's time zone. */
+/** Decimals at their scale, floats with their own digits, and timestamps in the session's time zone. */
 const formatted = (
   row: readonly Cell[],
   types: readonly ColumnType[],
@@ -114,6 +115,7 @@ const formatted = (
   row.map((value, position) => {
     const column = types[position];
     if (typeof value === 'string' && column?.type === type.timestamp) return localTime?.(value) ?? value;
+    if (typeof value === 'number' && column?.isSingle === true) return shortestSingle(value);
     const isNumber = typeof value === 'number' || typeof value === 'bigint';
     return isNumber && column?.type === type.newDecimal
       ? fixedText(value, column.decimals, column.rounds === true)

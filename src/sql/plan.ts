@@ -55,6 +55,8 @@ export interface ResultType {
   /** The maximum number of characters in a value. */
   readonly length: number | undefined;
   readonly nullable: boolean;
+  /** True for a FLOAT. */
+  readonly isSingle?: true;
   /** True for a table column, whose type and keys the engine knows. */
   readonly isStored: boolean;
   /** That table's name in the statement. */

@@ -4,11 +4,12 @@ import type { EnginePlan, ResultType } from './plan.ts';
 import { unconvertedPositions } from './plan-parameters.ts';
 import type { SessionState } from './session-state.ts';
 
-function withType(column: Column, { type, sentAs, length, nullable, isStored, table }: ResultType): Column {
+function withType(column: Column, result: ResultType): Column {
+  const { type, sentAs, length, nullable, isStored, table, isSingle } = result;
   const notNull = nullable ? 0 : columnAttribute.notNull;
   if (isStored && column.table !== null) {
     const attributes = (column.attributes ?? 0) & ~(nullable ? columnAttribute.notNull : 0);
-    return { ...column, attributes, alias: table };
+    return { ...column, attributes, alias: table, ...(isSingle && { isSingle }) };
   }
   if (type === undefined && sentAs !== undefined && column.declaredType === null)
     return { ...column, declaredType: sentAs, attributes: notNull, keepsDigits: true };
@@ -20,6 +21,7 @@ function withType(column: Column, { type, sentAs, length, nullable, isStored, ta
     originColumn: null,
     length,
     attributes: notNull,
+    ...(isSingle && { isSingle }),
   };
 }
 

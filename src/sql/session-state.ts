@@ -3,6 +3,7 @@
  * current schema, LAST_INSERT_ID, ROW_COUNT and warnings. It has no engine access; `session.ts` runs
  * statements and records their outcomes here.
  */
+import { usualCollation } from '../base/collations.ts';
 import type { Cell, Column } from '../base/cell.ts';
 import { type ObError, reviveError } from '../base/errors.ts';
 import type { WallMicros } from '../base/scalars.ts';
@@ -218,10 +219,18 @@ export class SessionState implements DialectContext {
     if (name === 'global.ob_write_timeout') return msMax * 1_000;
     if (name === 'ob_write_timeout')
       return Math.round(Math.min(this.settings.chosenTimeoutMs(true) ?? msMax, msMax) * 1_000);
-    if (name === 'collation_connection')
-      return this.settings.variable(name) ?? this.tenantCollation ?? undefined;
+    if (name === 'collation_connection') return this.settings.variable(name) ?? this.#usualCollation();
     if (/^(global\.)?collation_/.test(name)) return this.tenantCollation ?? undefined;
     return this.settings.variable(name);
+  }
+
+  /** As in MySQL, literals ignore case even if new tables do not. */
+  #usualCollation(): string | undefined {
+    if (this.tenantCollation === null) return undefined;
+    const set = String(this.settings.variable('character_set_connection') ?? 'utf8mb4').toLowerCase();
+    if (set === 'binary') return set;
+    if (set !== 'utf8mb4') return 'utf8mb3_general_ci';
+    return this.tenantCollation.endsWith('_ci') ? this.tenantCollation : usualCollation;
   }
 
   /**

@@ -33,6 +33,11 @@ export const sqlValueErrors = {
     hint: "Use a valid value such as '2024-01-31 10:00:00'. A TIMESTAMP lies between 1970 and 2038.",
     mysql: { number: 1292, sqlState: '22007' },
   },
+  OBS_SQL_COMPARED_DATE: {
+    message: "Incorrect DATETIME value in a comparison: '{value}'",
+    hint: "Use a valid value such as '2024-01-31 10:00:00'. Zeros in a date need another sql_mode.",
+    mysql: { number: 1525, sqlState: 'HY000' },
+  },
   OBS_SQL_INVALID_JSON_VALUE: {
     message: "Invalid JSON text in value for column '{column}'",
     hint: 'Use a valid JSON document. A JSON string needs its double quotes.',
@@ -62,11 +67,6 @@ export const sqlValueErrors = {
     message: "Truncated incorrect {type} value: '{value}'",
     hint: 'Correct the value, or exclude its row.',
     mysql: { number: 1292, sqlState: '22007' },
-  },
-  OBS_SQL_DECIMAL_ROUNDED: {
-    message: 'A DECIMAL value has more than 15 significant digits and was rounded',
-    hint: 'Round it to fewer digits with ROUND, or compute in integers of a smaller unit.',
-    mysql: { number: 1265, sqlState: '01000' },
   },
   OBS_SQL_DECIMAL_RESULT: {
     message:

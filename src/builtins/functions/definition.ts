@@ -35,6 +35,12 @@ export function warn(...warning: ConstructorParameters<typeof ObError>): void {
   if (warnings.length < statementWarningsMax) warnings.push(new ObError(...warning));
 }
 
+/** Fails a statement whose result is about to differ from MySQL's, or warns if its session accepts that. */
+export function differ(isAccepted: Cell, what: string, remedy: string): void {
+  if (isAccepted !== 1n) throw new ObError('OBS_SQL_DIFFERENCE_REFUSED', { what, remedy });
+  warn('OBS_SQL_DIFFERS', { what });
+}
+
 /** As in MySQL's strict mode, a warning about an argument fails a statement that stores a value. */
 export function failOnWarning(): void {
   if (failure !== undefined) throw new ObError(...failure);

@@ -50,11 +50,33 @@ const withUnicodeClasses = (source: string): string =>
     found => unicodeClasses[found] ?? found.replaceAll(/\\./gs, member => unicodeMembers[member] ?? member),
   );
 
+const lineEnds = String.raw`\n-\r\x85\u2028\u2029`;
+
+/** MySQL's `$` also matches before a last line break. */
+const textEnd = String.raw`(?=(?:\r\n|[${lineEnds}])?$)`;
+
+/** Rewrites the part of a pattern that means something else in JavaScript. Null if it has no equivalent. */
+function rewritten(part: string, flags: string): string | null {
+  if (part.startsWith('[')) return /&&|[^[^]--[^\]]/.test(part) ? null : part;
+  if (part === '$') return flags.includes('m') ? part : textEnd;
+  if (part === '.') return flags.includes('s') ? part : `[^${lineEnds}]`;
+  if (part === '\\v') return `[${lineEnds}]`;
+  return !part.startsWith('\\') && flags.includes('i') ? '(?:ss|ß)' : part;
+}
+
 function expressionOf(name: string, pattern: Value, flags: string): RegExp {
   const source = asText(pattern)
     .replaceAll(/\[:(\w+):\]/g, (whole, kind: string) => posixClasses.get(kind) ?? whole)
     // MySQL lets any punctuation be escaped.
-    .replaceAll(/\\([!-/:-@[-`{-~ ])/g, (_, mark: string) => `\\x${mark.charCodeAt(0).toString(16)}`);
+    .replaceAll(/\\([!-/:-@[-`{-~ ])/g, (_, mark: string) => `\\x${mark.charCodeAt(0).toString(16)}`)
+    .replaceAll(/\[(?:\\.|[^\\\]])*\]|\\p\{.*?\}|\\.|[$.ß]|ss(?![*+?{])/gis, part => {
+      const same = rewritten(part, flags);
+      if (same === null) throw wrongValue(name, 'pattern', pattern);
+      return same;
+    });
+  // In JavaScript, a reference to a group that took no part matches the empty text.
+  if (source === '' || (/\\[1-9]/.test(source) && /\||\)[*?{]/.test(asText(pattern))))
+    throw wrongValue(name, 'pattern', pattern);
   try {
     return new RegExp(source, `u${flags}`);
   } catch {
@@ -80,7 +102,7 @@ const quickStepsMax = 1e7;
  * alternative doubles them.
  */
 function isQuick({ source }: RegExp, text: string): boolean {
-  const count = (pattern: RegExp): number => source.match(pattern)?.length ?? 0;
+  const count = (pattern: RegExp): number => source.replaceAll(textEnd, '$').match(pattern)?.length ?? 0;
   const steps = source.length * (text.length + 1) ** (1 + count(/[*+{]|\\\d/g)) * 2 ** count(/[|?]/g);
   return steps < quickStepsMax && !/\)[*+{]/.test(source);
 }
@@ -102,15 +124,24 @@ export const patternFunctions: ClientFunctions = {
     const expression = compile('regexp_like', pattern, flagsOf(matchType), text);
     return BigInt(limited(expression, text, () => expression.test(asText(text))));
   }, 3),
-  regexp_substr: strict((text, pattern) => {
-    const expression = compile('regexp_substr', pattern, '', text);
+  regexp_substr: strict((text, pattern, matchType = '') => {
+    const expression = compile('regexp_substr', pattern, flagsOf(matchType), text);
     return limited(expression, text, () => expression.exec(asText(text))?.[0] ?? null);
-  }),
-  regexp_replace: strict((text, pattern, replacement) => {
-    const expression = compile('regexp_replace', pattern, 'g', text);
+  }, 3),
+  regexp_replace: strict((text, pattern, replacement, matchType = '') => {
+    const expression = compile('regexp_replace', pattern, `g${flagsOf(matchType)}`, text);
     const template = asText(replacement).replaceAll(/\\(.)|\$0/gs, (_, escaped?: string) =>
       escaped === undefined ? '$&' : escaped.replace('$', '$$$$'),
     );
-    return limited(expression, text, () => asText(text).replaceAll(expression, template));
-  }),
+    const groups = expression.source.match(/\((?!\?)|\(\?<\w/g)?.length ?? 0;
+    const references = asText(replacement)
+      .replaceAll(/\\./gs, '')
+      .matchAll(/\$(\d?)/g);
+    const isValid = [...references].every(([, group]) => group !== '' && Number(group) <= groups);
+    return limited(expression, text, () => {
+      if (!isValid && asText(text).search(expression) >= 0)
+        throw wrongValue('regexp_replace', 'replacement', replacement);
+      return asText(text).replaceAll(expression, template);
+    });
+  }, 4),
 };

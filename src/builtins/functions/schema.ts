@@ -1,5 +1,6 @@
 /** Gives `information_schema` the declarations in SQLite's CREATE texts, as JSON. */
 import type { Cell } from '../../base/cell.ts';
+import { shortestSingle } from '../../base/decimal.ts';
 import { sqliteTokens } from '../../base/sqlite-script.ts';
 import {
   declarationOf,
@@ -11,7 +12,7 @@ import {
   unquoted,
 } from '../../base/stored-schema.ts';
 import { storesRows, virtualTableOf } from '../../base/virtual-table.ts';
-import { valueType } from '../values/value-type.ts';
+import { isSingle, valueType } from '../values/value-type.ts';
 import type { FunctionTable } from './definition.ts';
 
 /** A type that was declared in the SQLite dialect may name any scale. */
@@ -52,11 +53,12 @@ function viewQuery(stored: string): string {
   return definition;
 }
 
-/** MySQL shows the default of a DECIMAL with all its fraction digits, and that of a BIT as bits. */
+/** MySQL shows the default of a DECIMAL with all its fraction digits, a FLOAT's with few, and a BIT's as bits. */
 function shownDefault(declared: string, value: Cell): Cell {
   const [, whole, fraction = ''] = /^(-?\d+)(?:\.(\d*))?$/.exec(String(value)) ?? [];
   if (whole === undefined) return value;
   const type = valueType(declared);
+  if (isSingle(type)) return String(shortestSingle(Number(value)));
   if (type.kind === 'bit') return `b'${BigInt(whole).toString(2)}'`;
   return type.kind === 'decimal' && type.scale > fraction.length
     ? `${whole}.${fraction.padEnd(Math.min(type.scale, scaleMax), '0')}`

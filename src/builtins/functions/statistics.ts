@@ -1,5 +1,5 @@
 /** MySQL's aggregates that SQLite lacks. Variances use Welford's method, to avoid cancellation errors. */
-import { asInteger, asNumber } from './arguments.ts';
+import { asBytes, asInteger, asNumber, asText } from './arguments.ts';
 import type { FunctionTable, SqlFunction } from './definition.ts';
 
 /** `lostDegrees`: 0 for a population, 1 for a sample. */
@@ -37,6 +37,22 @@ const bitwise = (start: bigint, combine: (a: bigint, b: bigint) => bigint): SqlF
 });
 
 export const statisticalAggregates: FunctionTable = {
+  /** Takes a text, its key in a collation and the separator, and keeps the first text of each key. */
+  group_concat_keyed: {
+    aggregate: () => {
+      const texts = new Map<string, string>();
+      let between = '';
+      return {
+        add(text = null, key = null, separator = null) {
+          if (text === null || key === null) return;
+          const known = asBytes(key).toString('latin1');
+          if (!texts.has(known)) texts.set(known, asText(text));
+          between = asText(separator ?? '');
+        },
+        result: () => (texts.size === 0 ? null : [...texts.values()].join(between)),
+      };
+    },
+  },
   bit_and: bitwise(-1n, (a, b) => a & b),
   bit_or: bitwise(0n, (a, b) => a | b),
   bit_xor: bitwise(0n, (a, b) => a ^ b),

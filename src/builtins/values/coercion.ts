@@ -45,13 +45,8 @@ export function storedValue(value: Cell, type: ValueType, column: string): Cell 
     }
     case 'decimal':
       return decimal(value, type, column);
-    case 'float': {
-      if (typeof value !== 'number' && parseDecimal(textOf(value)) === null)
-        throw notNumber('double', value, column);
-      const number = typeof value === 'number' ? value : Number(textOf(value));
-      if (Math.abs(number) > type.max || (type.unsigned && number < 0)) throw outOfRange(column);
-      return type.scale === undefined ? number : Number(number.toFixed(Math.min(type.scale, scaleMax)));
-    }
+    case 'float':
+      return float(value, type, column);
     case 'bit':
       return bits(value, type.max, column);
     case 'chars':
@@ -103,12 +98,20 @@ export function nearestValue(value: Value, type: ValueType): Cell | undefined {
     case 'datetime':
     case 'timestamp':
       return temporal('0000-00-00', type, '');
-    case 'enum':
-      // No member, so the column's CHECK makes IGNORE skip the row.
-      return '';
     default:
       return undefined;
   }
+}
+
+function float(value: Value, { isSingle, unsigned, scale }: TypeOf<'float'>, column: string): number {
+  if (typeof value !== 'number' && parseDecimal(textOf(value)) === null)
+    throw notNumber('double', value, column);
+  const toScale = (number: number): number =>
+    scale === undefined ? number : Number(number.toFixed(Math.min(scale, scaleMax)));
+  const given = toScale(typeof value === 'number' ? value : Number(textOf(value)));
+  const number = isSingle ? toScale(Math.fround(given)) : given;
+  if (!Number.isFinite(number) || (unsigned && given < 0)) throw outOfRange(column);
+  return number;
 }
 
 function wholeNumber(value: Value, column: string): bigint {

@@ -4,6 +4,7 @@ import type { Weights } from '../../base/collations.ts';
 import { ObError } from '../../base/errors.ts';
 import { asText, strict } from '../functions/arguments.ts';
 import {
+  differ,
   failOnWarning,
   functionPrefix,
   type FunctionTable,
@@ -23,36 +24,68 @@ export const cascadeFunction = `${functionPrefix}checked_condition`;
 
 const lastCharacter = '\u{10ffff}';
 
+/** The first digits of all integers that round to the same double. */
+function digitsOfNeighbours(value: bigint): string {
+  const [low, high] = [String(value - 2_048n), String(value + 2_048n)];
+  return low
+    .slice(
+      0,
+      Array.from(low).findIndex((digit, at) => digit !== high[at]),
+    )
+    .replace(/0+$/, '');
+}
+
 /** Ranges covering every text whose leading number is `value`: '12', but also ' 012', '12a' and '1.2e1'. */
 export function numeralRanges(value: string): readonly (readonly [string, string])[] {
   if (Number(value) < 0) return [['', '1']];
   if (!/^[1-9]\d{0,18}$/.test(value)) return [['', lastCharacter.repeat(2)]];
-  const digits = value.replace(/0+$/, '');
+  const isExact = Number.isSafeInteger(Number(value));
+  const digits = isExact ? value.replace(/0+$/, '') : digitsOfNeighbours(BigInt(value));
+  if (digits === '') return [['', lastCharacter.repeat(2)]];
   const prefixes = Array.from(digits.slice(1), (_, at) => digits.slice(0, at + 1));
   return [
     ['', '1'],
     [digits, `${digits}1`],
-    [`${digits}:`, digits + lastCharacter.repeat(2)],
+    [isExact ? `${digits}:` : `${digits}1`, digits + lastCharacter.repeat(2)],
     ...prefixes.map(prefix => [`${prefix}.`, `${prefix}/`] as const),
   ];
 }
+
+/** In a comparison, MySQL accepts more spellings, such as '1-01-01' and '2024-01-31 10:00:00 UTC'. */
+export const comparedDate = (text: string, length: number): string | null =>
+  comparableDatetime(text, length) ??
+  comparableDatetime(text.replace(/^\d-/, '000$&').replace(/(?<=:\d\d(?:\.\d+)?) .*/s, ''), length);
 
 export const numeralRangesMax = 21;
 
 /** A statement asks for all bounds of one value in a row. */
 let last: { readonly value: Cell; readonly bounds: readonly string[] } = { value: null, bounds: [] };
 
-export const exactComparison = { what: 'a text is compared exactly with an integer from 2^53 on' } as const;
-
-/** MySQL compares a text with an integer as doubles, so it also finds the neighbours of a large one. */
-function comparedExactly(value: Cell): Cell {
-  if (typeof value === 'bigint' && !Number.isSafeInteger(Number(value)))
-    warn('OBS_SQL_DIFFERS', exactComparison);
-  return value;
-}
-
 export const conditionFunctions: FunctionTable = {
-  compared_exactly: { scalar: comparedExactly },
+  /** Takes the number of a text, and the integers that it is compared with. MySQL compares them as doubles. */
+  compared_exactly: {
+    scalar: (number, isAccepted, ...integers) => {
+      const isNeighbour = (integer: Cell): boolean =>
+        typeof integer === 'bigint' &&
+        Number(integer) === Number(number) &&
+        integer !== BigInt(number as number | bigint);
+      if (integers.some(isNeighbour))
+        differ(
+          isAccepted,
+          'a text differs from a neighbouring integer from 2^53 on',
+          'compare it with a string',
+        );
+      return number;
+    },
+  },
+  /** Fails a write whose condition has met an invalid value in a row, whether or not it holds. */
+  strict_condition: {
+    volatile: true,
+    scalar: holds => {
+      failOnWarning();
+      return holds;
+    },
+  },
   /**
    * Fails a write if its condition holds for a row and has met an invalid value in it. Also
    * `cascadeFunction`.
@@ -73,16 +106,17 @@ export const conditionFunctions: FunctionTable = {
     else warn('OBS_SQL_DIFFERS', { what: 'unsigned arithmetic in a condition continues below zero' });
     return value;
   }),
-  /** An empty text sorts before every date, and an incomplete date such as '2024-01' is compared as text. */
+  /**
+   * With `fails` 1, an invalid date fails a write, and with 2 any statement. Otherwise, an empty text sorts
+   * before every date, and an incomplete date such as '2024-01' is compared as text.
+   */
   compared_date: strict((value, length, column, fails) => {
     const text = asText(value);
-    const date = comparableDatetime(text, Number(length));
+    const date = comparedDate(text, Number(length));
     if (date !== null || typeof value === 'number' || typeof value === 'bigint') return date ?? value;
     const details = { type: 'datetime', value: text.slice(0, 64), column: String(column) };
-    // MySQL accepts more spellings, such as '1-01-01' and '2024-01-31 10:00:00 UTC'.
-    const beginsWithDate = comparableDatetime(text.replace(/^\d-/, '000$&').slice(0, 10), 10) !== null;
-    if (fails === 1n && text !== '' && !beginsWithDate)
-      throw new ObError('OBS_SQL_INCORRECT_TEMPORAL', details);
+    if (fails === 2n) throw new ObError('OBS_SQL_COMPARED_DATE', details);
+    if (fails === 1n && text !== '') throw new ObError('OBS_SQL_INCORRECT_TEMPORAL', details);
     warn('OBS_SQL_INCORRECT_TEMPORAL', details);
     return /^\D/.test(text) ? null : text;
   }),
@@ -90,8 +124,6 @@ export const conditionFunctions: FunctionTable = {
     (value, members) => memberNamed(JSON.parse(String(members)) as string[], asText(value)) ?? value,
   ),
   numeral_bound: strict((value, at) => {
-    // The comparison itself does not run if the ranges are empty.
-    if (at === 0n) comparedExactly(value);
     if (last.value !== value) last = { value, bounds: numeralRanges(asText(value)).flat() };
     return last.bounds[Number(at)] ?? null;
   }),

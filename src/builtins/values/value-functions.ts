@@ -5,6 +5,7 @@ import { ObError } from '../../base/errors.ts';
 import { asText, leadingNumber } from '../functions/arguments.ts';
 import {
   countChanges,
+  differ,
   failOnWarning,
   type FunctionTable,
   functionPrefix,
@@ -95,6 +96,9 @@ function roundEven(value: Cell, digits: Cell): Cell {
   if (Number(digits) < 0) return whole === 0 ? 0 : whole * 10 ** -Number(digits);
   return Number.isFinite(nearest) ? whole / unit : value;
 }
+
+/** MySQL converts a FLOAT to a text of this many digits. */
+const singleDigits = 6;
 
 /** The bits for NO_ZERO_DATE and NO_ZERO_IN_DATE. */
 export const zeros = { wholeDate: 1, monthOrDay: 2 } as const;
@@ -190,6 +194,34 @@ export const valueFunctions: FunctionTable = {
       refuseZeros(value, Number(refused), String(type), String(column)),
   },
   round_even: { scalar: roundEven },
+  without_tie: {
+    scalar: (value, digits, isAccepted) => {
+      if (typeof value === 'number' && Math.abs(value * 10 ** Number(digits)) % 2 === 0.5)
+        differ(
+          isAccepted,
+          'a variable does not record whether its half is that of a DOUBLE or a DECIMAL',
+          'CAST it to one of them',
+        );
+      return value;
+    },
+  },
+  /** Takes whether a text that matches a pattern also does if case counts, and is true. */
+  matched_case: {
+    scalar: (isExact, isAccepted) => {
+      if (isExact === 0n)
+        differ(
+          isAccepted,
+          'LIKE ignores case in a table without a collation, which is shown as utf8mb4_bin',
+          'choose a collation with COLLATE, or with ALTER TABLE … CONVERT TO',
+        );
+      return 1n;
+    },
+  },
+  single: { scalar: value => (value === null ? null : Math.fround(Number(value))) },
+  single_text: {
+    scalar: value =>
+      typeof value === 'number' ? doubleText(Number(value.toPrecision(singleDigits))) : value,
+  },
   local: {
     scalar: (value, zone: Cell | undefined = runningContext().zone) =>
       typeof value === 'string' && zone !== undefined ? toLocal(value, String(zone)) : value,

@@ -12,7 +12,7 @@ export type ValueType =
   /** `scale` is the D of FLOAT(M,D). */
   | {
       readonly kind: 'float';
-      readonly max: number;
+      readonly isSingle: boolean;
       readonly unsigned: boolean;
       readonly scale: number | undefined;
     }
@@ -25,6 +25,10 @@ export type ValueType =
   | { readonly kind: 'year' | 'json' | 'any' };
 
 export const isString = ({ kind }: ValueType): boolean => kind === 'chars' || kind === 'text';
+
+/** Whether values are stored in single precision. Those of FLOAT(M,D) are rounded to their scale instead. */
+export const isSingle = (type: ValueType): boolean =>
+  type.kind === 'float' && type.isSingle && type.scale === undefined;
 
 /** The characters of the longest value of an ENUM or a SET. */
 export const longestMember = ({ kind, members }: Extract<ValueType, { members: unknown }>): number =>
@@ -73,8 +77,17 @@ const table: readonly (readonly [names: string, rule: Rule])[] = [
     ({ size = 10, scale = 0, unsigned }) => ({ kind: 'decimal', precision: size, scale, unsigned }),
   ],
   ['bit', ({ size = 1 }) => ({ kind: 'bit', max: 2n ** BigInt(Math.min(size, 63)) - 1n })],
-  ['float', ({ unsigned, scale }) => ({ kind: 'float', max: 3.402823466e38, unsigned, scale })],
-  ['double real', ({ unsigned, scale }) => ({ kind: 'float', max: Number.MAX_VALUE, unsigned, scale })],
+  // FLOAT(p) is a DOUBLE from 25 bits on.
+  [
+    'float',
+    ({ size = 0, unsigned, scale }) => ({
+      kind: 'float',
+      isSingle: scale !== undefined || size < 25,
+      unsigned,
+      scale,
+    }),
+  ],
+  ['double real', ({ unsigned, scale }) => ({ kind: 'float', isSingle: false, unsigned, scale })],
   ['char nchar', ({ size = 1 }) => ({ kind: 'chars', length: size, trims: true })],
   ['varchar nvarchar', ({ size = Infinity }) => ({ kind: 'chars', length: size, trims: false })],
   ['binary', ({ size = 1 }) => ({ kind: 'blob', length: size, pads: true })],

@@ -1,5 +1,4 @@
 /** Translates a query, a write or an expression: parses it, loads its tables, binds it and prints it. */
-import { weightsOf } from '../../base/collations.ts';
 import { isSystemDatabase } from '../database-names.ts';
 import type { DialectContext, IdSource, Privilege, ResultType, StatementClass } from '../plan.ts';
 import { Binder, type BindOptions } from './bind/binder.ts';
@@ -14,7 +13,7 @@ import { parseExpression } from './parse/expressions.ts';
 import { Parser } from './parse/parser.ts';
 import { parseStatement } from './parse/statements.ts';
 import type { Statement } from './parse/tree.ts';
-import { nameOfCollation } from './print/collations.ts';
+import { chosenCollation, nameOfCollation } from './print/collations.ts';
 import { firingZone } from './print/column-values.ts';
 import { bare, type Fragment } from './print/fragment.ts';
 import { Printer } from './print/printer.ts';
@@ -45,11 +44,10 @@ export interface Translation {
   readonly isApproximate?: boolean;
 }
 
-/** The collation of literals and parameters; undefined if they compare as bytes. */
+/** The collation of literals and parameters; undefined in `sys`, where they compare as bytes. */
 export function connectionCollation(context: DialectContext): Collation | undefined {
   const chosen = context.variable('collation_connection');
-  const name = typeof chosen === 'string' ? weightsOf(chosen) : undefined;
-  return name && { name, origin: 'connection' };
+  return typeof chosen === 'string' ? { ...chosenCollation(chosen), origin: 'connection' } : undefined;
 }
 
 /** The client has chosen a sql_mode that is not strict, as WordPress does. */
@@ -235,6 +233,7 @@ export function resultTypesOf({ body }: Query): ResultType[] {
           ? origin.typed.typeText.replace(/\('.*/s, '').toUpperCase()
           : declaration?.toUpperCase(),
       ...(type.sentAs !== undefined && { sentAs: type.sentAs }),
+      ...(type.name === 'float' && { isSingle: true }),
       length: Number.isNaN(type.length) ? undefined : type.length,
       nullable: type.nullable,
       isStored: origin !== undefined || (value?.kind === 'column' && type.kind === 'unknown'),

@@ -270,7 +270,7 @@ function modeOf(context: DialectContext): string {
     (context.refusesDifferences === true ? 64 : 0) +
     (context.countsChangedRows === true ? 128 : 0);
   const { schema, timeZone } = context;
-  const collation = connectionCollation(context)?.name;
+  const collation = connectionCollation(context)?.declared;
   if (timeZone !== undefined || collation !== undefined)
     return `${lexical} ${timeZone} ${collation} ${schema}`;
   return schema === 'oceanbase' || schema === 'information_schema'

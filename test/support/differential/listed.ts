@@ -17,28 +17,16 @@ const typeFamilies = [
 const withoutZeros = (rows: unknown): string =>
   JSON.stringify(rows).replaceAll(/(\.\d*?[1-9])0+"|\.0+"/g, '$1"');
 
-function differsInLastDigit(mysql: unknown, ours: unknown): boolean {
-  const digitsOf = (rows: unknown) =>
-    (rows as string[][]).flat().map(value => Number(value?.replace('.', '')));
-  const others = digitsOf(ours);
-  return digitsOf(mysql).every((digits, at) => Math.abs(digits - Number(others[at])) <= 1);
-}
-
 const listed: Readonly<Record<string, (difference: Difference) => boolean>> = {
-  'a DECIMAL has 15 significant digits': ({ kind, warnings, ours }) =>
-    (kind === 'values' && warnings.some(warning => warning.startsWith('1265'))) ||
-    (kind === 'refused' && /significant digits/.test(String(ours))),
+  'a DECIMAL has 15 significant digits': ({ kind, ours }) =>
+    kind === 'refused' && /significant digits/.test(String(ours)),
   'a DECIMAL is written with the scale of its type': ({ kind, sql, mysql, ours }) =>
     kind === 'values' && sql.includes('CASE ') && withoutZeros(mysql) === withoutZeros(ours),
-  'a sum of quotients over a window may differ in its last digit': ({ kind, sql, mysql, ours }) =>
-    kind === 'values' && /SUM\(.* \/ .*\) OVER/.test(sql) && differsInLastDigit(mysql, ours),
-  'a write fails only over the rows that it matches, and may read the changed table': ({
+  'a write fails only over the rows that it examines, and may read the changed table': ({
     kind,
     sql,
     mysql,
   }) => kind === 'accepted' && !/^(SELECT|WITH)/.test(sql) && /^(1292|1365|3156|1093) /.test(String(mysql)),
-  'an overflow is found in a selected value only': ({ kind, mysql }) =>
-    kind === 'accepted' && String(mysql).startsWith('1690 '),
   'the length of a date or time counts characters': ({ kind, mysql, ours }) =>
     kind === 'length' && mysql === 4 * Number(ours) && Number(ours) <= 26,
   'a temporary table of MySQL drops key flags, and changes the width of an integer or a text': ({

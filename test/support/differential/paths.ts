@@ -130,7 +130,10 @@ export async function differencesBetweenPaths(
   const differences: PathDifference[] = [];
   for (const [path, form] of Object.entries(pathsOf(sql, isShortSeed(seed)))) {
     const actual = await outcomeOf(session, form);
-    if (actual !== expected) differences.push({ sql, path, expected, actual });
+    // As in MySQL, only arithmetic on integers overflows. Any other result is out of its column's range.
+    const isInexact = /^(doubles|decimals)$/.test(path) && actual === 'OBS_SQL_OUT_OF_RANGE';
+    if (actual !== expected && !(isInexact && expected === 'OBS_SQL_INTEGER_OVERFLOW'))
+      differences.push({ sql, path, expected, actual });
   }
   return differences;
 }

@@ -1,10 +1,12 @@
 /** MySQL's answers about modes, collations and searches. */
+import { computedCases } from './computed.ts';
 import type { Cases } from './steps.ts';
 
 const search = (words: string): string =>
   `SELECT id FROM f WHERE MATCH (t) AGAINST ('${words}' IN BOOLEAN MODE) ORDER BY id`;
 
 export const valueCases: Cases = {
+  ...computedCases,
   'a required word that is not indexed matches nothing': [
     'CREATE TABLE f (id INT PRIMARY KEY, t TEXT, FULLTEXT (t))',
     "INSERT INTO f VALUES (1, 'acct ui glitch'), (2, 'acct the paper'), (3, 'other')",

@@ -64,7 +64,7 @@ test.each([
   ['i = ?', Buffer.from('12'), [2]],
   ['e = ?', 2, [2]],
   ['st = ?', 5, [1]],
-  ['dt < ?', 'abc', []],
+  ['dt = ?', 'abc', []],
   ["COALESCE(dt, ?) = '2024-01-31'", '2024-1-31', [1, 3, 4, 5]],
   ["COALESCE(?, i) > '9'", '10', [1, 2, 3, 4, 5]],
   ["dt + INTERVAL ? SECOND = '2024-1-31'", 0, [1]],
@@ -99,7 +99,8 @@ test.each([
     await expect(client.query(`${write} WHERE ${condition}`)).rejects.toMatchObject({ errno });
 });
 
-test('unlike in MySQL, an invalid value in a row that is not written is only a warning', async () => {
+test('if differences are accepted, an invalid value in a row that is not written is only a warning', async () => {
+  await client.query('SET ob_refuse_differences = OFF');
   await client.query('BEGIN');
   const [result] = await client.query('UPDATE t SET i = i + 1 WHERE ci = 9');
   expect(result).toMatchObject({ affectedRows: 1, warningStatus: 3 });
@@ -119,6 +120,7 @@ test.each([
 test('a checked condition may have more than half of the parameters that SQLite allows', async () => {
   const values = Array.from({ length: 17_000 }, (_, at) => at + 1);
   await client.query('BEGIN');
+  await client.query('DELETE FROM t WHERE id IN (1, 3, 4)');
   const [result] = await client.execute(
     `DELETE FROM t WHERE ci IN (${values.map(() => '?').join()})`,
     values,
@@ -257,7 +259,6 @@ test.each([
     'WITH RECURSIVE r (x) AS (SELECT 1 UNION ALL SELECT x + 0.6 FROM r WHERE x < 3) SELECT x FROM r',
     /does not round/,
   ],
-  ['CREATE TABLE floats (f FLOAT); SELECT f FROM floats WHERE f = 0.1', /FLOAT/],
 ])('%s warns of its difference if that is accepted', async (script, warning) => {
   await client.query('SET ob_refuse_differences = OFF');
   for (const sql of script.split(';')) await client.query(sql);
@@ -300,10 +301,8 @@ test.each([
 
 test.each<[string, RegExp, ...unknown[]]>([
   ['CREATE TABLE w3 (v TEXT) COLLATE utf8mb4_0900_bin', /^$/],
-  ['SELECT id FROM t WHERE s = 9007199254740993', /2\^53/],
-  ['SELECT id FROM t WHERE ci = ?', /2\^53/, LONGLONG(2n ** 53n)],
   ['SELECT id FROM t WHERE ci = ?', /^$/, LONGLONG(12n)],
-  ['SELECT id FROM t WHERE CONCAT(b) = b', /2\^53/],
+  ['SELECT id FROM t WHERE CONCAT(b - 1) = b', /2\^53/],
   ["SELECT id FROM t WHERE b = '9007199254740993'", /^$/],
   ['SELECT n FROM native WHERE v = 12', /^$/],
   ['DELETE FROM native WHERE n = ?', /^$/, '12abc'],

@@ -14,7 +14,7 @@ import { nameSql, nestedTooDeeply, quoteName } from '../print/fragment.ts';
 import { bindQuery } from './queries.ts';
 import { columnValue, fieldOf, fieldsNamed, lower, type Scope } from './scope.ts';
 import type { ShapeLookup } from './shape-lookup.ts';
-import type { SelectItem, Source, Value } from './typed-tree.ts';
+import { asDoubleLiteral, type SelectItem, type Source, type Value } from './typed-tree.ts';
 import {
   bigint,
   binary,
@@ -213,10 +213,13 @@ export class Binder {
     const type = isSigned ? { ...inferred, unsigned: false, length: inferred.length + 1 } : inferred;
     // Whatever is computed from a TIMESTAMP is in the session's zone already.
     const isLocal = type.kind === 'timestamp' && this.options.zone !== undefined;
+    const hasDouble = [type, ...args.map(arg => arg.type)].some(
+      each => each.kind === 'double' || each.sentAs !== undefined,
+    );
     const bound: Value = {
       kind: 'call',
       operation,
-      args,
+      args: hasDouble ? (args.map(asDoubleLiteral) as readonly Value[] as Arguments<Value>) : args,
       clauses,
       syntax: call,
       type: isLocal ? { ...type, kind: 'datetime' } : type,

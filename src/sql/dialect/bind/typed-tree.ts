@@ -1,11 +1,12 @@
 /** The binder's output tree, in which names are resolved, calls have operations and values have types. */
+import { losesDigits } from '../../../base/decimal.ts';
 import type { TableShape } from '../../plan.ts';
 import type { Arguments, Operation } from '../operations/operation.ts';
 import type * as syntax from '../parse/tree.ts';
 import type { CallClauses, JoinOperator, Limit, Name, SortKey, Window } from '../parse/tree.ts';
 import type { TypedColumn } from '../print/column-values.ts';
 import type { Fragment } from '../print/fragment.ts';
-import type { SqlType } from './types.ts';
+import { double, type SqlType } from './types.ts';
 
 export type Value = { readonly type: SqlType } & (
   | syntax.Literal
@@ -195,6 +196,29 @@ export const printed = (sql: Fragment, type: SqlType): Value => ({ kind: 'printe
 /** Whether MySQL computes the value as a DOUBLE. A bound one is a `number`, which keeps decimals exact. */
 export function isDouble(value: Value): boolean {
   if (value.type.kind !== 'number') return value.type.kind === 'double';
-  if (!isCall(value, '+', '-', '*', 'negate', 'abs')) return value.kind === 'parameter';
-  return value.args.every(arg => arg.type.kind === 'integer' || isDouble(arg));
+  if (value.kind === 'item') return isDouble(value.value);
+  return value.kind === 'parameter' || numbersIn(value).some(isDouble);
 }
+
+/** The arguments whose types decide that of a numeric result. */
+function numbersIn(value: Value): readonly Value[] {
+  if (isCall(value, 'round', 'truncate', 'nullif', 'sum', 'avg', 'min', 'max')) return value.args.slice(0, 1);
+  if (isCall(value, 'if')) return value.args.slice(1);
+  if (isCall(value, 'case when', 'case of'))
+    return value.args.filter((_, at, { length }) => at === length - 1 || (at > 0 && (length - at) % 2 === 0));
+  return isCall(value, '+', '-', '*', '/', '%', 'negate', 'abs', 'coalesce', 'ifnull', 'greatest', 'least')
+    ? value.args
+    : [];
+}
+
+/** The value with the arithmetic that MySQL uses beside a bound DOUBLE, whose errors decide a rounding. */
+export const inDoubles = (value: Value): Value =>
+  value.kind === 'call' && value.type.kind === 'number' && isDouble(value)
+    ? { ...value, type: double, args: value.args.map(inDoubles) as readonly Value[] as Call['args'] }
+    : value;
+
+/** Beside a DOUBLE, or a value that may be one, MySQL too rounds a long literal. */
+export const asDoubleLiteral = (value: Value): Value =>
+  value.kind === 'number' && value.type.kind === 'decimal' && losesDigits(value.text)
+    ? { ...value, type: double }
+    : value;

@@ -1,6 +1,6 @@
 /** The MySQL type of an expression, and the rules by which types combine. Pure. */
 import type { Weights } from '../../../base/collations.ts';
-import { longestMember, type ValueType } from '../../../builtins/values/value-type.ts';
+import { isSingle, longestMember, type ValueType } from '../../../builtins/values/value-type.ts';
 import type { TypedColumn } from '../print/column-values.ts';
 
 /**
@@ -29,7 +29,7 @@ export interface Collation {
   readonly name: 'default' | 'binary' | 'nocase' | Weights;
   /** The collation's origin, strongest first. That of text in JSON is as weak as the connection's. */
   readonly origin: 'clause' | 'column' | 'connection';
-  /** MySQL's name, if it is the collation of a text column or of a COLLATE clause. */
+  /** MySQL's name, if it is the collation of a text column, a COLLATE clause or the connection. */
   readonly declared?: string;
   /** A `binary` collation that ignores trailing spaces: SQLite's `RTRIM`. */
   readonly pads?: boolean;
@@ -160,7 +160,7 @@ export function commonCollation(types: readonly SqlType[]): Collation | undefine
   // That of the connection yields to one that only SQLite knows.
   const yields =
     strongest?.origin === 'connection' &&
-    strongest.name !== 'binary' &&
+    (strongest.name !== 'binary' || strongest.declared !== undefined) &&
     types.some(type => type.collation === undefined && (type.kind === 'unknown' || isTextual(type)));
   return yields ? undefined : strongest;
 }
@@ -176,7 +176,10 @@ const integerNames = ['tinyint', 'smallint', 'mediumint', 'int', undefined];
 
 function commonNumber(types: readonly SqlType[]): SqlType {
   const scale = largest(types, type => type.scale);
-  if (types.some(({ kind }) => kind === 'double')) return double;
+  if (types.some(({ kind }) => kind === 'double'))
+    return types.every(({ kind, name }) => name === 'float' || kind === 'integer')
+      ? { ...double, name: 'float' }
+      : double;
   if (!types.every(isExact)) return someNumber(scale);
   const unsigned = types.every(type => type.unsigned);
   const digits = largest(types, wholeDigits);
@@ -277,7 +280,11 @@ function declaredType(type: ValueType, declaration: string): SqlType {
     case 'decimal':
       return decimal(type.precision, type.scale, type.unsigned);
     case 'float':
-      return { ...double, length: 22, name: name === 'float' ? name : undefined };
+      return {
+        ...double,
+        length: 22,
+        name: type.isSingle ? (isSingle(type) ? 'float' : 'scaled float') : undefined,
+      };
     case 'chars':
       return { ...text(type.length), name: type.trims ? 'char' : undefined };
     case 'text':
@@ -334,6 +341,7 @@ export function declarationOfType(type: SqlType): string | undefined {
     case 'decimal':
       return `decimal(${Math.max(precisionOf(type), scale)},${scale})${sign}`;
     case 'double':
+      return name === 'float' ? name : kind;
     case 'json':
     case 'date':
       return kind;

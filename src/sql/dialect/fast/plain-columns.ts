@@ -1,6 +1,6 @@
 /** Lists the columns the fast path may name, and the values that SQLite compares with each as MySQL does. */
 import type { ParameterKind } from '../../parameter-kinds.ts';
-import type { TableShape } from '../../plan.ts';
+import type { ResultType, TableShape } from '../../plan.ts';
 import { outputsOfTable } from '../bind/scope.ts';
 import { isNumeric } from '../bind/types.ts';
 import { reservedWords, wordSet } from '../parse/parser.ts';
@@ -28,12 +28,28 @@ function comparableKinds(output: Output): readonly ParameterKind[] {
   if (type.kind === 'unknown') return anyKind;
   if (type.kind === 'text')
     return /^(default|binary|nocase)$/.test(type.collation?.name ?? 'default') ? ['numeral', 'text'] : [];
-  if (!isNumeric(type) || type.name === 'year' || type.name === 'float') return [];
+  if (!isNumeric(type) || type.name === 'year' || type.name === 'scaled float') return [];
   return ['integer', 'double', 'decimal', 'numeral'];
 }
 
 /** By declared name. A column without any kinds may be selected, but not compared or sorted. */
 export type PlainColumns = ReadonlyMap<string, readonly ParameterKind[]>;
+
+/** The types of the selected columns, or of all for `*`. The engine knows them, except that of a FLOAT. */
+export function floatTypes(shape: TableShape, list: string): readonly ResultType[] | undefined {
+  if (!shape.columns.some(({ mysqlType }) => mysqlType?.startsWith('float') === true)) return undefined;
+  const all = outputsOfTable(shape).list;
+  const selected =
+    list === '*' ? all : list.split(',').flatMap(name => all.filter(each => each.name === name.trim()));
+  return selected.map(({ type }) => ({
+    type: undefined,
+    length: undefined,
+    nullable: type.nullable,
+    isStored: true,
+    table: undefined,
+    ...(type.name === 'float' && { isSingle: true }),
+  }));
+}
 
 const columnsByShape = new WeakMap<TableShape, PlainColumns>();
 

@@ -9,6 +9,7 @@
  * A condition joins comparisons of a column with literals or parameters by AND and OR.
  */
 import { storedValue } from '../../../builtins/values/coercion.ts';
+import { integerFunction } from '../../../builtins/values/value-functions.ts';
 import { areAccepted, kindOf, type ParameterKind } from '../../parameter-kinds.ts';
 import type { DialectContext, EnginePlan, TableShape } from '../../plan.ts';
 import { knownShape, type ShapeLookup } from '../bind/shape-lookup.ts';
@@ -17,14 +18,14 @@ import { mayBeRespelled } from '../differences/foreign-keys.ts';
 import type { TableUse } from '../differences/refusal.ts';
 import { rowChecksOf } from '../differences/row-checks.ts';
 import { storing, strictColumn } from '../print/column-values.ts';
-import { quoteCell, textOf } from '../print/fragment.ts';
+import { called, quoteCell, textOf } from '../print/fragment.ts';
 import { hasSpellings } from '../print/lenient-columns.ts';
 import { actedColumns } from '../schema/create-table.ts';
 import { stampedOf } from '../schema/triggers.ts';
 import { reading } from '../schema/reading.ts';
 import { uncountingUnchanged } from '../writes/affected-rows.ts';
 import { declaredTriggers } from '../writes/fired-triggers.ts';
-import { anyKind, type PlainColumns, plainColumns } from './plain-columns.ts';
+import { anyKind, floatTypes, type PlainColumns, plainColumns } from './plain-columns.ts';
 import { ObError } from '../../../base/errors.ts';
 
 const plainLengthMax = 4_096;
@@ -197,7 +198,15 @@ function plainSelect(text: string, context: DialectContext): EnginePlan | null {
   };
   const scanner = new Scanner(head, shape);
   if (!(isPlain(list) || list.split(',').every(isPlain)) || !scanner.endsQuery()) return null;
-  return { kind: 'engine', class: 'select', sql: text, stable: true, accepted: scanner.accepted };
+  const plan: EnginePlan = {
+    kind: 'engine',
+    class: 'select',
+    sql: text,
+    stable: true,
+    accepted: scanner.accepted,
+  };
+  const resultTypes = floatTypes(shape, list);
+  return resultTypes === undefined ? plan : { ...plan, resultTypes };
 }
 
 function plainDelete(text: string, context: DialectContext): EnginePlan | null {
@@ -222,7 +231,12 @@ function assignedValue(shape: TableShape, column: string, value: string, operand
     if (operand !== column) return null;
     if (typed === undefined)
       return plainColumns(shape).get(column)?.includes('integer') === true ? value : null;
-    return typed.type.kind === 'integer' ? textOf(storing([value], typed)) : null;
+    if (typed.type.kind !== 'integer') return null;
+    const { min, max } = typed.type;
+    const isUnsignedDifference = min === 0n && value.includes('-');
+    const mayOverflow = isUnsignedDifference || max > 2n ** 32n;
+    const sum = mayOverflow ? called(integerFunction, value, isUnsignedDifference ? '1' : '0') : [value];
+    return textOf(storing(sum, typed));
   }
   const given = value.startsWith("'") ? value.slice(1, -1) : BigInt(value);
   if (typed === undefined) return hasSpellings(String(given)) ? null : value;

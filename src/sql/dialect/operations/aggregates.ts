@@ -21,10 +21,10 @@ import {
   unsignedBigint,
 } from '../bind/types.ts';
 import { weightsIn, withCollation } from '../print/collations.ts';
-import { asExact, asInteger, asJsonValue, asNumber, asText, asType } from '../print/conversions.ts';
+import { asExact, asInteger, asJsonValue, asNumber, asText, asType, settled } from '../print/conversions.ts';
 import { divisionDigits } from '../print/decimals.ts';
 import { called, type Fragment, joined, quoteText, sql } from '../print/fragment.ts';
-import { groupKey } from '../print/keys.ts';
+import { groupKey, needsGroupKey } from '../print/keys.ts';
 import type { Printer } from '../print/printer.ts';
 import { unsigned } from './arithmetic.ts';
 import { extreme } from './conditions.ts';
@@ -67,7 +67,13 @@ function totalSentAs(type: SqlType): string | undefined {
   return /^(REAL|DOUBLE|FLOAT)\b/.test(sentAs) ? 'DOUBLE' : undefined;
 }
 
+/** In a window, MySQL rounds each quotient before it adds it. */
+const roundsEach = (printer: Printer, { type }: Value, clauses: Call['clauses']): boolean =>
+  type.unrounded === true && (clauses?.over ?? null) !== null && !printer.isPortable;
+
 function sum({ args: [value], type, clauses }: Call, printer: Printer): Fragment {
+  if (roundsEach(printer, value, clauses))
+    return printer.call(decimalSumFunction, [settled(printer, value)], clauses);
   const isRounded = type.kind === 'decimal' && type.scale > 0 && type.unrounded !== true;
   if (!printer.isPortable && type.scale > summedScaleMax)
     return printer.call(decimalSumFunction, [asExact(printer, value)], clauses);
@@ -107,16 +113,18 @@ function groupConcat({ args, clauses }: Call, printer: Printer): Fragment {
   const sorted = clauses && { ...clauses, order: order ?? [] };
   if (clauses?.distinct !== true)
     return printer.call('group_concat', [value, [quoteText(separator)]], sorted);
-  if (
-    args.some(
-      ({ type }) =>
-        weightsIn(printer, type.collation) !== undefined && type.collation?.origin !== 'connection',
-    )
-  )
-    printer.binder.statement.differs(
-      'GROUP_CONCAT(DISTINCT …) ignores the case of ASCII letters only',
-      'use SELECT DISTINCT in a subquery',
-    );
+  if (args.some(arg => needsGroupKey(printer, arg))) {
+    printer.approximates('ignores the case of ASCII letters only in GROUP_CONCAT(DISTINCT …)');
+    const keys = args.map(arg => called('quote', groupKey(printer, arg)));
+    // MySQL finds duplicates by sorting.
+    const keyed = order?.length ? order : args.map(arg => ({ value: arg, direction: '' as const }));
+    if (!printer.isPortable)
+      return printer.call(
+        `${functionPrefix}group_concat_keyed`,
+        [value, joined(keys, " || ',' || "), [quoteText(separator)]],
+        { ...clauses, distinct: false, order: keyed },
+      );
+  }
   if (separator === ',') return printer.call('group_concat', [value], sorted);
   // With DISTINCT, SQLite's separator is a comma. A Unicode noncharacter after each value distinguishes the
   // separator from commas inside values.
@@ -199,7 +207,12 @@ export const aggregates: Operations = {
       ...decimal(precisionOf(type) + divisionDigits, type.scale + divisionDigits),
       unrounded: true,
     })),
-    ({ args: [value], clauses }, printer) => printer.call('avg', [asNumber(printer, value)], clauses),
+    ({ args: [value], clauses }, printer) =>
+      printer.call(
+        'avg',
+        [(roundsEach(printer, value, clauses) ? settled : asNumber)(printer, value)],
+        clauses,
+      ),
   ),
   ...named(
     'min max',

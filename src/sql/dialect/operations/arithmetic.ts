@@ -5,7 +5,7 @@ import {
   roundEvenFunction,
   unsignedFunction,
 } from '../../../builtins/values/value-functions.ts';
-import { type Call, constantOf, isCall, isDouble, isPlaceholder, type Value } from '../bind/typed-tree.ts';
+import { type Call, constantOf, isCall, isPlaceholder, type Value } from '../bind/typed-tree.ts';
 import {
   asNumeric,
   bigint,
@@ -23,7 +23,7 @@ import {
   unsignedBigint,
   wholeDigits,
 } from '../bind/types.ts';
-import { asExact, asInteger, asNumber } from '../print/conversions.ts';
+import { asExact, asInteger, asNumber, roundedBound } from '../print/conversions.ts';
 import { decimalCall, divisionDigits, exactChain, portableDigits } from '../print/decimals.ts';
 import { bare, called, type Fragment, grouped, infix, rank, sql } from '../print/fragment.ts';
 import type { Printer } from '../print/printer.ts';
@@ -122,11 +122,29 @@ const operator = (
       exactChain(printer, call, false) ?? print(asNumber(printer, call.args[0]), call.args[1], call, printer),
   );
 
-/** SQLite continues in floating point after an overflow, which would choose rows by an inexact value. */
-function inRange(printer: Printer, result: Fragment, { type, syntax }: Call): Fragment {
-  if (!printer.isInCondition || printer.isPortable || type.kind !== 'integer') return result;
-  if (type.unsigned !== true) return precisionOf(type) > 18 ? called(integerFunction, result) : result;
-  return syntax.name === '-' ? server('unsigned_result', result, printer.checks() ? '1' : '0') : result;
+const columnBits: Readonly<Record<string, number>> = { tinyint: 8, smallint: 16, mediumint: 24, int: 32 };
+
+/** A bound of an integer's magnitude. */
+function largestOf(value: Value): number {
+  if (value.kind === 'number') return Math.abs(Number(value.text));
+  if (isCall(value, 'div') && value.args.every(({ type }) => type.kind === 'integer'))
+    return largestOf(value.args[0]);
+  if (isCall(value, '*')) return largestOf(value.args[0]) * largestOf(value.args[1]);
+  if (isCall(value, '+', '-')) return largestOf(value.args[0]) + largestOf(value.args[1]);
+  const bits = columnBits[value.type.name ?? ''];
+  return bits === undefined ? 10 ** value.type.length : 2 ** (bits - Number(value.type.unsigned !== true));
+}
+
+/** SQLite continues in floating point after an overflow, and has no unsigned integers. */
+function inRange(printer: Printer, result: Fragment, call: Call): Fragment {
+  const { type, syntax, args } = call;
+  if (type.kind !== 'integer' || printer.isPortable) return result;
+  const isSigned = (arg: Value): boolean => arg.type.unsigned !== true && !isNeverNegative(arg);
+  if (type.unsigned !== true || (syntax.name !== '-' && !args.some(isSigned)))
+    return largestOf(call) < 2 ** 63 ? result : called(integerFunction, result);
+  return printer.isInCondition && !printer.binder.statement.refusesDifferences
+    ? server('unsigned_result', result, printer.checks() ? '1' : '0')
+    : called(integerFunction, result, '1');
 }
 
 const plain = (type: TypeRule, at: number): Operation =>
@@ -240,10 +258,12 @@ const toDigits = (how: 'round' | 'trunc'): Operation =>
       const digits = given === undefined ? ['0'] : asInteger(printer, given);
       // SQLite's functions would convert a BIGINT to a double.
       if (type.kind === 'integer' && constant !== undefined && constant >= 0) return asNumber(printer, value);
+      const rounded = how === 'round' ? roundedBound(printer, value, digits) : null;
+      if (rounded !== null) return rounded;
       if (!printer.isPortable && (isExact(type) || scale > 0 || holdsNumber(value.type)))
         return decimalCall(how.charAt(0), type.scale, [asExact(printer, value), digits]);
       const number = asNumber(printer, value);
-      if (!printer.isPortable && (type.kind === 'double' || isDouble(value)) && how === 'round')
+      if (!printer.isPortable && type.kind === 'double' && how === 'round')
         return called(roundEvenFunction, number, digits);
       if (scale > 0 && constant !== undefined && constant >= 0)
         return portableDigits(how, number, constant, scale);
@@ -301,7 +321,10 @@ export const arithmetic: Operations = {
       const digits = isExact(a) && isExact(b) ? Math.min(wholeDigits(a) + b.scale, 21) : 21;
       return orNull(integer(digits + Number(!eitherUnsigned(a, b)), eitherUnsigned(a, b)));
     },
-    wholeQuotient,
+    (call, printer) => {
+      const whole = wholeQuotient(call, printer);
+      return call.type.unsigned === true ? inRange(printer, whole, call) : whole;
+    },
   ),
   negate: define('number', negativeType, ([value]) => grouped(rank.sign, sql`-${bare(value, rank.sign)}`)),
   'unary +': define(

@@ -103,7 +103,17 @@ const targetRows: readonly (readonly [names: string, target: Target])[] = [
     { type: () => someNumber(0), print: (printer, value) => castTo(printer.value(value), 'NUMERIC') },
   ],
   [
-    'double float real',
+    'float',
+    {
+      type: (_, [bits = 0]) => (bits < 25 ? { ...double, name: 'float' } : double),
+      print(printer, value, { name }) {
+        const real = castTo(asNumber(printer, value), 'REAL');
+        return name === undefined || printer.isPortable ? real : server('single', real);
+      },
+    },
+  ],
+  [
+    'double real',
     { type: () => double, print: (printer, value) => castTo(asNumber(printer, value), 'REAL') },
   ],
   [

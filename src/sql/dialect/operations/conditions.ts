@@ -1,6 +1,7 @@
 /** Logical operators, comparisons, and the functions that choose one of their arguments. */
 import {
   type Call,
+  childrenOf,
   isPlaceholder,
   isUntyped,
   printed as printedValue,
@@ -16,6 +17,7 @@ import {
   integer,
   isNumeric,
   isTemporal,
+  isTextual,
   orNull,
   someNumber,
   type SqlType,
@@ -163,7 +165,18 @@ function between({ args: [value, low, high], isCondition }: Call, printer: Print
   return isCondition === true ? withTimeRange(printer, exact, value, low, high) : exact;
 }
 
+const oneType = 'CAST both sides to one type';
+
+/** MySQL compares the rows of a longer list in the types of the row on the left. */
+function checkRowList(printer: Printer, left: Value, list: readonly Value[]): void {
+  if (left.kind !== 'row' || list.length < 2) return;
+  const isNumberAt = (row: Value, at: number): boolean => isNumeric(childrenOf(row)[at]?.type ?? unknown);
+  if (left.values.some(({ type }, at) => type.kind === 'text' && list.some(row => isNumberAt(row, at))))
+    printer.binder.statement.differs('IN compares a text with a number in a row as a number', oneType);
+}
+
 function inList({ args: [value, ...list], isCondition }: Call, printer: Printer): Fragment {
+  checkRowList(printer, value, list);
   const spelled = list.flatMap(each => spellingsOf(value, each)?.map(text => ({ ...each, text })) ?? each);
   const classes = Map.groupBy(spelled, each => comparisonClass(value, each));
   const tests = (list.length === 0 ? [[]] : [...classes.values()]).map(members => {
@@ -198,6 +211,9 @@ function comparableRows(
 /** `left operator ANY (query)`, or ALL. */
 function quantified(printer: Printer, left: Value, operator: string, isAll: boolean, query: Query): Fragment {
   const isMembership = operator === (isAll ? '<>' : '=');
+  const types = [left.type, query.body.outputs.list[0]?.type ?? unknown];
+  if (!isMembership && left.kind !== 'string' && types.some(isNumeric) && types.some(isTextual))
+    printer.binder.statement.differs('ALL and ANY compare each text with a number as a number', oneType);
   const [value, rows] = comparableRows(printer, left, query, isMembership);
   if (isMembership) return within(value, rows, isAll ? 'NOT IN' : 'IN');
   const over = (aggregate: string): Fragment => sql`(${reading(rows, 1, [aggregate])})`;

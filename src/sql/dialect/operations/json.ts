@@ -104,6 +104,11 @@ function object({ args }: Call, printer: Printer): Fragment {
   );
 }
 
+const merged =
+  (form: string): Form =>
+  args =>
+    args.reduce((target, patch) => filled(form, [target, patch]));
+
 const jsonType =
   "CASE json_type({0}) WHEN 'text' THEN 'STRING' WHEN 'real' THEN 'DOUBLE' WHEN 'true' THEN 'BOOLEAN' WHEN 'false' THEN 'BOOLEAN' ELSE upper(json_type({0})) END";
 
@@ -125,8 +130,12 @@ export const jsonOperations: Operations = {
   ...named('json_set json_insert json_replace', editing(true)),
   json_array_append: editing(false),
   json_remove: define('document any...', json, 'json_remove({*})'),
-  json_merge_patch: define('document document...', json, args =>
-    args.reduce((target, patch) => called('json_patch', target, patch)),
+  json_merge_patch: define(
+    'document document...',
+    json,
+    merged('json_patch({0}, {1})'),
+    // A patch that is no object replaces the document, even if that is NULL.
+    merged("iif(json_type({1}) = 'object', json_patch({0}, {1}), json({1}))"),
   ),
   json_keys: define('document any?', json),
   json_type: define('document', orNull(text(17)), jsonType),

@@ -3,7 +3,7 @@ import { collated } from '../../../base/collations.ts';
 import { ObError } from '../../../base/errors.ts';
 import { type Call, type Value, wordOf } from '../bind/typed-tree.ts';
 import { boolean, commonCollation, double, orNull, text, unknown } from '../bind/types.ts';
-import { weightsIn } from '../print/collations.ts';
+import { chosenCollation, weightsIn } from '../print/collations.ts';
 import { asText } from '../print/conversions.ts';
 import {
   bare,
@@ -18,7 +18,17 @@ import {
 } from '../print/fragment.ts';
 import type { Printer } from '../print/printer.ts';
 import { matchSql } from '../schema/full-text-keys.ts';
-import { custom, define, many, maybe, type Operations, server, strictly, typesOf } from './operation.ts';
+import {
+  custom,
+  define,
+  type Form,
+  many,
+  maybe,
+  type Operations,
+  server,
+  strictly,
+  typesOf,
+} from './operation.ts';
 import { notSupported } from '../lex/statement-text.ts';
 
 /** A match is case-sensitive only for a binary string, BINARY, or a binary collation. */
@@ -124,6 +134,18 @@ function like({ args: [value, pattern, escape], isCondition }: Call, printer: Pr
   ]);
 }
 
+/** A write must not choose a row that the collation which its table is shown with would keep. */
+function checkedLike(call: Call, printer: Printer): Fragment {
+  const [value, pattern, escape] = call.args;
+  const match = like(call, printer);
+  const isWrite = /^(update|delete)$/.test(printer.binder.statement.word(0)) && !printer.isPortable;
+  const collation = commonCollation([value.type, pattern.type]);
+  if (!isWrite || collation?.name !== 'default' || escape.kind !== 'string') return match;
+  const binary: Value = { ...value, type: { ...value.type, collation: chosenCollation('binary') } };
+  const exact = like({ ...call, args: [binary, pattern, escape, escape] }, printer);
+  return called('iif', match, server('matched_case', exact, printer.acceptance), match);
+}
+
 /** A leading `c` or `i` of the match type gives the default, which a later one overrides. */
 const regexpLike = define('text text text?', orNull(boolean), ([value, pattern, ...type], { args }) => {
   const usual = [heedsCase(args.slice(0, 2)) ? "'c'" : "'i'"];
@@ -134,6 +156,9 @@ const regexpLike = define('text text text?', orNull(boolean), ([value, pattern, 
     type.reduce((first, second) => infix(first, '||', second, rank.concatenation), usual),
   );
 });
+
+const withCase: Form = (texts, { args, syntax }) =>
+  server(syntax.name, ...texts, heedsCase(args.slice(0, 2)) ? "'c'" : "'i'");
 
 function search({ args: [query, mode, ...columns], isCondition }: Call, printer: Printer): Fragment {
   if (wordOf(mode) === 'expansion') throw notSupported('WITH QUERY EXPANSION');
@@ -158,16 +183,18 @@ function search({ args: [query, mode, ...columns], isCondition }: Call, printer:
 }
 
 export const patterns: Operations = {
-  like: custom(3, 3, strictly(boolean), like),
+  like: custom(3, 3, strictly(boolean), checkedLike),
   regexp: regexpLike,
   regexp_like: regexpLike,
   regexp_substr: define(
     'text text',
     maybe(([{ type }]) => text(type.length, type.collation)),
+    withCase,
   ),
   regexp_replace: define(
     'text text text',
     maybe(([{ type }]) => text(2 ** 24, type.collation)),
+    withCase,
   ),
   'match against': custom(3, many, () => double, search),
   'sqlite glob': define('any any', boolean, ([value, pattern]) =>

@@ -8,6 +8,8 @@ import type { Value } from '../bind/typed-tree.ts';
 import { type Collation, ignoresCase, type SqlType } from '../bind/types.ts';
 import { bare, called, type Fragment, grouped, rank, sql } from './fragment.ts';
 import type { Printer } from './printer.ts';
+import { remedies } from '../differences/refusal.ts';
+import { differenceOf } from '../schema/collation-warnings.ts';
 import { changesCase } from '../schema/schema-warnings.ts';
 
 type SqliteCollation = 'BINARY' | 'NOCASE' | 'RTRIM';
@@ -31,11 +33,19 @@ export function nameOfCollation({ kind, collation }: SqlType): string {
   return tenantCollations.find(name => weightsOf(name) === weights) ?? 'utf8mb4_bin';
 }
 
+/** Refuses a collation that a statement or its connection has chosen, if the server lacks it. */
+export function checkOrder({ binder }: Printer, collation: Collation | undefined): void {
+  const what = collation?.origin === 'column' ? undefined : differenceOf(collation?.declared ?? '');
+  if (what !== undefined) binder.statement.differs(what, remedies.collation);
+}
+
 /** Undefined where SQLite's own collations apply. A check, a generated column or an index has no others. */
-export function weightsIn({ binder }: Printer, collation: Collation | undefined): Weights | undefined {
+export function weightsIn(printer: Printer, collation: Collation | undefined): Weights | undefined {
+  // Bytes are equal where the texts of a `_cs` collation are.
+  if (ignoresCase(collation)) checkOrder(printer, collation);
   const name = collation?.name;
   const isSqlites = name === undefined || name === 'binary' || name === 'default' || name === 'nocase';
-  return isSqlites || binder.options.shapeOf === undefined ? undefined : name;
+  return isSqlites || printer.binder.options.shapeOf === undefined ? undefined : name;
 }
 
 export const collating = (value: Fragment, name: SqliteCollation): Fragment =>
@@ -97,6 +107,7 @@ export function extremeText(
   collation: Collation | undefined,
   choose: (texts: readonly Fragment[]) => Fragment,
 ): Fragment {
+  checkOrder(printer, collation);
   const weights = weightsIn(printer, collation);
   if (weights === undefined)
     return choose(ignoresCase(collation) ? texts.map(text => collating(text, 'NOCASE')) : texts);

@@ -13,7 +13,7 @@ import {
   utcFunction,
   zonedFunction,
 } from '../../../builtins/values/value-functions.ts';
-import { type ValueType, valueType } from '../../../builtins/values/value-type.ts';
+import { isSingle, type ValueType, valueType } from '../../../builtins/values/value-type.ts';
 import type { TableColumn, TableShape } from '../../plan.ts';
 import {
   called,
@@ -190,7 +190,8 @@ export function omittedValue(shape: TableShape, typed: TypedColumn): string | un
   if (!strict || column.generated || column.autoIncrement || column.fillsKey === true) return undefined;
   if (column.defaultSql !== null) {
     // SQLite keeps a default as it was written, which need not be the canonical form.
-    const isCanonical = /^null$/i.test(column.defaultSql) || !('digits' in type || type.kind === 'blob');
+    const isCanonical =
+      /^null$/i.test(column.defaultSql) || !('digits' in type || type.kind === 'blob' || isSingle(type));
     return isCanonical ? undefined : textOf(storedDefault(typed));
   }
   if (!column.notNull || shape.attached.some(({ sql }) => /\bBEFORE INSERT\b/i.test(sql))) return undefined;

@@ -3,6 +3,7 @@
  * converts the value that a column is compared with, so the column keeps its index.
  */
 import { parseDecimal } from '../../../base/decimal.ts';
+import { ObError } from '../../../base/errors.ts';
 import { functionPrefix } from '../../../builtins/functions/definition.ts';
 import { memberNamed } from '../../../builtins/values/coercion.ts';
 import { booleanKey } from '../../../builtins/values/json-order.ts';
@@ -29,7 +30,7 @@ import {
   text as textType,
   time,
 } from '../bind/types.ts';
-import { comparableTexts } from './collations.ts';
+import { checkOrder, comparableTexts } from './collations.ts';
 import { asJsonValue, asNumber, asText, isBoolean, withoutAffinity } from './conversions.ts';
 import {
   called,
@@ -46,7 +47,7 @@ import { readsUndeclared } from './indexes.ts';
 import { jsonKey } from './keys.ts';
 import type { Printer } from './printer.ts';
 import {
-  exactComparison,
+  comparedDate,
   numeralRanges,
   numeralRangesMax,
 } from '../../../builtins/values/condition-functions.ts';
@@ -200,8 +201,30 @@ const isDateNumber = ({ values }: Comparison, value: Value): boolean =>
 const nameOf = (value: Value | undefined): string =>
   value?.kind === 'column' ? (value.field?.output.name ?? '') : '';
 
+/** MySQL refuses an invalid literal in a comparison of two values, but not in IN or BETWEEN. */
+function checkDateLiteral({ printer, operands }: Comparison, text: string, date: string | null): void {
+  const { binder, isPortable, isStrictWrite } = printer;
+  if (operands.length > 2 || isPortable || !binder.statement.refusesDifferences) return;
+  const zeroMode = date?.startsWith('0000-00-00')
+    ? /NO_ZERO_DATE|TRADITIONAL/
+    : /NO_ZERO_IN_DATE|TRADITIONAL/;
+  const isInvalid = date === null || (/^\d{4}-(00|\d\d-00)/.test(date) && binder.hasMode(zeroMode));
+  if (!isInvalid) return;
+  const details = { type: 'datetime', value: text.slice(0, 64), column: nameOf(operands.find(isStored)) };
+  throw new ObError(isStrictWrite ? 'OBS_SQL_INCORRECT_TEMPORAL' : 'OBS_SQL_COMPARED_DATE', details);
+}
+
+/** The last argument of `compared_date`. An invalid date equals no other, but MySQL's order for it varies. */
+function invalidDateRule({ printer, operands, isEquality }: Comparison, value: Value): string {
+  const isOpenStart =
+    operands.length === 3 && value === operands[1] && value.kind === 'string' && value.text === '';
+  if (!isEquality && !isOpenStart && printer.binder.statement.refusesDifferences) return '2';
+  return printer.isStrictWrite ? '1' : '0';
+}
+
 /** Every operand gets the length of the column's stored texts, or else of the longest. */
-function asDates({ printer, operands, values }: Comparison): readonly Fragment[] {
+function asDates(comparison: Comparison): readonly Fragment[] {
+  const { printer, operands, values } = comparison;
   const dates = values.filter(({ type }) => hasDate(type));
   const columns = dates.filter(({ kind }) => kind === 'column');
   const length = (columns.length > 0 ? columns : dates).reduce(
@@ -209,10 +232,13 @@ function asDates({ printer, operands, values }: Comparison): readonly Fragment[]
     0,
   );
   return operands.map(value => {
-    const date = isLiteral(value) ? comparableDatetime(wordOf(value), length) : null;
+    const date = isLiteral(value) ? comparedDate(wordOf(value), length) : null;
+    if (value.kind === 'string') checkDateLiteral(comparison, value.text, date);
     if (date !== null) return [quoteText(date)];
-    if ((isLiteral(value) || isPlaceholder(value)) && !printer.isPortable) {
-      const [column, fails] = [quoteText(nameOf(columns[0])), printer.isStrictWrite ? '1' : '0'];
+    // In a list, an invalid date is unequal to all, and not NULL.
+    const isListed = comparison.isEquality && operands.length > 2 && !printer.isStrictWrite;
+    if ((isLiteral(value) || isPlaceholder(value)) && !printer.isPortable && !isListed) {
+      const [column, fails] = [quoteText(nameOf(columns[0])), invalidDateRule(comparison, value)];
       return called(`${functionPrefix}compared_date`, printer.value(value), String(length), column, fails);
     }
     const isComparable = hasDate(value.type)
@@ -302,11 +328,15 @@ function asNumbers(comparison: Comparison): readonly Fragment[] {
   const [column, ...others] = values.filter(value => !isLiteral(value) && !isPlaceholder(value));
   const only = column !== undefined && others.length === 0 && isStored(column) ? column.type : undefined;
   if (isEquality && only?.kind === 'enum' && !values.some(isPlaceholder)) return asTexts(comparison);
-  if (only?.name === 'float' && values.some(value => value !== column && value.type.kind !== 'integer'))
-    printer.warn('OBS_SQL_DIFFERS', {
-      what: `the FLOAT '${nameOf(column)}' is compared with the digits of a DOUBLE`,
-    });
-  const numbers = withExactnessWarning(comparison, numbersOf(comparison));
+  const hasFraction = ({ type }: Value): boolean => type.kind !== 'integer';
+  if (
+    operands[0].type.name === 'scaled float' &&
+    isEquality &&
+    operands.length > 2 &&
+    values.slice(1).some(hasFraction)
+  )
+    printer.binder.statement.differs('IN compares a FLOAT(M,D) at its scale', 'use = with OR, or a DECIMAL');
+  const numbers = withExactnessCheck(comparison, numbersOf(comparison));
   if (only?.name !== 'year' || (isEquality && operands.length > 2)) return numbers;
   // A constant of one or two digits means a year from 1970 to 2069.
   return numbers.map((year, at) =>
@@ -316,21 +346,32 @@ function asNumbers(comparison: Comparison): readonly Fragment[] {
   );
 }
 
-/** Checks a constant once. Otherwise it checks the text, because the integer may have an index. */
-function withExactnessWarning(
+/**
+ * Checks a large number in a text against the integers that it is compared with. Where MySQL may look the text
+ * up in a key or a subquery's result, its answer depends on the plan, and may be the exact one.
+ */
+function withExactnessCheck(
   { printer, operands }: Comparison,
   numbers: readonly Fragment[],
 ): readonly Fragment[] {
   const isText = (value: Value): boolean => value.type.kind === 'text' && !isLiteral(value);
-  const isLong = ({ type }: Value): boolean => type.kind === 'integer' && type.length >= 16;
-  if (printer.isPortable || !operands.some(isText)) return numbers;
-  const checksTexts = operands.some(value => isLong(value) && !isLiteral(value) && !isPlaceholder(value));
+  const sourceOf = (value: Value): unknown => (value.kind === 'column' ? value.field?.source : null);
+  if (printer.isPortable || !operands.some(isText) || operands.some(value => sourceOf(value) === undefined))
+    return numbers;
+  const mayBeLarge = (value: Value, text: Value): boolean =>
+    value.type.kind === 'integer' &&
+    (value.kind === 'number' ? !Number.isSafeInteger(Number(value.text)) : value.type.length >= 16) &&
+    (keyPositions(value).length === 0 || sourceOf(value) === sourceOf(text));
   return operands.map((value, at) => {
-    if (value.kind === 'number' && isLong(value) && !Number.isSafeInteger(Number(value.text)))
-      printer.warn('OBS_SQL_DIFFERS', exactComparison);
-    const isChecked = isText(value) ? checksTexts : isPlaceholder(value) && isLong(value);
     const number = numbers[at] ?? [];
-    return isChecked ? called(`${functionPrefix}compared_exactly`, number) : number;
+    const integers = isText(value)
+      ? numbers.filter((_, other) => mayBeLarge(operands[other] ?? value, value))
+      : [];
+    if (integers.length === 0 || integers.length > searchedNumbersMax) return number;
+    const checked = called(`${functionPrefix}compared_exactly`, number, printer.acceptance, ...integers);
+    return value.kind === 'column'
+      ? sql`iif(${number} BETWEEN -9e15 AND 9e15, ${number}, ${checked})`
+      : checked;
   });
 }
 
@@ -397,7 +438,9 @@ function asTexts(comparison: Comparison): readonly Fragment[] {
   const texts = operands.map(value =>
     members === undefined ? asText(printer, value) : memberText(printer, value, members),
   );
-  const compared = comparableTexts(printer, texts, operands, commonCollation(values.map(({ type }) => type)));
+  const collation = commonCollation(values.map(({ type }) => type));
+  if (!isEquality) checkOrder(printer, collation);
+  const compared = comparableTexts(printer, texts, operands, collation);
   const deciding = decidingValue(comparison);
   if (deciding === undefined) return compared;
   const holdsNumber = sql`typeof(${texts[operands.indexOf(deciding)] ?? []}) IN ('integer', 'real')`;

@@ -3,13 +3,22 @@
  * DECIMAL is an integer or the nearest double, a date or a time is its canonical text, an ENUM or a SET is
  * the text of its members, and JSON is the document's text.
  */
-import { parseDecimal } from '../../../base/decimal.ts';
+import { losesDigits, parseDecimal } from '../../../base/decimal.ts';
 import { momentText, readMoment } from '../../../builtins/functions/moments.ts';
 import { settleFunction } from '../../../builtins/values/decimal-arithmetic.ts';
 import { canonicalDatetime } from '../../../builtins/values/temporal.ts';
 import { numberFunction, roundEvenFunction, textFunction } from '../../../builtins/values/value-functions.ts';
 import { functionPrefix } from '../../../builtins/functions/definition.ts';
-import { isCall, isPlaceholder, printed, type Value } from '../bind/typed-tree.ts';
+import {
+  childrenOf,
+  contains,
+  inDoubles,
+  isCall,
+  isDouble,
+  isPlaceholder,
+  printed,
+  type Value,
+} from '../bind/typed-tree.ts';
 import {
   hasDate,
   holdsNumber,
@@ -19,7 +28,7 @@ import {
   type SqlType,
   text as textType,
 } from '../bind/types.ts';
-import { decimalCall, decimalText, exactChain, losesDigits } from './decimals.ts';
+import { decimalCall, decimalText, exactChain } from './decimals.ts';
 import {
   called,
   type Fragment,
@@ -79,6 +88,9 @@ export const asNumber: Convert = (printer, value) => {
     return sql`CAST(replace(replace(${undashed}, ':', ''), ' ', '') AS NUMERIC)`;
   }
   if (printer.isPortable) return given;
+  // MySQL compares a FLOAT(M,D) at its scale, but what it stores elsewhere has the digits beyond that.
+  if (type.name === 'scaled float' && printer.checksOperands && !printer.isInCondition)
+    return called(`${functionPrefix}single`, given);
   if (type.kind === 'json') {
     // JSON's null counts as 0, but a column that it is stored in gets NULL.
     if (printer.checksOperands && !printer.isInCondition) return sql`CAST(${given} ->> '$' AS NUMERIC)`;
@@ -99,12 +111,37 @@ export const asNumber: Convert = (printer, value) => {
   return sql`CAST(${given} AS ${printer.isInCondition || type.kind === 'unknown' ? 'NUMERIC' : 'REAL'})`;
 };
 
+const placeholdersIn = (value: Value): Value[] =>
+  isPlaceholder(value) && value.type.kind === 'number' ? [value] : childrenOf(value).flatMap(placeholdersIn);
+
+/**
+ * Rounds a value that a client's number has a part in, and is null for any other. A DOUBLE takes a half to
+ * the even neighbour, and a DECIMAL away from zero.
+ */
+export function roundedBound(printer: Printer, value: Value, digits: Fragment): Fragment | null {
+  if (printer.isPortable || value.type.kind !== 'number') return null;
+  const bound = placeholdersIn(value);
+  const away = (number: Fragment): Fragment => decimalCall('r', value.type.scale, [number, digits]);
+  if (!isDouble(value))
+    return bound.some(({ kind }) => kind === 'variable')
+      ? away(called(`${functionPrefix}without_tie`, asNumber(printer, value), digits, printer.acceptance))
+      : null;
+  const even = called(roundEvenFunction, asNumber(printer, inDoubles(value)), digits);
+  if (value.type.scale > 0 || bound.length === 0 || !contains(value, each => isCall(each, '/', 'avg')))
+    return even;
+  // Where MySQL asks for an integer, mysql2 binds a whole number as one. Here it binds a double.
+  const areWhole = bound.map(each => sql`${printer.value(each)} = round(${printer.value(each)})`);
+  return called('iif', joined(areWhole, ' AND '), away(asNumber(printer, value)), even);
+}
+
 /** A number is rounded, and a text is cut at its point. */
 export const asInteger: Convert = (printer, value) => {
   const { kind, scale, holds } = value.type;
   if (printer.isPortable) return asNumber(printer, value);
   if ((kind === 'text' || holds === 'text') && !printer.checks())
     return sql`CAST(${printer.value(value)} AS INTEGER)`;
+  const rounded = roundedBound(printer, value, ['0']);
+  if (rounded !== null) return sql`CAST(${rounded} AS INTEGER)`;
   if (
     kind === 'double' ||
     kind === 'json' ||
@@ -143,6 +180,8 @@ export const asText: Convert = (printer, value) => {
     return printer.isPortable ? decimalText(number, scale) : called(textFunction, number, String(scale));
   }
   if (kind === 'json') return asNormalJson(printer, value);
+  if (value.type.name === 'float' && !printer.isPortable)
+    return called(`${functionPrefix}single_text`, printer.value(value));
   const mayBeReal = kind === 'double' || kind === 'number' || (kind === 'decimal' && value.kind !== 'column');
   return mayBeReal && !printer.isPortable ? called(textFunction, printer.value(value)) : printer.value(value);
 };

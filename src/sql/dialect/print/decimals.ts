@@ -1,5 +1,4 @@
 /** Prints exact DECIMAL arithmetic. One call to the server's function evaluates a whole operator chain. */
-import { fixedText, formatDecimal, parseDecimal } from '../../../base/decimal.ts';
 import { decimalFunction } from '../../../builtins/values/decimal-arithmetic.ts';
 import { type Call, isCall, type Value, wordOf } from '../bind/typed-tree.ts';
 import { asNumeric, isExact } from '../bind/types.ts';
@@ -11,12 +10,6 @@ import type { Printer } from './printer.ts';
 const operandsMax = 100;
 /** MySQL's div_precision_increment. */
 export const divisionDigits = 4;
-
-/** Whether a double cannot hold a literal with a fraction. */
-export function losesDigits(text: string): boolean {
-  const written = text.length > 16 && /^-?\d*\.\d+$/.test(text) ? parseDecimal(text) : null;
-  return written !== null && fixedText(Number(text), written.scale, false) !== formatDecimal(written);
-}
 
 /**
  * Each character of `operators` goes between two operands. With `mayBeText` the result may be text, which

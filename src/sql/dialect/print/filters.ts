@@ -1,8 +1,8 @@
 /**
  * Prints the conditions of WHERE, ON and HAVING. In strict mode, a write must not choose a row because of a
  * text that is no number, a division by zero or an overflow: `DELETE … WHERE name = 0` would remove nearly
- * every row. MySQL fails for any such row that it examines, which depends on its plan. Here the write fails
- * if the row matches, and has a warning otherwise.
+ * every row. As in MySQL, it fails for any such row that it examines, which depends on the plan. If the
+ * session accepts differences, it fails only if the row matches.
  */
 import { contains, isCall, type Value } from '../bind/typed-tree.ts';
 import { server } from '../operations/operation.ts';
@@ -38,7 +38,10 @@ export function printCondition(printer: Printer, condition: Value | null): Fragm
   // A condition around this one need not check these operands again.
   printer.checkable = checkable;
   if (checked === null) return plain;
-  const check = server('checked_condition', checked);
+  const check = server(
+    printer.binder.statement.refusesDifferences ? 'strict_condition' : 'checked_condition',
+    checked,
+  );
   // The unchecked copy keeps the indexes in use.
   return repeats ? infix(check, 'AND', plain, rank.and) : check;
 }

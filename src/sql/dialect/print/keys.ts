@@ -2,7 +2,7 @@
 import { functionPrefix } from '../../../builtins/functions/definition.ts';
 import { isCall, type Value } from '../bind/typed-tree.ts';
 import type { SortKey } from '../parse/tree.ts';
-import { collationKey, weightsIn } from './collations.ts';
+import { checkOrder, collationKey, weightsIn } from './collations.ts';
 import { asDocument, asNumber, settled } from './conversions.ts';
 import { bare, called, type Fragment, infix, joined, rank, sql } from './fragment.ts';
 import type { Printer } from './printer.ts';
@@ -53,6 +53,7 @@ export function groupKey(printer: Printer, value: Value): Fragment {
 }
 
 function sortKey(printer: Printer, value: Value): Fragment {
+  checkOrder(printer, value.type.collation);
   const indexed = printer.indexes.find(value);
   if (indexed !== null) return collationKey(printer, printer.value(indexed), indexed);
   const isNumbered = /^(enum|set|time)$/.test(value.type.kind) && needsSortKey(printer, value);

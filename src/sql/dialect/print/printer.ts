@@ -1,4 +1,5 @@
 /** Prints typed values as SQLite text. The operation table prints calls, and `queries.ts` prints queries. */
+import { losesDigits } from '../../../base/decimal.ts';
 import type { ObError } from '../../../base/errors.ts';
 import { localFunction } from '../../../builtins/values/value-functions.ts';
 import { translationStepsMax } from '../../limits.ts';
@@ -7,7 +8,6 @@ import type { Value } from '../bind/typed-tree.ts';
 import type { CallClauses, Window } from '../parse/tree.ts';
 import { zoned } from './column-values.ts';
 import { settled } from './conversions.ts';
-import { losesDigits } from './decimals.ts';
 import {
   bare,
   type Fragment,
@@ -49,6 +49,11 @@ export class Printer {
   /** The session's time zone; undefined for UTC, and in a view or a table. */
   get zone(): string | undefined {
     return this.binder.options.zone;
+  }
+
+  /** The argument that tells a server's function whether to warn of a difference, or to fail. */
+  get acceptance(): string {
+    return this.binder.statement.refusesDifferences ? '0' : '1';
   }
 
   /** Prints with other settings. */
@@ -95,7 +100,11 @@ export class Printer {
     if (--this.#stepsLeft < 0) throw nestedTooDeeply();
     switch (value.kind) {
       case 'number':
-        if (losesDigits(value.text)) this.warn('OBS_SQL_DECIMAL_ROUNDED');
+        if (value.type.kind === 'decimal' && !this.isPortable && losesDigits(value.text))
+          this.binder.statement.differs(
+            'a number with more than 15 significant digits is rounded',
+            'write fewer digits, or a DOUBLE such as 0.1e0',
+          );
         return numberSql(value.text);
       case 'string':
         return [quoteText(value.text)];

@@ -1,5 +1,5 @@
 /** Prints queries. An outer query converts results where SQLite's syntax has no place for the conversion. */
-import { integerFunction, manyRowsFunction } from '../../../builtins/values/value-functions.ts';
+import { manyRowsFunction } from '../../../builtins/values/value-functions.ts';
 import { resultValues, roundsItems } from '../bind/queries.ts';
 import {
   type ColumnValue,
@@ -7,7 +7,6 @@ import {
   contains,
   type From,
   isAggregate,
-  isCall,
   type Outputs,
   type Query,
   type QueryBody,
@@ -22,7 +21,6 @@ import { withCollation } from './collations.ts';
 import { asNormalJson, asType, settled } from './conversions.ts';
 import {
   bare,
-  called,
   type Fragment,
   infix,
   joined,
@@ -234,14 +232,6 @@ function itemValue(printer: Printer, value: Value, reader: Reader, rounds: boole
   const result = rounds ? settled(printer, value) : printer.value(value);
   // SQLite converts what is compared with a view's column only if that has a type.
   if (reader === 'view' && value.kind !== 'number' && isNumeric(type)) return sql`CAST(${result} AS NUMERIC)`;
-  // SQLite continues in floating point where integers overflow.
-  if (
-    reader === 'client' &&
-    type.kind === 'integer' &&
-    isCall(value, '+', '-', '*', 'div') &&
-    !printer.isPortable
-  )
-    return called(integerFunction, result, ...(type.unsigned === true ? ['1'] : []));
   return withCollation(result, value);
 }
 

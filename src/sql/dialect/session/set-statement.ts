@@ -29,9 +29,11 @@ export function planSet(
   const plan = parseSet(statement, context, expressions);
   const assignments = plan.kind === 'set' ? plan.assignments : [];
   for (const each of assignments) refuseIfResultsWouldDiffer(each);
-  const warnings = assignments
-    .filter(isIgnored)
-    .map(({ name }) => new ObError('OBS_SQL_SETTING_IGNORED', { name }));
+  const ignored = assignments.filter(isIgnored);
+  for (const { name } of ignored)
+    if (statement.refusesDifferences && sessionOnly.test(name))
+      statement.differs(`the global ${name} does not reach other sessions`, 'set it in each session');
+  const warnings = ignored.map(({ name }) => new ObError('OBS_SQL_SETTING_IGNORED', { name }));
   return { plan: warnings.length === 0 ? plan : { ...plan, warnings }, expressions };
 }
 
@@ -51,6 +53,10 @@ const refusedSettings: ReadonlyMap<string, string> = new Map([
   ['PAD_CHAR_TO_FULL_LENGTH', 'use RPAD'],
   ['TIME_TRUNCATE_FRACTIONAL', 'cut the fraction in the application'],
 ]);
+
+/** These change results, and have no global value here. */
+const sessionOnly =
+  /^(autocommit|default_week_format|group_concat_max_len|sql_mode|sql_safe_updates|sql_select_limit)$/;
 
 function refuseIfResultsWouldDiffer(assignment: Assignment): void {
   const { scope, name, value } = assignment;

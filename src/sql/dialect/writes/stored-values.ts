@@ -2,11 +2,11 @@
 import type { Cell } from '../../../base/cell.ts';
 import { storedValue } from '../../../builtins/values/coercion.ts';
 import { nonzeroDateFunction, refuseZeros, zeros } from '../../../builtins/values/value-functions.ts';
-import { isString, type ValueType } from '../../../builtins/values/value-type.ts';
+import { isSingle, isString, type ValueType } from '../../../builtins/values/value-type.ts';
 import type { TableColumn, TableShape } from '../../plan.ts';
 import type { Scope } from '../bind/scope.ts';
-import { isDouble, type Value } from '../bind/typed-tree.ts';
-import { isNumeric, isTemporal, type SqlType, unknown } from '../bind/types.ts';
+import { asDoubleLiteral, isDouble, type Value } from '../bind/typed-tree.ts';
+import { double, isNumeric, isTemporal, type SqlType, unknown } from '../bind/types.ts';
 import type { WrittenValue } from '../parse/tree.ts';
 import {
   inZone,
@@ -16,7 +16,15 @@ import {
   type TypedColumn,
   typedColumns,
 } from '../print/column-values.ts';
-import { asDocument, asExact, asNative, asNumber, asText, unquoted } from '../print/conversions.ts';
+import {
+  asDocument,
+  asExact,
+  asNative,
+  asNumber,
+  asText,
+  roundedBound,
+  unquoted,
+} from '../print/conversions.ts';
 import { called, type Fragment, quoteCell, quoteName, quoteText } from '../print/fragment.ts';
 import { lenientValue } from '../print/lenient-columns.ts';
 import type { Printer } from '../print/printer.ts';
@@ -115,13 +123,15 @@ function isStoredExactly(from: SqlType, to: ValueType): boolean {
   if (to.kind === 'json') return from.kind === 'json' || from.kind === 'null';
   if (to.kind === 'decimal' && from.scale > to.scale) return false;
   if ('digits' in to && isTemporal(from) && from.scale > to.digits) return false;
+  if (isSingle(to)) return from.name === 'float' || from.kind === 'null';
   return from.kind !== 'double' || to.kind === 'float';
 }
 
 export function convertedValue(printer: Printer, value: Value, { typed, column }: Destination): Fragment {
   if (typed === undefined) {
     const holdsText = /char|text|json/i.test(column?.declaredType ?? '');
-    return lenientValue(holdsText ? printer.value(value) : asNative(printer, value), value, column);
+    const given = asDoubleLiteral(value);
+    return lenientValue(holdsText ? printer.value(given) : asNative(printer, given), value, column);
   }
   if (typed.portable && !isStoredExactly(value.type, typed.type)) printer.binder.isApproximate = true;
   const stored = storing(
@@ -138,9 +148,14 @@ export function convertedValue(printer: Printer, value: Value, { typed, column }
 /** A text is left to the store function, which says what is wrong with it. */
 function forType(printer: Printer, value: Value, { kind }: ValueType): Fragment {
   const { type } = value;
-  if (kind === 'chars' || kind === 'text' || kind === 'blob') return asText(printer, value);
+  // MySQL stores a FLOAT in a text with the digits of a DOUBLE.
+  if (kind === 'chars' || kind === 'text' || kind === 'blob')
+    return asText(printer, type.name === 'float' ? { ...value, type: double } : value);
+  const rounded = kind === 'integer' ? roundedBound(printer, value, ['0']) : null;
+  if (rounded !== null) return rounded;
   if (kind === 'json') return asDocument(printer, value);
   if (/^(date|datetime|timestamp|time)$/.test(kind)) return printer.value(unquoted(printer, value));
+  if (kind === 'float' && type.kind === 'double') return asNumber(printer, value);
   if (kind === 'decimal' && isNumeric(type)) return asExact(printer, value);
   const isCounted = type.members !== undefined || type.kind === 'json' || isTemporal(type);
   return isCounted && /^(integer|decimal|float)$/.test(kind)
