@@ -237,3 +237,15 @@ test('GRANT OPTION passes on what its holder has, and resets no password', async
   ]);
   expect(await grantsOf('admin')).toBe('GRANT ALL PRIVILEGES ON *.* TO `admin`@`%`');
 });
+
+test('encryption is refused wherever it is asked for, since nothing would enforce it', async () => {
+  await root.query("CREATE TABLE plain (encryption INT) ENCRYPTION = 'N'");
+  for (const sql of [
+    "CREATE TABLE secret (a INT) ENCRYPTION = 'Y'",
+    "CREATE TABLE secret ENCRYPTION 'y' AS SELECT 1 AS a",
+    "ALTER TABLE plain ENGINE = InnoDB ENCRYPTION = 'Y'",
+    "CREATE DATABASE IF NOT EXISTS acme DEFAULT ENCRYPTION = 'Y'",
+  ])
+    await expect(root.query(sql), sql).rejects.toMatchObject({ errno: 1235 });
+  await root.query('ALTER TABLE plain MODIFY encryption BIGINT');
+});

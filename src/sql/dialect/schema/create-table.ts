@@ -172,6 +172,8 @@ export function tableOptions(cursor: TokenCursor): Declaration {
     option.takeSymbol('=');
     return option.nameOrString();
   };
+  if (valueOf('encryption')?.toLowerCase() === 'y')
+    throw notSupported("ENCRYPTION = 'Y'; put the data directory on an encrypted disk");
   const collation =
     valueOf('collate') ?? collationOfCharacterSet(cursor.statement, valueOf('charset') ?? valueOf('set'));
   const comment = valueOf('comment');
