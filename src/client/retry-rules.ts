@@ -226,3 +226,13 @@ export function keepsConnection(
   if (kind === 'session') return !isOpen && effect === 'commit';
   return reportsRollback || (isOpen === wasOpen && (kind !== 'other' || !isOpen));
 }
+
+/**
+ * Whether such a connection closes without the error. Django switches autocommit on again after each COMMIT,
+ * and would report "no effect, try again" as the outcome of the transaction that it has just stored.
+ */
+export const hidesError = (
+  { kind, effect }: Classification,
+  { wasOpen }: Failure,
+  commitsAlone: boolean,
+): boolean => kind === 'session' && effect === undefined && !wasOpen && !commitsAlone;

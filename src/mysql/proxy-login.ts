@@ -98,12 +98,22 @@ export interface ProxyTokens {
 export const tokenProofOf = (tokenHash: string, challenge: Uint8Array): string =>
   createHmac('sha256', tokenHash).update('obstandby token ').update(challenge).digest('base64');
 
-/** Throws OBS_PROXY_TOKEN. A proof is valid for one challenge, so timing the comparison gains nothing. */
-export function verifyToken({ tokenProof }: ProxyClaim, challenge: Uint8Array, tokens: ProxyTokens): void {
+/**
+ * Returns the hash of the token that the proxy has presented, if any. Throws OBS_PROXY_TOKEN. A proof is
+ * valid for one challenge, so timing the comparison gains nothing.
+ */
+export function verifyToken(
+  { tokenProof }: ProxyClaim,
+  challenge: Uint8Array,
+  tokens: ProxyTokens,
+): string | undefined {
   if (tokenProof === undefined) {
     if (tokens.isRequired()) throw new ObError('OBS_PROXY_TOKEN', { why: 'presents no token' });
-  } else if (!tokens.hashes().some(hash => tokenProofOf(hash, challenge) === tokenProof))
-    throw new ObError('OBS_PROXY_TOKEN', { why: 'has a token that was revoked' });
+    return undefined;
+  }
+  const presented = tokens.hashes().find(hash => tokenProofOf(hash, challenge) === tokenProof);
+  if (presented === undefined) throw new ObError('OBS_PROXY_TOKEN', { why: 'has a token that was revoked' });
+  return presented;
 }
 
 /** Throws OBS_PROXY_KEY, OBS_SQL_MALFORMED_PACKET. */

@@ -9,6 +9,7 @@ import { catalogue } from '../base/catalogue.ts';
 import { isObError, ObError } from '../base/errors.ts';
 import {
   type Classification,
+  hidesError,
   type Interruption,
   type Kill,
   keepsConnection,
@@ -173,10 +174,10 @@ export class RoutedSession implements LinkOwner, WatchingSession, RecordedSessio
       if (isRollback && !this.#isOpenForClient && !this.watch.isDropped(this.login.target))
         return this.#sendOk(this.sequence);
       const reportsRollback = isObError(error, 'OBS_PROXY_TRANSACTION_LOST');
-      if (
-        !keepsConnection(request.classification, { wasOpen, isOpen: this.#isOpenForClient, reportsRollback })
-      )
-        this.endReason ??= 'a command that changes the session or ends its transaction failed';
+      const failure = { wasOpen, isOpen: this.#isOpenForClient, reportsRollback };
+      if (keepsConnection(request.classification, failure)) throw error;
+      this.endReason ??= 'a command that changes the session or ends its transaction failed';
+      if (hidesError(request.classification, failure, commitsAlone(this.flags))) this.#client.destroy();
       throw error;
     } finally {
       this.#usesLeader = false;

@@ -81,6 +81,8 @@ export class Connection {
   /** When the token of this session expires. */
   #expireTime: number | undefined;
   #releaseToken: (() => void) | undefined;
+  /** The hash of the token with which a proxy has logged in. */
+  #proxyToken: string | undefined;
 
   constructor(id: number, socket: Socket, host: ConnectionHost) {
     this.id = id;
@@ -126,9 +128,10 @@ export class Connection {
     };
   }
 
-  /** Closes a connection that has been silent for longer than its limit. */
-  closeIfIdle(now: MonoMs): void {
+  /** Closes a connection that has lost its token, or has been silent for longer than its limit. */
+  closeIfDue(now: MonoMs, proxyTokens: ReadonlySet<string>): void {
     if (this.#hasExpired) return this.kill();
+    if (this.#proxyToken !== undefined && !proxyTokens.has(this.#proxyToken)) return this.destroy();
     const session = this.#session;
     if (session === undefined || !this.#channel.idle) return;
     if (now - this.#lastActive < session.idleMs) return;
@@ -252,7 +255,7 @@ export class Connection {
       attempt.scramble,
     );
     const requireToken = (): void => {
-      if (login.proxyTokens !== undefined) verifyToken(claim, attempt.challenge.bytes, login.proxyTokens);
+      this.#proxyToken = login.proxyTokens && verifyToken(claim, attempt.challenge.bytes, login.proxyTokens);
     };
     requireToken();
     const offersContinuity = this.#host.continuity && claim.purpose !== 'probe' && claim.resolves === true;

@@ -128,7 +128,7 @@ export class MysqlFrontEnd implements ConnectionHost {
     this.#server = server;
     await once(server.listen(this.#address.port, this.#address.host), 'listening');
     server.on('error', error => this.logger.error({ error }, 'the MySQL listener failed'));
-    this.#sweep = new Periodic(onTick(this.clock), housekeepingMs, () => this.#closeIdle()).start();
+    this.#sweep = new Periodic(onTick(this.clock), housekeepingMs, () => this.#closeDue()).start();
     const bound = must(server.address(), 'address of a listening server');
     return { port: typeof bound === 'string' ? 0 : bound.port };
   }
@@ -264,8 +264,9 @@ export class MysqlFrontEnd implements ConnectionHost {
     return true;
   }
 
-  #closeIdle(): void {
+  #closeDue(): void {
     const now = this.clock.now();
-    for (const connection of this.#connections.values()) connection.closeIfIdle(now);
+    const proxyTokens = new Set(this.login.proxyTokens?.hashes());
+    for (const connection of this.#connections.values()) connection.closeIfDue(now, proxyTokens);
   }
 }

@@ -142,21 +142,23 @@ test('the connection closes if the server fails to switch autocommit on', async 
   await expect(client.ping()).rejects.toMatchObject({ fatal: true });
 });
 
-test.each(['SET autocommit = 1', 'BEGIN', 'USE acme'])(
-  'the connection closes if %s finds no leader',
-  async statement => {
-    const proxy = await start({ holdMs: 100 });
-    const client = await until(() => proxy.root());
-    await client.query('SET autocommit = 0');
-    server.report.leads = false;
-    closers.push(async () => void (server.report.leads = true));
-    await expect.poll(() => client.query('SELECT 1').catch(({ errno }) => errno)).toBe(4038);
-    // Without a transaction, this needs no leader.
-    await client.query('ROLLBACK');
-    await expect(client.query(statement)).rejects.toMatchObject({ errno: 4038 });
-    await expect(client.ping()).rejects.toMatchObject({ fatal: true });
-  },
-);
+test.each([
+  ['BEGIN', { errno: 4038 }],
+  ['USE acme', { errno: 4038 }],
+  // An error that says "no effect" would be taken for that of the COMMIT before it.
+  ['SET autocommit = 1', { code: 'PROTOCOL_CONNECTION_LOST' }],
+])('the connection closes if %s finds no leader', async (statement, error) => {
+  const proxy = await start({ holdMs: 100 });
+  const client = await until(() => proxy.root());
+  await client.query('SET autocommit = 0');
+  server.report.leads = false;
+  closers.push(async () => void (server.report.leads = true));
+  await expect.poll(() => client.query('SELECT 1').catch(({ errno }) => errno)).toBe(4038);
+  // Without a transaction, this needs no leader.
+  await client.query('ROLLBACK');
+  await expect(client.query(statement)).rejects.toMatchObject(error);
+  await expect(client.ping()).rejects.toMatchObject({ fatal: true });
+});
 
 /** Site `a` goes on accepting writes when `failOver` promotes `b`. The route table never learns of it. */
 async function startTwoSites() {
@@ -342,6 +344,21 @@ test('the key logs in with a valid token, and without one only while none is req
   await expectRefusal(/presents no token/, {}, site.port);
   const siteKeys = new Map([['a/acme', tenantProxyKey(proxyKey, 'acme')]]);
   await expectRefusal(/presents no token/, { siteKeys }, site.port);
+});
+
+test('a revoked proxy loses the sessions that it has open', async () => {
+  const proxyTokens = { hashes: () => ['other', 'leaked'], isRequired: () => true };
+  const site = await startWholeFrontEnd({ proxyKey, proxyTokens });
+  closers.push(() => site.stop());
+  const open = async hash => {
+    const proxy = await start({ holdMs: 100 }, { tokenHashes: new Map([['a', hash]]) }, site.port);
+    return until(() => proxy.root());
+  };
+  const [revoked, other] = [await open('leaked'), await open('other')];
+  const [otherId] = await rowOf(other, 'SELECT CONNECTION_ID()');
+  proxyTokens.hashes = () => ['other'];
+  await expect.poll(() => revoked.query('SELECT 1').catch(({ errno }) => errno)).toBe(4038);
+  expect(await rowOf(other, 'SELECT CONNECTION_ID()')).toEqual([otherId]);
 });
 
 test('the key does not replace a password, and an unknown tenant looks like a wrong one', async () => {
