@@ -7,6 +7,7 @@
  * (NULL or the row's own id if the id was given explicitly). SQLite's last row id then belongs to an older
  * INSERT, possibly of another client. With NULL and an id, it reports an inserted row. With two NULLs and a
  * value, it reports an id that the client supplied, whose row then does not count as one with a generated id.
+ * With an id before those, it reports such a row that an upsert found.
  */
 import type { Cell } from '../base/cell.ts';
 import type { DoneResult } from './engine.ts';
@@ -23,6 +24,8 @@ export class RememberedId {
   #given = 0;
   /** The generated ids that went unused: the first consecutive range, and the last id. */
   #unused = { from: 0n, to: 0n, last: 0n };
+  /** The last supplied id that an upsert found. */
+  #foundSupplied: bigint | undefined;
   readonly #supplied = new Set<string>();
 
   constructor(connection: Connection) {
@@ -47,7 +50,8 @@ export class RememberedId {
       this.#found += 1;
       return id;
     };
-    const supply = (_found: null, _inserted: null, id: Cell): Cell => {
+    const supply = (found: bigint | null, _inserted: null, id: Cell): Cell => {
+      this.#foundSupplied = found ?? this.#foundSupplied;
       this.#supplied.add(String(id));
       return id;
     };
@@ -63,10 +67,17 @@ export class RememberedId {
     this.#found = 0;
     this.#given = 0;
     this.#supplied.clear();
-    const result = run();
+    this.#foundSupplied = undefined;
+    const result = this.#withFoundId(run());
     const found = this.#found + this.#given;
     const inserted = found > 0 && result.changes > found;
     return [result, inserted ? this.#firstInserted(result) : this.#value];
+  }
+
+  #withFoundId(result: DoneResult): DoneResult {
+    const id = this.#foundSupplied;
+    if (id === undefined) return result;
+    return { ...result, lastInsertRowid: Number.isSafeInteger(Number(id)) ? Number(id) : id };
   }
 
   /** MySQL reports the first generated id that was used, if any. The ids of one statement are consecutive. */

@@ -158,7 +158,17 @@ const cases: Record<string, readonly Step[]> = {
     ["INSERT INTO c VALUES ('é')", { errno: 1452 }],
     ["UPDATE p SET s = 'E' WHERE s = 'e'", refused],
     ["UPDATE p SET s = 'F' WHERE s = 'f'", 1],
-    ["UPDATE p SET s = 'g' WHERE s = 'e'", 1],
+    ["UPDATE p SET s = 'a' WHERE s = 'e'", 1],
+    dump("DELETE FROM c; INSERT INTO c VALUES ('à')"),
+    ["DELETE FROM p WHERE s = 'a'", refused],
+    ["UPDATE p SET s = 'b' WHERE s = 'a'", refused],
+    ["DELETE FROM p WHERE s = 'f'", 1],
+  ],
+  'difference: a trigger does not compare accents in the check of the table that it writes': [
+    "CREATE TABLE t (s VARCHAR(9) CHECK (s <> 'e')); CREATE TABLE o (s VARCHAR(9))",
+    'CREATE TRIGGER g AFTER INSERT ON o FOR EACH ROW INSERT INTO t VALUES (NEW.s)',
+    ["INSERT INTO o VALUES ('E')", { errno: 3819 }],
+    ["INSERT INTO o VALUES ('é')", 1],
   ],
   'WITH CHECK OPTION is not kept, because no statement writes to a view': [
     'CREATE TABLE t (n INT); CREATE VIEW v AS SELECT n FROM t WHERE n > 0 WITH CHECK OPTION',
@@ -169,4 +179,11 @@ const cases: Record<string, readonly Step[]> = {
 
 test.each(Object.entries(cases))('%s', async (_, steps) => {
   expect(await answered(await connect(answeringClient), steps)).toEqual(steps);
+});
+
+test('an INSERT … SELECT that only updates a row reports its id', async () => {
+  const client = await connect(answeringClient);
+  await client.query('CREATE TABLE ids (id INT AUTO_INCREMENT PRIMARY KEY, n INT); INSERT INTO ids VALUES (3, 0), (4, 0)');
+  const [result] = await client.query('INSERT INTO ids SELECT 3, 1 ON DUPLICATE KEY UPDATE n = 1');
+  expect(result).toMatchObject({ affectedRows: 2, insertId: 3 });
 });

@@ -26,6 +26,7 @@ import { textOf } from '../print/fragment.ts';
 import { bodyText, storedBody } from '../schema/trigger-body.ts';
 import { cascadeGuards, stampsOnActions } from '../schema/triggers.ts';
 import { declaredTriggers } from '../writes/fired-triggers.ts';
+import { keysOfChildren } from './foreign-keys.ts';
 import { refusal, remedies, type TableUse } from './refusal.ts';
 
 /** What a statement does to a table, itself or through a trigger or a foreign key's action. */
@@ -108,14 +109,12 @@ function checkTrigger(shape: TableShape, body: string, isUtc: boolean, shapeOf: 
 
 /** Returns what the actions of foreign keys do to the children of the rows. */
 function checkActions(parent: TableShape, { event, columns }: Use, shapeOf: ShapeLookup): Use[] {
-  const children = [parent, ...knownShapes(parent.referencedBy, shapeOf).flatMap(child => child ?? [])];
-  return children.flatMap(child =>
-    child.foreignKeys.flatMap(({ table, from, to, onDelete, onUpdate }): Use[] => {
+  return keysOfChildren(parent, shapeOf).flatMap(({ child, from, to, onDelete, onUpdate }): Use[] => {
       const action = event === 'DELETE' ? onDelete : onUpdate;
       const referenced = to.length === 0 ? parent.primaryKey : to;
       const isChanged =
         event === 'DELETE' || referenced.some(name => columns?.includes(name.toLowerCase()) ?? true);
-      if (table.toLowerCase() !== parent.name.toLowerCase() || !/CASCADE|SET/.test(action) || !isChanged)
+      if (!/CASCADE|SET/.test(action) || !isChanged)
         return [];
       const caused = action === 'CASCADE' ? event : 'UPDATE';
       const isGuarded = (): boolean =>
@@ -130,8 +129,7 @@ function checkActions(parent: TableShape, { event, columns }: Use, shapeOf: Shap
       return [
         { table: child.name, event: caused, columns: from.map(name => name.toLowerCase()), by: 'action' },
       ];
-    }),
-  );
+  });
 }
 
 /** Returns the uses that this one causes. */

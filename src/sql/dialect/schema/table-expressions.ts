@@ -31,8 +31,8 @@ interface BoundExpression {
 }
 
 /**
- * Binds the parenthesised SQLite text that a table stores, from its MySQL text. Without `options.shapeOf`, the
- * printer uses SQLite's functions. Undefined if this dialect cannot read the text.
+ * Binds the parenthesised SQLite text that a table stores, from its MySQL text. Without `options.shapeOf`,
+ * the printer uses SQLite's functions. Undefined if this dialect cannot read the text.
  */
 export function bindStored(
   stored: string,
@@ -110,15 +110,18 @@ const outputsOfColumns = (columns: readonly TableColumn[]): Outputs =>
 /** SQLite converts a generated value only by the column's affinity. */
 function generatedValue({ value, printer }: BoundExpression, column: TypedColumn): Fragment {
   const { type } = column;
-  if (isCall(value, 'json_extract') && value.args.length === 2 && /^(chars|text|json)$/.test(type.kind))
-    return infix(printer.value(value.args[0]), '->', printer.value(value.args[1]), rank.concatenation);
+  if (isCall(value, 'json_extract', '->') && value.args.length === 2 && type.kind !== 'decimal') {
+    // SQLite's `->>` gives a number, also for `true`.
+    const operator = /^(chars|text|json)$/.test(type.kind) ? '->' : '->>';
+    return infix(printer.value(value.args[0]), operator, printer.value(value.args[1]), rank.concatenation);
+  }
   if (type.kind === 'chars' || type.kind === 'text') return asText(printer, value);
   const given = printer.value(value);
   if (type.kind === 'decimal' || type.kind === 'integer') {
     const scale = type.kind === 'decimal' ? type.scale : 0;
     return value.type.kind === 'integer' ? given : portableDigits('round', given, scale, value.type.scale);
   }
-  const isOtherDate = 'digits' in type && hasDate(value.type) && value.type.kind !== type.kind;
+  const isOtherDate = 'digits' in type && value.type.kind !== type.kind;
   return isOtherDate ? storing(given, { ...column, adjusts: true }) : given;
 }
 

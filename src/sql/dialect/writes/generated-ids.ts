@@ -76,6 +76,6 @@ export function markSuppliedId(id: GeneratedId, row: number, column: string, val
 export function foundId(id: GeneratedId | undefined): Fragment {
   if (id === undefined) return [];
   const name = quoteName(id.column);
-  if (id.isReported === true) return sql` AND ${rememberingFunction}(NULL, NULL, ${name}) IS NOT NULL`;
+  if (id.isReported === true) return sql` AND ${rememberingFunction}(${name}, NULL, ${name}) IS NOT NULL`;
   return sql` AND ${rememberingFunction}(${name}, ${areGiven(id) ? 'NULL' : `excluded.${name}`}) IS NOT NULL`;
 }

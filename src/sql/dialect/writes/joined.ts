@@ -16,7 +16,7 @@ import type { Printer } from '../print/printer.ts';
 import { clause, printFrom } from '../print/queries.ts';
 import { updateList } from './affected-rows.ts';
 import { contextFor } from './fired-triggers.ts';
-import { refusingOrphans } from '../differences/foreign-keys.ts';
+import { checkingRelatives } from '../differences/foreign-keys.ts';
 import { checkingRows } from '../differences/row-checks.ts';
 import { assignedColumns, translateAssignments } from './assignments.ts';
 import type { Write } from './write.ts';
@@ -57,7 +57,7 @@ function deletion(printer: Printer, source: Source | undefined, name: string): C
     shape,
     values: keyValues,
     statement: rows =>
-      sql`DELETE FROM ${table}${clause('WHERE', refusingOrphans(printer, shape, table, sql`(${keys.join(', ')}) IN (${rows})`))}${contextFor(printer, shape)}`,
+      sql`DELETE FROM ${table}${clause('WHERE', checkingRelatives(printer, shape, table, sql`(${keys.join(', ')}) IN (${rows})`))}${contextFor(printer, shape)}`,
   };
 }
 
@@ -87,7 +87,7 @@ function update(
     assigned: assignedColumns(assignments),
     ignores: resolution === 'IGNORE',
   });
-  const matches = refusingOrphans(
+  const matches = checkingRelatives(
     printer,
     shape,
     table,

@@ -10,7 +10,7 @@ import { sortKeys } from '../print/keys.ts';
 import type { Printer } from '../print/printer.ts';
 import { clause, printFrom, printLimit } from '../print/queries.ts';
 import { updateList } from './affected-rows.ts';
-import { refusingOrphans } from '../differences/foreign-keys.ts';
+import { checkingRelatives } from '../differences/foreign-keys.ts';
 import { checkingRows } from '../differences/row-checks.ts';
 import { contextFor, refuseLateKeys } from './fired-triggers.ts';
 import {
@@ -40,7 +40,7 @@ function selection(
   return [
     clause(
       'WHERE',
-      refusingOrphans(
+      checkingRelatives(
         printer,
         target.shape,
         quoteName(target.name?.text ?? ''),
