@@ -110,3 +110,6 @@ export const auditedObjectsMax = 100_000;
 /** How long a secret of `operator-logins.ts` waits for its login, and how many may wait for one tenant. */
 export const operatorLoginMs = 60_000;
 export const operatorLoginsMax = 64;
+
+/** The most values of an IN list that are looked up by range in a `_bin` column of an earlier release. */
+export const paddedRangesMax = 500;

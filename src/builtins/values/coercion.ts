@@ -9,6 +9,8 @@ import {
   rounded,
   withoutNoise,
 } from '../../base/decimal.ts';
+import { padsBytes, weightsOf } from '../../base/collations.ts';
+import { weightsOfText } from './sort-keys.ts';
 import { ObError } from '../../base/errors.ts';
 import { formatJson, parseJson } from './json-document.ts';
 import { canonicalDatetime, canonicalTime } from './temporal.ts';
@@ -69,9 +71,9 @@ export function storedValue(value: Cell, type: ValueType, column: string): Cell 
     case 'year':
       return year(value, column);
     case 'enum':
-      return enumMember(value, type.members, column);
+      return enumMember(value, type, column);
     case 'set':
-      return setMembers(value, type.members, column);
+      return setMembers(value, type, column);
     case 'json':
       return json(textOf(value), column);
     case 'any':
@@ -200,28 +202,42 @@ function year(value: Value, column: string): bigint {
   return whole;
 }
 
-/** The member as it was declared. Letter case and trailing spaces do not count. */
-export const memberNamed = (members: readonly string[], name: string): string | undefined =>
-  members.includes(name) ? name : members.find(each => each.toLowerCase() === name.trimEnd().toLowerCase());
+/** The member as it was declared. Without a collation, letter case and trailing spaces do not count. */
+export function memberNamed(members: readonly string[], name: string, collation = ''): string | undefined {
+  if (members.includes(name)) return name;
+  const weights = weightsOf(collation);
+  const keyOf = (text: string): string => {
+    if (weights !== undefined) return weightsOfText(text, weights).join();
+    if (collation === '') return text.trimEnd().toLowerCase();
+    return padsBytes(collation) ? text.trimEnd() : text;
+  };
+  const key = keyOf(name);
+  return members.find(each => keyOf(each) === key);
+}
+
+type Members = Extract<ValueType, { members: unknown }>;
 
 /** A number is a position, from 1. */
-function enumMember(value: Value, members: readonly string[], column: string): string {
+function enumMember(value: Value, { members, collation }: Members, column: string): string {
   const named = typeof value === 'number' || typeof value === 'bigint' ? undefined : textOf(value);
   const member =
-    (named === undefined ? undefined : memberNamed(members, named)) ?? members[Number(textOf(value)) - 1];
+    (named === undefined ? undefined : memberNamed(members, named.trimEnd(), collation)) ??
+    members[Number(textOf(value)) - 1];
   if (member === undefined) throw truncated(column);
   return member;
 }
 
 /** A number is a bit mask. Members are stored once each, in the order of their declaration. */
-function setMembers(value: Value, members: readonly string[], column: string): string {
+function setMembers(value: Value, { members, collation }: Members, column: string): string {
   if (typeof value === 'number' || typeof value === 'bigint') {
     const mask = wholeNumber(value, column);
     if (mask >> BigInt(members.length) !== 0n) throw truncated(column);
     return members.filter((_, bit) => ((mask >> BigInt(bit)) & 1n) === 1n).join(',');
   }
   const text = textOf(value);
-  const named = new Set(text === '' ? [] : text.split(',').map(name => memberNamed(members, name)));
+  const named = new Set(
+    text === '' ? [] : text.split(',').map(name => memberNamed(members, name.trimEnd(), collation)),
+  );
   if (named.has(undefined)) throw truncated(column);
   return members.filter(member => named.has(member)).join(',');
 }

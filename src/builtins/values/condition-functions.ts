@@ -121,7 +121,8 @@ export const conditionFunctions: FunctionTable = {
     return /^\D/.test(text) ? null : text;
   }),
   member_named: strict(
-    (value, members) => memberNamed(JSON.parse(String(members)) as string[], asText(value)) ?? value,
+    (value, members, collation) =>
+      memberNamed(JSON.parse(String(members)) as string[], asText(value), asText(collation)) ?? value,
   ),
   numeral_bound: strict((value, at) => {
     if (last.value !== value) last = { value, bounds: numeralRanges(asText(value)).flat() };

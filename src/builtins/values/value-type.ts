@@ -21,7 +21,11 @@ export type ValueType =
   /** `length` counts bytes; BINARY `pads` with zeros. */
   | { readonly kind: 'text' | 'blob'; readonly length: number; readonly pads?: boolean }
   | { readonly kind: 'date' | 'datetime' | 'timestamp' | 'time'; readonly digits: number }
-  | { readonly kind: 'enum' | 'set'; readonly members: readonly string[] }
+  | {
+      readonly kind: 'enum' | 'set';
+      readonly members: readonly string[];
+      readonly collation?: string | undefined;
+    }
   | { readonly kind: 'year' | 'json' | 'any' };
 
 export const isString = ({ kind }: ValueType): boolean => kind === 'chars' || kind === 'text';
@@ -58,6 +62,8 @@ const members = (text: string): string[] =>
       (_, quote?: string, escaped?: string) => quote ?? (escaped === '0' ? '\0' : '\\'),
     ),
   );
+
+const collationIn = (text: string): string | undefined => /\) collate (\w+)$/.exec(text)?.[1];
 
 const sized = (kind: 'text' | 'blob'): [string, Rule][] => [
   [`tiny${kind}`, () => ({ kind, length: 2 ** 8 - 1 })],
@@ -98,8 +104,8 @@ const table: readonly (readonly [names: string, rule: Rule])[] = [
   ['datetime', ({ size = 0 }) => ({ kind: 'datetime', digits: size })],
   ['timestamp', ({ size = 0 }) => ({ kind: 'timestamp', digits: size })],
   ['time', ({ size = 0 }) => ({ kind: 'time', digits: size })],
-  ['enum', ({ text }) => ({ kind: 'enum', members: members(text) })],
-  ['set', ({ text }) => ({ kind: 'set', members: members(text) })],
+  ['enum', ({ text }) => ({ kind: 'enum', members: members(text), collation: collationIn(text) })],
+  ['set', ({ text }) => ({ kind: 'set', members: members(text), collation: collationIn(text) })],
   ['year', () => ({ kind: 'year' })],
   ['json', () => ({ kind: 'json' })],
 ];

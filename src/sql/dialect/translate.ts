@@ -57,7 +57,7 @@ import { planRename } from './schema/rename.ts';
 import { hasQuery, reading } from './schema/reading.ts';
 import { checkDatabases } from './session/other-databases.ts';
 import { plainPlan } from './fast/plain-statement.ts';
-import { warnOfApproximations, checkDroppedOptions } from './schema/schema-warnings.ts';
+import { checkDroppedOptions } from './schema/schema-warnings.ts';
 import { planSessionQuery } from './session/session-queries.ts';
 import { sessionValue } from './session/session-values.ts';
 import { planShow } from './session/show.ts';
@@ -362,13 +362,13 @@ function planOther(statement: StatementText, shapeOf: ShapeLookup, context: Dial
   // Dumps begin by turning both checks off. Migrations turn off the first alone.
   const isDump = !checksForeignKeys && isOff(context, 'unique_checks');
   statement.isNewDefinition = !isDump;
+  statement.refusesDifferences &&= !isDump;
   checkNamedCollations(statement);
   checkDroppedOptions(statement);
   const database = planDatabase(statement);
   if (database !== null) return [database];
   const copy = planCreateTableAs(statement, shapeOf, context);
   if (copy !== null) return [copy];
-  warnOfApproximations(statement);
   const alter =
     planAlterTable(statement, shapeOf, checksForeignKeys) ??
     planRename(statement) ??

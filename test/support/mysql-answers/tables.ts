@@ -1,6 +1,8 @@
 /** MySQL's answers about the expressions, keys and collations of tables, and about what writes may read. */
 import type { Cases } from './steps.ts';
 
+const dump = (sql: string): string =>
+  `SET foreign_key_checks = 0, unique_checks = 0; ${sql}; SET foreign_key_checks = 1, unique_checks = 1`;
 const [ungrouped, readsTarget, duplicate] = [{ errno: 1055 }, { errno: 1093 }, { errno: 1062 }];
 
 export const tableCases: Cases = {
@@ -43,10 +45,26 @@ export const tableCases: Cases = {
     [`INSERT INTO u (j) VALUES ('{"k": "A"}')`, duplicate],
     ["INSERT INTO p (s) VALUES ('ABd')", duplicate],
   ],
+  'ENUM and SET columns have their collation': [
+    `CREATE TABLE e (b ENUM('a', 'c') COLLATE utf8mb4_bin, i ENUM('été', 'x'), s SET('é', 'x'), t SET('a') COLLATE utf8mb4_bin)`,
+    "INSERT INTO e VALUES ('a', 'ÉTÉ', 'É,x', 'a')",
+    [
+      "SELECT b = 'A', b IN ('a'), b LIKE 'A', i = 'ETE', i LIKE 'e%', i = CONCAT('e', 'te'), s = 'e,X', t = 'A' FROM e",
+      '0,1,0,1,1,1,1,0',
+    ],
+    ["INSERT INTO e (b) VALUES ('A')", { errno: 1265 }],
+    ['UPDATE e SET t = UPPER(t)', { errno: 1265 }],
+    ["UPDATE e SET i = 'X', b = 'c'", 1],
+  ],
   'CREATE TABLE … AS gives text a collation': [
     "CREATE TABLE b (s VARCHAR(9) COLLATE utf8mb4_bin); INSERT INTO b VALUES ('é')",
     "CREATE TABLE c AS SELECT 'é' AS l, CONCAT(s, '') AS s FROM b; ALTER TABLE c ADD z VARCHAR(9) DEFAULT 'é'",
     ["SELECT l = 'E', s = 'E', z = 'E' FROM c", '1,0,1'],
+  ],
+  "a dump's ZEROFILL column pads its text": [
+    dump('CREATE TABLE z (zip INT(5) ZEROFILL, t VARCHAR(9)); INSERT INTO z (zip) VALUES (1067), (NULL)'),
+    "ALTER TABLE z ADD n INT FIRST; UPDATE z SET t = CONCAT('D-', zip)",
+    ["SELECT t, zip + 0 FROM z WHERE zip LIKE '01%' OR zip IS NULL", 'D-01067,1067|null,null'],
   ],
   "a foreign key's action sets no ON UPDATE column": [
     `CREATE TABLE p (id INT PRIMARY KEY); CREATE TABLE c (id INT PRIMARY KEY, p INT, t TIMESTAMP NULL ON UPDATE CURRENT_TIMESTAMP,

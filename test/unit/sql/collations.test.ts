@@ -59,14 +59,16 @@ test('keys keep their collation through schema changes, and their hidden indexes
   expect(await failure('ALTER TABLE t ADD UNIQUE (c)')).toMatch(/^1062 /);
 });
 
-test('a stored _ci column without weights ignores only the case of ASCII letters, until it is converted', async () => {
+test('a stored _ci column without weights compares with them, and keeps the duplicates that it has', async () => {
   await rows("SET ob_sql_dialect = 'sqlite'");
   await rows(`CREATE TABLE "t" (/*mysql {"collation":"utf8mb4_general_ci"}*/ "n" /*mysql {"type":"int"}*/ INT,
     "v" /*mysql {"type":"varchar(9)","collation":"utf8mb4_general_ci"}*/ VARCHAR(9) COLLATE NOCASE)`);
   await rows('CREATE UNIQUE INDEX "t$v" ON "t" ("v")');
+  await rows("INSERT INTO t VALUES (1, 'é'), (2, 'E')");
   await rows("SET ob_sql_dialect = 'mysql'");
-  await rows("INSERT INTO t VALUES (1, 'é'), (2, 'E'); ALTER TABLE t MODIFY n BIGINT");
-  expect(await firsts("SELECT n FROM t WHERE v = 'e'")).toEqual([2]);
+  await rows("INSERT INTO t VALUES (3, 'a'); ALTER TABLE t MODIFY n BIGINT");
+  expect(await firsts("SELECT n FROM t WHERE v = 'e' ORDER BY n")).toEqual([1, 2]);
+  expect(await failure("INSERT INTO t VALUES (4, 'à')")).toMatch(/^1235 .*CONVERT TO/);
   expect(await failure('ALTER TABLE t CONVERT TO CHARACTER SET utf8mb4 COLLATE utf8mb4_general_ci')).toMatch(
     /^1062 /,
   );

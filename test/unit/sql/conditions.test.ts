@@ -307,7 +307,6 @@ test.each<[string, RegExp, ...unknown[]]>([
   ['SELECT n FROM native WHERE v = 12', /^$/],
   ['DELETE FROM native WHERE n = ?', /^$/, '12abc'],
   ["SELECT n FROM native WHERE v = '12' AND n = '12' AND v > 5", /^$/],
-  ["CREATE TABLE w4 (j JSON, i INT, v JSON AS (JSON_SET(j, '$.a.b', i / 2)))", /parents.*floating/],
   ['CREATE VIEW w5 AS SELECT YEAR(s) AS v, i / 2 FROM t WHERE dt = s', /^$/],
 ])('the warnings of %s match %s', async (sql, expected, ...values) => {
   await client.query("SET ob_sql_dialect = 'sqlite'");

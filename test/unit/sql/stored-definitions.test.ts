@@ -17,6 +17,7 @@ const stored = (...statements: readonly string[]): string[] => [
 ];
 const column = (name: string, type: string, more = {}): string =>
   `"${name}" ${declared({ type, ...more })} ${type.toUpperCase()}`;
+const bin = { collation: 'utf8mb4_bin' };
 const trigger = (event: string, table: string, body: string, sql: string): string =>
   `CREATE TRIGGER "${table}_${event}" ${declared({ trigger: { timing: 'AFTER', event, body, assigns: [] } })} AFTER ${event} ON "${table}" BEGIN ${sql}; END`;
 
@@ -61,12 +62,41 @@ const cases: Record<string, readonly Step[]> = {
     [`INSERT INTO t (j) VALUES ('{"v": "a"}')`, 1],
     [`INSERT INTO t (j) VALUES ('{"v": true}')`, refused],
     ["INSERT INTO p VALUES ('abc')", refused],
-    ["INSERT INTO b VALUES ('a'), ('a ')", refused],
+    ["INSERT INTO b VALUES ('a '), ('a!')", 2],
+    ["INSERT INTO b VALUES ('a')", refused],
     ["INSERT INTO u VALUES ('e'), ('f')", 2],
     ["INSERT INTO u VALUES ('é')", refused],
     'ALTER TABLE t ALGORITHM=COPY; ALTER TABLE p ALGORITHM=COPY',
     [`INSERT INTO t (j) VALUES ('{"v": true}')`, 1],
     ["INSERT INTO p VALUES ('abc'), ('abd')", { errno: 1062 }],
+  ],
+  'an earlier _bin column ignores trailing spaces, and keeps its index': [
+    ...stored(
+      `CREATE TABLE "b" (${column('s', 'varchar(9)', bin)}, ${column('c', 'char(9)', bin)})`,
+      'CREATE INDEX "b$s" ON "b" ("s")',
+      "INSERT INTO b VALUES ('a', 'a'), ('a ', 'b'), ('a!', 'c'), ('A', 'd')",
+    ),
+    ["SELECT c FROM b WHERE s = 'a' ORDER BY c", 'a|b'],
+    ["SELECT c FROM b WHERE s IN ('a  ', 'z') OR c = 'd ' ORDER BY c", 'a|b|d'],
+    ['SELECT COUNT(*) FROM (SELECT DISTINCT s FROM b) AS d', '3'],
+    ['SELECT COUNT(*) FROM b JOIN b AS o ON o.s = b.s GROUP BY b.s ORDER BY b.s', '1|4|1'],
+    ["EXPLAIN SELECT c FROM b WHERE s IN ('a', 'b')", expect.stringContaining('INDEX b$s') as string],
+    ["DELETE FROM b WHERE s = 'a'", 2],
+  ],
+  "a dump's collation loads, and is refused where it decides, until the table is converted": [
+    dump(`CREATE TABLE l (id INT PRIMARY KEY, s VARCHAR(9) UNIQUE, t TEXT, cs VARCHAR(9) COLLATE utf8mb4_0900_as_cs) CHARSET latin1;
+      REPLACE INTO l VALUES (1, 'bär', 'a', 'a'); CREATE VIEW v AS SELECT id FROM l WHERE s = 'a';
+      CREATE TRIGGER g AFTER DELETE ON l FOR EACH ROW IF OLD.s = 'a' THEN SIGNAL SQLSTATE '45000'; END IF`),
+    ["SELECT s, CONCAT(t, cs) FROM l WHERE id = 1 AND cs = 'a'", 'bär,aa'],
+    ["UPDATE l SET t = 'b' WHERE id = 1", 1],
+    ["DELETE FROM l WHERE s = 'bar'", refused],
+    ["SELECT id FROM l WHERE t LIKE 'a%'", refused],
+    ['SELECT id FROM l ORDER BY cs', refused],
+    ["SELECT id FROM l WHERE cs > 'B'", refused],
+    ['SELECT * FROM v', refused],
+    ["INSERT INTO l (id, s) VALUES (2, 'x')", refused],
+    'ALTER TABLE l CONVERT TO CHARACTER SET utf8mb4 COLLATE utf8mb4_0900_ai_ci',
+    ["DELETE FROM l WHERE s = 'bar'", 1],
   ],
   "the tables and views of SQLite's dialect keep its meaning": [
     ...stored(
@@ -183,7 +213,9 @@ test.each(Object.entries(cases))('%s', async (_, steps) => {
 
 test('an INSERT … SELECT that only updates a row reports its id', async () => {
   const client = await connect(answeringClient);
-  await client.query('CREATE TABLE ids (id INT AUTO_INCREMENT PRIMARY KEY, n INT); INSERT INTO ids VALUES (3, 0), (4, 0)');
+  await client.query(
+    'CREATE TABLE ids (id INT AUTO_INCREMENT PRIMARY KEY, n INT); INSERT INTO ids VALUES (3, 0), (4, 0)',
+  );
   const [result] = await client.query('INSERT INTO ids SELECT 3, 1 ON DUPLICATE KEY UPDATE n = 1');
   expect(result).toMatchObject({ affectedRows: 2, insertId: 3 });
 });

@@ -99,15 +99,6 @@ export class Binder {
     this.options = options;
   }
 
-  /**
-   * Whether a check, a generated column or a key is being checked. Only they cannot use the server's
-   * functions.
-   */
-  get isOfTable(): boolean {
-    const { shapeOf, triggerTable, isView } = this.options;
-    return shapeOf?.portable === true && triggerTable === undefined && isView !== true;
-  }
-
   /** Whether the session's sql_mode has one of these modes. A stored definition has no session. */
   hasMode(modes: RegExp): boolean {
     const { setting } = this.options;

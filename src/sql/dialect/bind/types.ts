@@ -1,5 +1,5 @@
 /** The MySQL type of an expression, and the rules by which types combine. Pure. */
-import type { Weights } from '../../../base/collations.ts';
+import { padsBytes, type Weights, weightsOf } from '../../../base/collations.ts';
 import { isSingle, longestMember, type ValueType } from '../../../builtins/values/value-type.ts';
 import type { TypedColumn } from '../print/column-values.ts';
 
@@ -33,6 +33,8 @@ export interface Collation {
   readonly declared?: string;
   /** A `binary` collation that ignores trailing spaces: SQLite's `RTRIM`. */
   readonly pads?: boolean;
+  /** It pads, but an earlier release stored its column and indexes with SQLite's `BINARY`. */
+  readonly isStoredUnpadded?: boolean;
 }
 
 export interface SqlType {
@@ -314,14 +316,19 @@ export function columnType(
   isOfView: boolean,
 ): SqlType {
   const declared = strict || type.kind === 'enum' ? declaredType(type, typeText) : unknown;
+  // ENUM and SET columns store no weights, and neither do the `_ci` columns of early releases.
+  const weights =
+    column.weights ?? (column.caseless === true ? weightsOf(column.collation ?? '') : undefined);
   const name =
-    column.weights ?? (column.caseless === true ? 'nocase' : column.bytewise === true ? 'binary' : 'default');
+    weights ?? (column.caseless === true ? 'nocase' : column.bytewise === true ? 'binary' : 'default');
+  const isStoredUnpadded = !pads && declared.kind === 'text' && padsBytes(column.collation ?? '');
+  const padding = isStoredUnpadded ? { pads: true, isStoredUnpadded } : pads && { pads };
   const hasCollation = isTextual(declared) && strict && (!isOfView || column.weights !== undefined);
-  const named = declared.kind === 'text' && !isOfView ? { declared: column.collation ?? 'utf8mb4_bin' } : {};
+  const named = isTextual(declared) && !isOfView ? { declared: column.collation ?? 'utf8mb4_bin' } : {};
   return {
     ...declared,
     nullable: !column.notNull && !column.autoIncrement,
-    collation: hasCollation ? { name, origin: 'column', ...named, ...(pads && { pads }) } : undefined,
+    collation: hasCollation ? { name, origin: 'column', ...named, ...padding } : undefined,
     ...(declared === unknown &&
       !strict &&
       column.declaredType !== '' && { sentAs: column.declaredType.toUpperCase() }),

@@ -110,25 +110,24 @@ function checkTrigger(shape: TableShape, body: string, isUtc: boolean, shapeOf: 
 /** Returns what the actions of foreign keys do to the children of the rows. */
 function checkActions(parent: TableShape, { event, columns }: Use, shapeOf: ShapeLookup): Use[] {
   return keysOfChildren(parent, shapeOf).flatMap(({ child, from, to, onDelete, onUpdate }): Use[] => {
-      const action = event === 'DELETE' ? onDelete : onUpdate;
-      const referenced = to.length === 0 ? parent.primaryKey : to;
-      const isChanged =
-        event === 'DELETE' || referenced.some(name => columns?.includes(name.toLowerCase()) ?? true);
-      if (!/CASCADE|SET/.test(action) || !isChanged)
-        return [];
-      const caused = action === 'CASCADE' ? event : 'UPDATE';
-      const isGuarded = (): boolean =>
-        to.length > 0 && cascadeGuards(child, caused).every(guard => storedTriggers(child).includes(guard));
-      if (declaredTriggers(child).some(trigger => trigger.event === caused) && !isGuarded())
-        throw refusal(`a cascade fires a trigger of '${child.name}'`, remedies.again);
-      if (caused === 'UPDATE' && stampsOnActions(child))
-        throw refusal(
-          `a foreign key's action sets the ON UPDATE columns of '${child.name}'`,
-          `run ALTER TABLE ${child.name} ALGORITHM=INSTANT once`,
-        );
-      return [
-        { table: child.name, event: caused, columns: from.map(name => name.toLowerCase()), by: 'action' },
-      ];
+    const action = event === 'DELETE' ? onDelete : onUpdate;
+    const referenced = to.length === 0 ? parent.primaryKey : to;
+    const isChanged =
+      event === 'DELETE' || referenced.some(name => columns?.includes(name.toLowerCase()) ?? true);
+    if (!/CASCADE|SET/.test(action) || !isChanged) return [];
+    const caused = action === 'CASCADE' ? event : 'UPDATE';
+    const isGuarded = (): boolean =>
+      to.length > 0 && cascadeGuards(child, caused).every(guard => storedTriggers(child).includes(guard));
+    if (declaredTriggers(child).some(trigger => trigger.event === caused) && !isGuarded())
+      throw refusal(`a cascade fires a trigger of '${child.name}'`, remedies.again);
+    if (caused === 'UPDATE' && stampsOnActions(child))
+      throw refusal(
+        `a foreign key's action sets the ON UPDATE columns of '${child.name}'`,
+        `run ALTER TABLE ${child.name} ALGORITHM=INSTANT once`,
+      );
+    return [
+      { table: child.name, event: caused, columns: from.map(name => name.toLowerCase()), by: 'action' },
+    ];
   });
 }
 

@@ -62,7 +62,12 @@ export function refusingRespelledParents(
 }
 
 /** Fails over an orphan, which a trigger would take for a row that a cascade changes. */
-function orphanCases({ binder }: Printer, shape: TableShape, row: string, assigned?: readonly string[]): string[] {
+function orphanCases(
+  { binder }: Printer,
+  shape: TableShape,
+  row: string,
+  assigned?: readonly string[],
+): string[] {
   const [event, isInTrigger] = [assigned ? 'UPDATE' : 'DELETE', binder.options.triggerTable !== undefined];
   if (!declaredTriggers(shape).some(trigger => trigger.event === event)) return [];
   const [what, remedy] = [
@@ -83,7 +88,12 @@ const changesAny = (columns: readonly string[], assigned: readonly string[] | un
   assigned?.some(name => columns.some(column => sameName(column, name))) ?? true;
 
 /** Fails over a parent with a child that only MySQL's collation finds. A dump may have brought one. */
-function hiddenChildCases({ binder }: Printer, shape: TableShape, row: string, assigned?: readonly string[]): string[] {
+function hiddenChildCases(
+  { binder }: Printer,
+  shape: TableShape,
+  row: string,
+  assigned?: readonly string[],
+): string[] {
   const { shapeOf, triggerTable } = binder.options;
   if (shapeOf === undefined || triggerTable !== undefined || !binder.statement.refusesDifferences) return [];
   if (!shape.columns.some(({ name }) => mayBeRespelled(shape, name)) || isOff(binder, 'foreign_key_checks'))
@@ -113,7 +123,8 @@ export function checkingRelatives(
   condition: Fragment | null,
   assigned?: readonly string[],
 ): Fragment | null {
-  const cases = shape === null ? [] : [orphanCases, hiddenChildCases].flatMap(of => of(printer, shape, row, assigned));
+  const cases =
+    shape === null ? [] : [orphanCases, hiddenChildCases].flatMap(of => of(printer, shape, row, assigned));
   if (cases.length === 0) return condition;
   const check = [`CASE ${cases.join(' ')} ELSE 1 END`];
   return condition === null ? check : infix(condition, 'AND', check, rank.and);

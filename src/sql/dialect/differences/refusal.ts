@@ -7,6 +7,8 @@ export const refusal = (what: string, remedy: string): ObError =>
 export const remedies = {
   again: 'create it again in the MySQL dialect',
   collation: 'use COLLATE utf8mb4_0900_ai_ci or utf8mb4_0900_bin, with the character set utf8mb4',
+  convert:
+    'run ALTER TABLE … CONVERT TO CHARACTER SET utf8mb4 COLLATE utf8mb4_0900_ai_ci, or utf8mb4_0900_bin',
   rebuild: (table: string): string => `rebuild the table with ALTER TABLE ${table} ALGORITHM=COPY`,
   stored: 'move the expression from the definition into your statements',
 } as const;

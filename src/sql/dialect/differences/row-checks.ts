@@ -3,11 +3,13 @@
  * for all values, a write computes them again with the server's, and is refused over a row for which the
  * results differ. So a table takes every row that it stores as MySQL does, whichever release created it.
  */
-import { collated, padsBytes } from '../../../base/collations.ts';
+import { allWeights, collated } from '../../../base/collations.ts';
 import { partsOf, storedTable } from '../../../base/stored-schema.ts';
 import { refusingFunction } from '../../../builtins/values/refusal-function.ts';
 import type { TableKey, TableShape } from '../../plan.ts';
-import { outputsOfTable } from '../bind/scope.ts';
+import { fieldOf, outputsOfTable, sourceOf } from '../bind/scope.ts';
+import { unknown } from '../bind/types.ts';
+import { differenceOf } from '../schema/collation-warnings.ts';
 import { childrenOf, type Value } from '../bind/typed-tree.ts';
 import { server } from '../operations/operation.ts';
 import { typedColumns } from '../print/column-values.ts';
@@ -69,7 +71,8 @@ function expressionChecks(shape: TableShape): RowCheck[] {
       what: `SQLite's functions compute ${subject} of '${shape.name}', and may give another result`,
       remedy: remedies.stored,
       reads,
-      isUsuallyExact: isUsuallyExact(value),
+      isUsuallyExact:
+        isUsuallyExact(value) && (value.type.kind !== 'double' || typed?.type.kind !== 'integer'),
       holds({ binder: { options } }, ignores) {
         const exact = bindStored(stored, outputs, options);
         return exact === undefined ? ['1'] : compare(exact.printer, exact.value, ignores);
@@ -114,71 +117,93 @@ const hasIndex = ({ attached }: TableShape, index: string): boolean =>
 const partTexts = ({ attached }: TableShape, { index }: TableKey): string[] =>
   partsOf(attached.find(({ name }) => name === index)?.sql ?? '').parts.map(({ text }) => text);
 
-/** Earlier releases stored keys that take two values for different where MySQL does not. */
-function earlierKeyChecks(shape: TableShape): RowCheck[] {
-  const [table, collations] = [quoteName(shape.name), collatedColumns(shape)];
-  const check = (what: string, remedy: string, reads: readonly string[], holds: string): RowCheck => ({
-    subject: 'an earlier key',
-    what,
-    remedy,
-    reads: reads.map(name => name.toLowerCase()),
-    isUsuallyExact: true,
-    holds: () => [holds],
-  });
+const keyCheck = (what: string, remedy: string, reads: readonly string[], holds: string): RowCheck => ({
+  subject: 'a key',
+  what,
+  remedy,
+  reads: reads.map(name => name.toLowerCase()),
+  isUsuallyExact: true,
+  // The rows of a dump are unique in MySQL.
+  holds: ({ binder }) => [isOff(binder, 'unique_checks') ? '1' : holds],
+});
+
+/** Up to release 0.7.0, a primary key on a prefix had no index on it. */
+function prefixChecks(shape: TableShape): RowCheck[] {
+  if (hasIndex(shape, indexName(shape.name, 'PRIMARY') + prefixIndexSuffix)) return [];
   const primary = partsOf(shape.sql).parts.find(({ words }) => words[0] === 'PRIMARY');
-  const prefixes = hasIndex(shape, indexName(shape.name, 'PRIMARY') + prefixIndexSuffix)
-    ? []
-    : partsOf(primary?.text ?? '').parts.map(({ declaration }) => declaration.prefix);
-  const checks = shape.primaryKey.flatMap((name, at) =>
-    prefixes[at] === undefined
-      ? []
-      : check(
-          `the primary key of '${shape.name}' compares more than its prefix`,
-          remedies.rebuild(shape.name),
-          [name],
-          `length(${quoteName(name)}) < ${prefixes[at]}`,
-        ),
-  );
-  for (const key of shape.keys.filter(({ unique }) => unique)) {
-    for (const name of key.columns.flatMap(column => column.name ?? [])) {
-      const { column, pads } = typedColumns(shape).get(name.toLowerCase()) ?? {};
-      if (pads === false && padsBytes(column?.collation ?? '') && /char|text/.test(column?.mysqlType ?? ''))
-        checks.push(
-          check(
-            `the key '${key.name}' of '${shape.name}' heeds trailing spaces`,
-            remedies.rebuild(shape.name),
-            [name],
-            `ifnull(${quoteName(name)} NOT LIKE '% ', 1)`,
-          ),
-        );
-    }
-    const parts = partTexts(shape, key).map(part => {
-      const stored = expressionOfPart(part);
-      const weights = stored && weightsOfExpression(stored, collations);
-      return weights ? `${collated('key', weights)}(${stored})` : part.replace(/ DESC$/, '');
-    });
-    const isDeclaredKey = shape.columns.every(({ mysqlType }) => mysqlType !== undefined);
-    if (!isDeclaredKey || !parts.some(part => part.startsWith('obs_'))) continue;
-    if (hasIndex(shape, key.index + collatedIndexSuffix)) continue;
-    const others = `SELECT ${parts.join(', ')} FROM ${table} AS other WHERE other.rowid <> ${table}.rowid`;
-    checks.push(
-      check(
-        `the key '${key.name}' of '${shape.name}' takes this duplicate for another value`,
-        'drop the key and add it again',
-        shape.columns.flatMap(({ name }) => (parts.join().includes(name) ? name : [])),
-        `((${parts.join(', ')}) IN (${others})) IS NOT TRUE`,
-      ),
-    );
-  }
-  return checks;
+  const what = `the primary key of '${shape.name}' compares more than its prefix`;
+  return partsOf(primary?.text ?? '').parts.flatMap(({ declaration: { prefix } }, at) => {
+    const name = shape.primaryKey[at] ?? '';
+    const holds = `length(${quoteName(name)}) < ${prefix}`;
+    return prefix === undefined ? [] : keyCheck(what, remedies.rebuild(shape.name), [name], holds);
+  });
 }
+
+/** A dump may bring a collation that the server lacks, and earlier releases stored keys without theirs. */
+function collationChecks(shape: TableShape, key: TableKey): RowCheck[] {
+  const [table, texts] = [quoteName(shape.name), partTexts(shape, key)];
+  const what = `the key '${key.name}' of '${shape.name}' does not find this duplicate`;
+  const checks: RowCheck[] = [];
+  const parts = key.columns.map(({ name }, at) => {
+    if (name === null) {
+      const stored = expressionOfPart(texts[at] ?? '');
+      return {
+        sql: stored ?? 'NULL',
+        weights: stored && weightsOfExpression(stored, collatedColumns(shape)),
+      };
+    }
+    const [column, { collation }] = [
+      quoteName(name),
+      fieldOf(sourceOf(null, outputsOfTable(shape)), name.toLowerCase())?.output.type ?? unknown,
+    ];
+    const weights = allWeights.find(each => each === collation?.name);
+    const difference = weights && differenceOf(collation?.declared ?? '');
+    if (difference !== undefined)
+      checks.push(keyCheck(difference, remedies.convert, [name], `${column} IS NULL`));
+    if (collation?.isStoredUnpadded === true) {
+      // The key finds no duplicate that has other trailing spaces.
+      const same = key.columns.map(
+        part => `other.${quoteName(part.name ?? name)} = ${table}.${quoteName(part.name ?? name)}`,
+      );
+      const range = `other.${column} >= rtrim(${table}.${column}) AND other.${column} < rtrim(${table}.${column}) || '!'`;
+      const others = `SELECT 1 FROM ${table} AS other WHERE ${range} AND ${same.with(at, `rtrim(other.${column}) = rtrim(${table}.${column})`).join(' AND ')} AND other.rowid <> ${table}.rowid`;
+      const reads = key.columns.flatMap(part => part.name ?? []);
+      checks.push(keyCheck(what, remedies.rebuild(shape.name), reads, `NOT EXISTS (${others})`));
+    }
+    const isText = /^\w*(char|text)\b/.test(typedColumns(shape).get(name.toLowerCase())?.typeText ?? '');
+    return { sql: column, weights: isText ? weights : undefined };
+  });
+  const index = key.name === 'PRIMARY' ? indexName(shape.name, 'PRIMARY') : key.index;
+  const isDeclaredTable = shape.columns.every(({ mysqlType }) => mysqlType !== undefined);
+  if (!isDeclaredTable || !parts.some(({ weights }) => weights)) return checks;
+  if (
+    shape.attached.some(
+      ({ name }) => name.endsWith(collatedIndexSuffix) && (name.startsWith(index) || key.name === 'PRIMARY'),
+    )
+  )
+    return checks;
+  const list = parts
+    .map(part => (part.weights ? `${collated('key', part.weights)}(${part.sql})` : part.sql))
+    .join(', ');
+  const others = `SELECT ${list} FROM ${table} AS other WHERE other.rowid <> ${table}.rowid`;
+  const reads = shape.columns.flatMap(({ name }) =>
+    list.toLowerCase().includes(name.toLowerCase()) ? name : [],
+  );
+  return [...checks, keyCheck(what, remedies.convert, reads, `((${list}) IN (${others})) IS NOT TRUE`)];
+}
+
+const allChecks = (shape: TableShape): RowCheck[] => [
+  ...expressionChecks(shape),
+  ...prefixChecks(shape),
+  ...shape.keys.flatMap(key => (key.unique ? collationChecks(shape, key) : [])),
+];
 
 const checksByShape = new WeakMap<TableShape, readonly RowCheck[]>();
 
 /** `assigned`: the columns of an UPDATE. Without them, every check of the table. */
 export function rowChecksOf(shape: TableShape | null, assigned?: readonly string[]): readonly RowCheck[] {
   if (shape === null || shape.view || !shape.sql.includes('/*mysql ')) return [];
-  const checks = checksByShape.get(shape) ?? [...expressionChecks(shape), ...earlierKeyChecks(shape)];
+  const checks = checksByShape.get(shape) ?? allChecks(shape);
   checksByShape.set(shape, checks);
   return checks.filter(({ reads }) => assigned?.some(name => reads.includes(name.toLowerCase())) ?? true);
 }

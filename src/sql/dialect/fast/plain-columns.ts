@@ -6,6 +6,7 @@ import { isNumeric } from '../bind/types.ts';
 import { reservedWords, wordSet } from '../parse/parser.ts';
 import { nameSql } from '../print/fragment.ts';
 import { isLenientNumber, isLenientText } from '../print/lenient-columns.ts';
+import { differenceOf } from '../schema/collation-warnings.ts';
 import type { Output } from '../bind/typed-tree.ts';
 
 /** Without quotes, these words mean something other than a table or a column. */
@@ -26,6 +27,8 @@ function comparableKinds(output: Output): readonly ParameterKind[] {
   if (isLenientNumber(output)) return anyKind.filter(kind => kind !== 'text');
   // The translation converts nothing for any other column without a declared type.
   if (type.kind === 'unknown') return anyKind;
+  const { isStoredUnpadded = false, declared = '' } = type.collation ?? {};
+  if (isStoredUnpadded || differenceOf(declared) !== undefined) return [];
   if (type.kind === 'text')
     return /^(default|binary|nocase)$/.test(type.collation?.name ?? 'default') ? ['numeral', 'text'] : [];
   if (!isNumeric(type) || type.name === 'year' || type.name === 'scaled float') return [];

@@ -214,6 +214,7 @@ function plainDelete(text: string, context: DialectContext): EnginePlan | null {
   const shape = head && shapeNamed(context, 'DELETE', head[1]);
   const scanner = head && shape && new Scanner(head, shape);
   if (scanner?.endsWrite() !== true || declaredTriggers(shape).length > 0) return null;
+  if (shape?.columns.some(({ name }) => mayBeRespelled(shape, name)) === true) return null;
   return {
     kind: 'engine',
     class: 'delete',

@@ -50,7 +50,8 @@ export class StatementText {
   readonly timeZone: string | undefined;
   /** Any step of the translation may add one; they become the warnings of the statement's plans. */
   readonly warnings: ObError[] = [];
-  readonly refusesDifferences: boolean;
+  /** False for the definitions of a dump, which must load. */
+  refusesDifferences: boolean;
   /** The tables that the translation has met, if it refuses differences. */
   readonly uses: TableUse[] = [];
   /**

@@ -114,7 +114,7 @@ function groupConcat({ args, clauses }: Call, printer: Printer): Fragment {
   if (clauses?.distinct !== true)
     return printer.call('group_concat', [value, [quoteText(separator)]], sorted);
   if (args.some(arg => needsGroupKey(printer, arg))) {
-    printer.approximates('ignores the case of ASCII letters only in GROUP_CONCAT(DISTINCT …)');
+    printer.approximates();
     const keys = args.map(arg => called('quote', groupKey(printer, arg)));
     // MySQL finds duplicates by sorting.
     const keyed = order?.length ? order : args.map(arg => ({ value: arg, direction: '' as const }));

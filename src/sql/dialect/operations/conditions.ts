@@ -24,7 +24,7 @@ import {
   text as textType,
   unknown,
 } from '../bind/types.ts';
-import { extremeText } from '../print/collations.ts';
+import { extremeText, withPaddedRanges } from '../print/collations.ts';
 import {
   asIndexed,
   comparable,
@@ -122,6 +122,10 @@ function compare(printer: Printer, first: Value, operator: string, second: Value
   return infix(a, operator === '<=>' ? 'IS' : operator, b, isEquality ? rank.equality : rank.order);
 }
 
+/** Keeps the column's index in use for an equality that SQLite could not look up. */
+const withRanges = (printer: Printer, exact: Fragment, column: Value, others: readonly Value[]): Fragment =>
+  withPaddedRanges(printer, withNumeralRanges(printer, exact, column, others), column, others);
+
 const comparison = custom(
   2,
   2,
@@ -130,7 +134,7 @@ const comparison = custom(
     const exact = compare(printer, left, name, right);
     if (isCondition === true && name === '=') {
       const narrowed = (condition: Fragment, value: Value, other: Value): Fragment =>
-        printer.indexes.withCaseRange(withNumeralRanges(printer, condition, value, [other]), value, other);
+        printer.indexes.withCaseRange(withRanges(printer, condition, value, [other]), value, other);
       return narrowed(narrowed(exact, left, right), right, left);
     }
     if (isCondition !== true || swapped(name) === name) return exact;
@@ -182,7 +186,7 @@ function inList({ args: [value, ...list], isCondition }: Call, printer: Printer)
   const tests = (list.length === 0 ? [[]] : [...classes.values()]).map(members => {
     const [left = [], ...values] = comparable(printer, [value, ...members], true);
     const exact = within(left, listed(values));
-    return isCondition === true ? withNumeralRanges(printer, exact, value, members) : exact;
+    return isCondition === true ? withRanges(printer, exact, value, members) : exact;
   });
   return tests.reduce((all, next) => infix(all, 'OR', next, rank.or));
 }

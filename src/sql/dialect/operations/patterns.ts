@@ -33,8 +33,7 @@ import { notSupported } from '../lex/statement-text.ts';
 
 /** A match is case-sensitive only for a binary string, BINARY, or a binary collation. */
 const heedsCase = (values: readonly Value[]): boolean =>
-  values.some(({ type }) => type.kind === 'binary') ||
-  commonCollation(typesOf(values.filter(({ type }) => type.kind !== 'enum')))?.name === 'binary';
+  values.some(({ type }) => type.kind === 'binary') || commonCollation(typesOf(values))?.name === 'binary';
 
 /** SQLite's LIKE ignores case, and its GLOB has other wildcards. */
 function globOf(pattern: string, escape: string): string {

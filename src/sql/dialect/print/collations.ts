@@ -4,12 +4,14 @@
  * have indexes.
  */
 import { collated, padsBytes, tenantCollations, type Weights, weightsOf } from '../../../base/collations.ts';
-import type { Value } from '../bind/typed-tree.ts';
-import { type Collation, ignoresCase, type SqlType } from '../bind/types.ts';
-import { bare, called, type Fragment, grouped, rank, sql } from './fragment.ts';
+import { paddedRangesMax } from '../../limits.ts';
+import { keyPositions, type Value } from '../bind/typed-tree.ts';
+import { type Collation, commonCollation, holdsText, ignoresCase, type SqlType } from '../bind/types.ts';
+import { bare, called, type Fragment, grouped, infix, joined, rank, sql } from './fragment.ts';
 import type { Printer } from './printer.ts';
 import { remedies } from '../differences/refusal.ts';
 import { differenceOf } from '../schema/collation-warnings.ts';
+import { isOff } from '../writes/fired-triggers.ts';
 import { changesCase } from '../schema/schema-warnings.ts';
 
 type SqliteCollation = 'BINARY' | 'NOCASE' | 'RTRIM';
@@ -33,10 +35,12 @@ export function nameOfCollation({ kind, collation }: SqlType): string {
   return tenantCollations.find(name => weightsOf(name) === weights) ?? 'utf8mb4_bin';
 }
 
-/** Refuses a collation that a statement or its connection has chosen, if the server lacks it. */
+/** Refuses a collation that the server lacks. A column may have one from a dump, which must load. */
 export function checkOrder({ binder }: Printer, collation: Collation | undefined): void {
-  const what = collation?.origin === 'column' ? undefined : differenceOf(collation?.declared ?? '');
-  if (what !== undefined) binder.statement.differs(what, remedies.collation);
+  const what = differenceOf(collation?.declared ?? '');
+  if (what === undefined) return;
+  if (collation?.origin !== 'column') binder.statement.differs(what, remedies.collation);
+  else if (!isOff(binder, 'unique_checks')) binder.statement.differs(what, remedies.convert);
 }
 
 /** Undefined where SQLite's own collations apply. A check, a generated column or an index has no others. */
@@ -53,7 +57,8 @@ export const collating = (value: Fragment, name: SqliteCollation): Fragment =>
 
 /** SQLite knows the collation of a column and of a COLLATE clause, but passes none through a function. */
 const carriesCollation = (value: Value): boolean =>
-  value.kind === 'column' || (value.kind === 'call' && value.syntax.name === 'collate');
+  (value.kind === 'column' && value.type.collation?.isStoredUnpadded !== true) ||
+  (value.kind === 'call' && value.syntax.name === 'collate');
 
 /** `sql`, which is the text of `value`, with its collation as far as SQLite has it. */
 export function withCollation(sql: Fragment, value: Value): Fragment {
@@ -75,6 +80,37 @@ function withoutCaseChange(printer: Printer, value: Value | undefined): Fragment
   return column?.kind === 'column' && column.type.kind === 'text' ? printer.value(column) : undefined;
 }
 
+const isChar = (value: Value | undefined): boolean => value?.kind === 'column' && value.type.name === 'char';
+
+/**
+ * Adds ranges to a condition that equates a column with the `others`, if the column's index heeds the trailing
+ * spaces that its collation ignores.
+ */
+export function withPaddedRanges(
+  printer: Printer,
+  condition: Fragment,
+  column: Value,
+  others: readonly Value[],
+): Fragment {
+  const isNarrowed =
+    column.kind === 'column' &&
+    !isChar(column) &&
+    keyPositions(column).length > 0 &&
+    column.type.collation?.isStoredUnpadded === true &&
+    commonCollation([column, ...others].map(({ type }) => type))?.pads === true &&
+    others.length > 0 &&
+    others.length <= paddedRangesMax &&
+    others.every(({ kind, type }) => kind !== 'call' && (type.kind === 'text' || holdsText(type)));
+  if (!isNarrowed) return condition;
+  const name = printer.value(column);
+  const ranges = others.map(other => {
+    const text = called('rtrim', printer.value(other));
+    // Without the hints, SQLite would prefer one scan to many ranges.
+    return sql`likelihood(${name} >= ${text}, 0.001) AND likelihood(${name} < ${text} || '!', 0.001)`;
+  });
+  return infix(condition, 'AND', sql`(${joined(ranges, ' OR ')})`, rank.and);
+}
+
 /** The texts of `values`, so that SQLite compares the first with the others in `collation`. */
 export function comparableTexts(
   printer: Printer,
@@ -89,8 +125,11 @@ export function comparableTexts(
     );
   const [first] = values;
   if (first === undefined || collation === undefined || collation.origin === 'clause') return texts;
+  // A CHAR column holds no trailing spaces, so it keeps its index.
+  if (collation.isStoredUnpadded === true && values.some(isChar))
+    return texts.map((text, at) => (isChar(values[at]) ? text : called('rtrim', text)));
   if (collation.pads === true)
-    return first.kind === 'column' && first.type.collation?.pads === true
+    return first.kind === 'column' && carriesCollation(first) && first.type.collation?.pads === true
       ? texts
       : texts.with(0, collating(texts[0] ?? [], 'RTRIM'));
   const isCaseless = ignoresCase(collation);

@@ -34,6 +34,10 @@ function earlierType(shape: TableShape, column: TableColumn): string {
   return members === undefined ? '' : `enum(${members})`;
 }
 
+/** The members of an ENUM or a SET are found by its collation. */
+const withCollationOf = ({ collation }: TableColumn, type: string): string =>
+  collation !== undefined && /^(enum|set)\(/.test(type) ? `${type} collate ${collation}` : type;
+
 export interface TypedColumn {
   readonly column: TableColumn;
   readonly type: ValueType;
@@ -63,7 +67,7 @@ export function typedColumns(shape: TableShape): ReadonlyMap<string, TypedColumn
         column.name.toLowerCase(),
         {
           column,
-          type: valueType(text),
+          type: valueType(withCollationOf(column, text)),
           typeText: text,
           strict,
           portable: shape.portable === true,
@@ -169,7 +173,13 @@ export function storing(value: Fragment, typed: TypedColumn, isDouble = false): 
   const storesUtc = type.kind === 'timestamp' ? '1' : '0';
   const given =
     zone === undefined ? value : sql`${zonedFunction}(${value}, ${quoteText(zone)}, ${storesUtc})`;
-  return storingAs(given, typeText, column.name, adjusts, isDouble && type.kind === 'integer');
+  return storingAs(
+    given,
+    withCollationOf(column, typeText),
+    column.name,
+    adjusts,
+    isDouble && type.kind === 'integer',
+  );
 }
 
 /** A column's default in strict mode. Both SQLite's current time and a declared literal are in UTC. */

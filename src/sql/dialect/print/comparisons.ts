@@ -244,7 +244,7 @@ function asDates(comparison: Comparison): readonly Fragment[] {
     const isComparable = hasDate(value.type)
       ? value.type.length === length
       : value.kind === 'null' || (isStored(value) && value.type.kind === 'unknown');
-    if (!isComparable && value.type.kind !== 'unknown') printer.approximates('compares a date as text');
+    if (!isComparable && value.type.kind !== 'unknown') printer.approximates();
     return isComparable || printer.isPortable
       ? printer.value(value)
       : called(momentFunction, printer.value(value), String(length));
@@ -255,7 +255,7 @@ function asDates(comparison: Comparison): readonly Fragment[] {
 function asTimes({ printer, operands, values, isEquality }: Comparison): readonly Fragment[] {
   const [column, ...others] = values.filter(value => !isLiteral(value) && !isPlaceholder(value));
   const scale = column?.type.scale ?? 0;
-  if (!isEquality || others.length > 0) printer.approximates('compares a time as text');
+  if (!isEquality || others.length > 0) printer.approximates();
   if (printer.isPortable || (isEquality && others.length === 0))
     return operands.map(value => {
       if (isLiteral(value)) return [quoteText(comparableTime(wordOf(value), scale) ?? wordOf(value))];
@@ -381,7 +381,7 @@ function numbersOf({ printer, operands, values }: Comparison): readonly Fragment
   const hasAffinity = (at: number): boolean => at > 0 && isStored(operands[0]);
   return operands.map((value, at) => {
     const { kind, holds } = value.type;
-    if (kind === 'text' && !mayBeNumber(value)) printer.approximates('takes any text for a number');
+    if (kind === 'text' && !mayBeNumber(value)) printer.approximates();
     if (kind === 'text' && printer.isPortable && value.kind === 'string')
       return withoutAffinity(sql`CAST(${printer.value(value)} AS NUMERIC)`);
     if (kind === 'text' && printer.isPortable) return sql`CAST(${printer.value(value)} AS NUMERIC)`;
@@ -417,10 +417,15 @@ function asBytes({ printer, operands, values }: Comparison): readonly Fragment[]
 }
 
 /** A literal is spelled as the member of the ENUM that it means. A position that has none equals no text. */
-function memberText(printer: Printer, value: Value, members: readonly string[]): Fragment {
-  if (value.kind === 'string') return [quoteText(memberNamed(members, value.text) ?? value.text)];
+function memberText(printer: Printer, value: Value, members: readonly string[], collation: string): Fragment {
+  if (value.kind === 'string') return [quoteText(memberNamed(members, value.text, collation) ?? value.text)];
   if ((isPlaceholder(value) || value.kind === 'printed') && !printer.isPortable)
-    return called(`${functionPrefix}member_named`, printer.value(value), quoteText(JSON.stringify(members)));
+    return called(
+      `${functionPrefix}member_named`,
+      printer.value(value),
+      quoteText(JSON.stringify(members)),
+      quoteText(collation),
+    );
   if (value.kind !== 'number') return printer.value(value);
   const member = members[Number(value.text) - 1];
   return [member === undefined ? "x''" : quoteText(member)];
@@ -435,10 +440,14 @@ function decidingValue({ operands: [first], values }: Comparison): Value | undef
 function asTexts(comparison: Comparison): readonly Fragment[] {
   const { printer, operands, values, isEquality } = comparison;
   const members = isEquality ? values.find(({ type }) => type.kind === 'enum')?.type.members : undefined;
-  const texts = operands.map(value =>
-    members === undefined ? asText(printer, value) : memberText(printer, value, members),
-  );
   const collation = commonCollation(values.map(({ type }) => type));
+  const declared = collation?.name === 'default' ? '' : (collation?.declared ?? '');
+  const texts = operands.map(value =>
+    members === undefined ? asText(printer, value) : memberText(printer, value, members, declared),
+  );
+  // Constants have become members, so the column needs no collation and keeps its index.
+  const others = values.filter(value => !isLiteral(value) && !isPlaceholder(value));
+  if (members !== undefined && others.length === 1 && declared !== '') return texts;
   if (!isEquality) checkOrder(printer, collation);
   const compared = comparableTexts(printer, texts, operands, collation);
   const deciding = decidingValue(comparison);

@@ -171,7 +171,16 @@ export const asTruth: Convert = (printer, value) =>
     ? printer.value(value)
     : asNumber(printer, value);
 
+/** A column with ZEROFILL pads its text to the width of its type. */
 export const asText: Convert = (printer, value) => {
+  const declared = value.kind === 'column' ? (value.field?.output.origin?.typed.typeText ?? '') : '';
+  const text = unpaddedText(printer, value);
+  if (!declared.endsWith(' zerofill')) return text;
+  const width = Number(/\d+/.exec(declared)?.[0] ?? 0) + Math.sign(value.type.scale);
+  return sql`(substr('${'0'.repeat(Math.min(width, 255))}', length(${text}) + 1) || ${text})`;
+};
+
+const unpaddedText: Convert = (printer, value) => {
   const { kind, scale } = value.type;
   if (value.kind === 'number' && kind === 'decimal' && /^-?(0|[1-9]\d*)\.\d*[1-9]\d*$/.test(value.text))
     return [quoteText(value.text)];
@@ -195,7 +204,7 @@ export const asDate: Convert = (printer, value) => {
   const moment = isValid ? readMoment(value.text) : null;
   if (moment !== null) return [quoteText(momentText(moment) ?? '')];
   const isReadable = isTemporal(value.type) || (value.kind === 'column' && value.type.kind === 'unknown');
-  if (value.type.kind === 'text') printer.approximates('reads a date only in the form 2024-01-31 10:00:00');
+  if (value.type.kind === 'text') printer.approximates();
   return printer.isPortable || isReadable
     ? printer.value(value)
     : called(`${functionPrefix}datetime`, printer.value(value));

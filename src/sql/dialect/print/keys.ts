@@ -22,7 +22,9 @@ export function jsonKey(printer: Printer, value: Value): Fragment {
 
 /** Whether equal values of the type may differ in SQLite, whatever their COLLATE clause. */
 export const needsGroupKey = (printer: Printer, { type }: Pick<Value, 'type'>): boolean =>
-  type.kind === 'text' && weightsIn(printer, type.collation) !== undefined;
+  type.kind === 'text' &&
+  (weightsIn(printer, type.collation) !== undefined ||
+    (type.collation?.isStoredUnpadded === true && type.name !== 'char'));
 
 export const needsSortKey = (printer: Printer, value: Value): boolean =>
   needsGroupKey(printer, value) ||

@@ -23,7 +23,6 @@ import {
 import { ExpressionIndexes } from './indexes.ts';
 import { groupKey, sortKeys } from './keys.ts';
 import { printScalarQuery } from './queries.ts';
-import { remedies } from '../differences/refusal.ts';
 
 export class Printer {
   readonly binder: Binder;
@@ -81,11 +80,8 @@ export class Printer {
   }
 
   /** Call where SQLite's own functions may give another result than MySQL. */
-  approximates(difference: string): void {
-    if (!this.isPortable) return;
-    this.binder.isApproximate = true;
-    if (this.binder.isOfTable)
-      this.binder.statement.differs(`a stored definition ${difference}`, remedies.stored);
+  approximates(): void {
+    if (this.isPortable) this.binder.isApproximate = true;
   }
 
   /** A value as the session sees it. */

@@ -105,6 +105,18 @@ function reportedType(word: string, size: string, choices: readonly string[], un
   return `${name}${shown}${unsigned ? ' unsigned' : ''}`;
 }
 
+const paddedWidths: Readonly<Record<string, number>> = {
+  tinyint: 3,
+  smallint: 5,
+  mediumint: 8,
+  int: 10,
+  bigint: 20,
+};
+
+/** The width of an integer type matters only with ZEROFILL. */
+const withZerofill = (type: string, size: string): string =>
+  `${type.replace(/^\w*int(?= )/, name => name + (size.replaceAll(/\s/g, '') || `(${paddedWidths[name]})`))} zerofill`;
+
 interface ColumnType {
   readonly reported?: string;
   readonly text: string;
@@ -133,8 +145,11 @@ function columnType(cursor: TokenCursor): ColumnType {
     size = `(${cursor.statement.source(from, to)})`;
   }
   const integer = integerTypes.has(word);
+  const attributesAt = cursor.at;
   const unsigned = typeAttributes(cursor);
-  const reported = reportedType(word, size, choices, unsigned);
+  const isPadded = cursor.statement.find(attributesAt, cursor.at, 'zerofill') < cursor.at;
+  const plain = reportedType(word, size, choices, unsigned);
+  const reported = isPadded ? withZerofill(plain, size) : plain;
   if (word === 'enum') {
     const longest = choices.reduce((most, choice) => Math.max(most, choice.length), 1);
     return { reported, text: `VARCHAR(${longest})`, integer: false, serial: false, choices };

@@ -21,23 +21,18 @@ export function checkDroppedOptions(statement: StatementText): void {
   if (!/^(table|index|unique)$/.test(statement.word(1))) return;
   for (const [at, { lower }] of statement.tokens.entries()) {
     if (lower === 'zerofill')
-      statement.declaresDifference('ZEROFILL does not pad', 'declare the column UNSIGNED, and use LPAD');
-    if (lower === 'comment' && statement.tokens[at + 1]?.kind === 'string' && isKeyComment(statement, at))
-      statement.warnOnce('OBS_SQL_NOT_KEPT', { what: 'The comment of a key' });
-  }
-}
-
-/** A table and its keys call SQLite's own functions, so that other programs can read the file. */
-export function warnOfApproximations(statement: StatementText): void {
-  if (!/^(table|index|unique)$/.test(statement.word(1))) return;
-  for (const [at, { lower }] of statement.tokens.entries())
+      statement.declaresDifference(
+        'ZEROFILL does not pad the numbers of a result',
+        'declare the column UNSIGNED, and use LPAD',
+      );
     if (/^json_(set|insert)$/.test(lower) && statement.symbol(at + 1) === '(')
-      statement.differs(
+      statement.declaresDifference(
         `${lower.toUpperCase()} in a table or a key creates the missing parents of a path`,
         remedies.stored,
       );
-  if (!statement.refusesDifferences && statement.tokens.some((_, at) => statement.symbol(at) === '/'))
-    statement.differs('a table divides in floating point', remedies.stored);
+    if (lower === 'comment' && statement.tokens[at + 1]?.kind === 'string' && isKeyComment(statement, at))
+      statement.warnOnce('OBS_SQL_NOT_KEPT', { what: 'The comment of a key' });
+  }
 }
 
 export const changesCase = (name: string): boolean => /^(upper|lower|ucase|lcase)$/.test(name);
