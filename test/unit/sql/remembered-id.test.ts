@@ -197,7 +197,7 @@ test('an id that an expression leaves to the table is remembered', async () => {
 
 test('INSERT IGNORE tells the first id that a row has', async () => {
   await client.query(
-    'CREATE TABLE mood (id INT AUTO_INCREMENT PRIMARY KEY, w VARCHAR(9) UNIQUE, m ENUM("x"))',
+    'CREATE TABLE mood (id INT AUTO_INCREMENT PRIMARY KEY, w VARCHAR(9) UNIQUE, m ENUM("x", "y") CHECK (m <> "y"))',
   );
   await client.query("INSERT INTO mood (w) VALUES ('b')");
   const add = async (...words: string[]): Promise<readonly number[]> => {
