@@ -53,7 +53,7 @@ function viewQuery(stored: string): string {
   return definition;
 }
 
-/** MySQL shows the default of a DECIMAL with all its fraction digits, a FLOAT's with few, and a BIT's as bits. */
+/** MySQL shows a DECIMAL's default with all its fraction digits, a FLOAT's with few, and a BIT's as bits. */
 function shownDefault(declared: string, value: Cell): Cell {
   const [, whole, fraction = ''] = /^(-?\d+)(?:\.(\d*))?$/.exec(String(value)) ?? [];
   if (whole === undefined) return value;

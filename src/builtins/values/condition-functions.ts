@@ -62,7 +62,7 @@ export const numeralRangesMax = 21;
 let last: { readonly value: Cell; readonly bounds: readonly string[] } = { value: null, bounds: [] };
 
 export const conditionFunctions: FunctionTable = {
-  /** Takes the number of a text, and the integers that it is compared with. MySQL compares them as doubles. */
+  /** Takes the number of a text, and the integers that MySQL would compare it with as doubles. */
   compared_exactly: {
     scalar: (number, isAccepted, ...integers) => {
       const isNeighbour = (integer: Cell): boolean =>
@@ -78,6 +78,13 @@ export const conditionFunctions: FunctionTable = {
       return number;
     },
   },
+  /** Takes the text of a long number, and the scale of the values that it is compared with. */
+  compared_digits: strict((text, scale, isAccepted) => {
+    const number = Number(text);
+    if (Number(number.toFixed(Math.min(Number(scale), 99))) === number)
+      differ(isAccepted, 'a number with more than 15 significant digits is rounded', 'write fewer digits');
+    return number;
+  }),
   /** Fails a write whose condition has met an invalid value in a row, whether or not it holds. */
   strict_condition: {
     volatile: true,

@@ -7,7 +7,7 @@ import { answeringClient } from '../../support/mysql-answers/steps.ts';
 import { rowsOf, useSqlClients } from '../../support/sql-clients.ts';
 
 const { connect } = useSqlClients();
-const { LONGLONG } = mysql.TypedParameter;
+const { LONGLONG, NEWDECIMAL } = mysql.TypedParameter;
 let client: Connection;
 
 beforeAll(async () => {
@@ -37,6 +37,9 @@ test.each<[string, string, ...unknown[]]>([
   ['SELECT id FROM t WHERE (s, i) IN ((1, 2), (3, 4))', 'in a row'],
   ['SELECT id FROM t WHERE g IN (0.1, 0.2)', 'FLOAT(M,D)'],
   ['SELECT id FROM t WHERE p = 2.5000000000000000001', '15 significant digits'],
+  ['SELECT id FROM t WHERE p = ?', '15 significant digits', '2.5000000000000000001'],
+  ['DELETE FROM t WHERE i < ?', '15 significant digits', NEWDECIMAL('5.0000000000000000001')],
+  ['SELECT 0.12345678901234567891', '15 significant digits'],
   ['SELECT ROUND(@half)', 'variable'],
   ['SELECT CAST(@half + 2 AS SIGNED)', 'variable'],
   ['UPDATE t SET i = @half', 'variable'],
@@ -76,6 +79,7 @@ test.each<[string, unknown, ...unknown[]]>([
   ['k = 9007199254740992 AND s > b - 5000 AND s <> id', 1],
   ['ROUND(@other) + ROUND(@half + 1)', 7],
   ["s COLLATE utf8mb4_0900_as_cs = 'a'", 0],
+  ['p > 0.33333333333333333333 AND p < ?', 1, '3.33333333333333333333'],
   ['d = ?', 0, ''],
   ['ROUND(p * ?, 1)', 1.2, 0.5],
   ['ROUND(i / ?)', 12, 0.4],
@@ -103,10 +107,6 @@ test.each([
 
 test('a write on a table without a collation runs if case decides nothing', async () => {
   expect(await executed('DELETE FROM bare WHERE s LIKE ?', 'A%')).toMatchObject({ affectedRows: 1 });
-});
-
-test('a parameter with more than 15 digits is rounded in a comparison', async () => {
-  expect(await executed('SELECT id FROM t WHERE p = ?', '2.5000000000000000001')).toEqual([[1]]);
 });
 
 test('a write examines only the rows that its index finds', async () => {

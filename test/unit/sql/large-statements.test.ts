@@ -59,7 +59,7 @@ test.each([' OR id = 0', ' + v', ' AND NOT v'])('990 times "%s" is not too deep'
 test('the query of a SET keeps its warnings', async () => {
   const client = await connect();
   await client.query('SET ob_refuse_differences = OFF');
-  await client.query(`SET @v = ${padding} (0.12345678901234567891 > 0)`);
+  await client.query(`SET @v = ${padding} ABS(0.12345678901234567891)`);
   expect((await rowsOf(client, 'SHOW WARNINGS'))[0]?.[1]).toBe(1235);
 });
 

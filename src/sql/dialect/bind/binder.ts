@@ -184,6 +184,8 @@ export class Binder {
     const holds = kindOf?.(placeholder);
     this.hasBoundValues ||= holds !== undefined;
     if (holds === 'integer') return orNull(bigint);
+    if (holds === 'long decimal' || holds === 'long numeral')
+      return { ...unknown, collation, holds: holds === 'long decimal' ? 'decimal' : 'numeral', isLong: true };
     return holds === 'double' ? someNumber(0) : { ...unknown, collation, holds };
   }
 

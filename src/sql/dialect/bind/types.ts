@@ -56,6 +56,8 @@ export interface SqlType {
   readonly isBoolean?: boolean;
   /** A hint for an `unknown` value: the kind of a bound string, or that it is a date in any format. */
   readonly holds?: 'decimal' | 'numeral' | 'text' | 'bytes' | 'date' | undefined;
+  /** True for a bound number with a fraction that no double holds. */
+  readonly isLong?: true;
   /**
    * For a value of an adopted column, SQLite's declaration in upper case. It guarantees nothing about the
    * value, so it only chooses the type that a client is sent.

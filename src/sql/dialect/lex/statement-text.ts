@@ -86,7 +86,7 @@ export class StatementText {
     if (!isKnown) this.warnings.push(new ObError(...warning));
   }
 
-  /** Refuses a difference that may change which rows are read or written, or warns if the session accepts it. */
+  /** Refuses a difference that may change a result, or warns if the session accepts it. */
   differs(what: string, remedy: string): void {
     if (this.refusesDifferences) throw refusal(what, remedy);
     this.warnOnce('OBS_SQL_DIFFERS', { what });

@@ -2,7 +2,7 @@
  * Converts the operands of a comparison so that SQLite compares them as MySQL does. Wherever it can, it
  * converts the value that a column is compared with, so the column keeps its index.
  */
-import { parseDecimal } from '../../../base/decimal.ts';
+import { losesDigits, parseDecimal } from '../../../base/decimal.ts';
 import { ObError } from '../../../base/errors.ts';
 import { functionPrefix } from '../../../builtins/functions/definition.ts';
 import { memberNamed } from '../../../builtins/values/coercion.ts';
@@ -21,8 +21,10 @@ import {
 import {
   commonCollation,
   datetime,
+  double,
   hasDate,
   holdsText,
+  isExact,
   isNumeric,
   isTemporal,
   isTextual,
@@ -135,9 +137,29 @@ export function comparisonClass(operand: Value, value: Value): string {
   return isTemporal(value.type) && !isTemporal(operand.type) ? 'date' : '';
 }
 
+/** A rounded number compares correctly with exact values, unless one of them could equal it. */
+function withLongNumbers(printer: Printer, operands: Operands): Operands {
+  const isLong = (value: Value): boolean =>
+    value.kind === 'number'
+      ? value.type.kind === 'decimal' && losesDigits(value.text)
+      : value.type.isLong === true;
+  if (printer.isPortable || !operands.some(isLong)) return operands;
+  const others = operands.filter(value => !isLong(value) && !isPlaceholder(value)).map(({ type }) => type);
+  if (others.length === 0 || !others.every(isExact)) return operands;
+  const scale = others.reduce((most, type) => Math.max(most, type.unrounded === true ? 99 : type.scale), 0);
+  const checked = (value: Value): Value => {
+    const digits = value.kind === 'number' ? quoteText(value.text) : printer.value(value);
+    return printed(
+      called(`${functionPrefix}compared_digits`, digits, String(scale), printer.acceptance),
+      double,
+    );
+  };
+  return operands.map(value => (isLong(value) ? checked(value) : value)) as readonly Value[] as Operands;
+}
+
 export function comparable(printer: Printer, given: Operands, isEquality: boolean): readonly Fragment[] {
   if (given[0].kind === 'row') return comparableRows(printer, given, given[0].values.length, isEquality);
-  const indexed = asIndexed(printer, given);
+  const indexed = asIndexed(printer, withLongNumbers(printer, given));
   const operands = resolved(
     printer,
     isEquality || !given.some(isNumber) ? indexed : withLenientTexts(indexed),
@@ -347,8 +369,8 @@ function asNumbers(comparison: Comparison): readonly Fragment[] {
 }
 
 /**
- * Checks a large number in a text against the integers that it is compared with. Where MySQL may look the text
- * up in a key or a subquery's result, its answer depends on the plan, and may be the exact one.
+ * Checks a large number in a text against the integers that it is compared with. Where MySQL may look the
+ * text up in a key or a subquery's result, its answer depends on the plan, and may be the exact one.
  */
 function withExactnessCheck(
   { printer, operands }: Comparison,
