@@ -108,8 +108,14 @@ const cases: Record<string, readonly Step[]> = {
     ['SELECT b FROM v', '1'],
   ],
   'an earlier trigger runs where its text is right': [
-    'CREATE TABLE a (n INT); CREATE TABLE log (n DECIMAL(5, 2), at DATETIME)',
+    'CREATE TABLE a (n INT); CREATE TABLE log (n DECIMAL(5, 2), at DATETIME); CREATE TABLE docs (j JSON)',
     ...stored(
+      trigger(
+        'DELETE',
+        'a',
+        "INSERT INTO docs VALUES (JSON_OBJECT('n', OLD.n))",
+        `INSERT INTO "docs" VALUES (json_object('n', OLD.n))`,
+      ),
       trigger(
         'INSERT',
         'a',
@@ -119,6 +125,7 @@ const cases: Record<string, readonly Step[]> = {
       trigger('UPDATE', 'a', 'UPDATE log SET n = n / 2', 'UPDATE "log" SET "n" = round(n * 1.0 / 2, 2)'),
     ),
     ['INSERT INTO a VALUES (1)', 1],
+    ['DELETE FROM a WHERE n = 0', 0],
     ['UPDATE a SET n = 2', refused],
     "SET time_zone = '+09:00'",
     ['INSERT INTO a VALUES (1)', refused],

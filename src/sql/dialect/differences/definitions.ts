@@ -8,7 +8,7 @@ import { sqliteTokens, tokenName } from '../../../base/sqlite-script.ts';
 import { declarationOf } from '../../../base/stored-schema.ts';
 import { withoutCollated } from '../../../base/collations.ts';
 import { functionPrefix } from '../../../builtins/functions/definition.ts';
-import { localFunction, utcFunction } from '../../../builtins/values/value-functions.ts';
+import { localFunction, storeFunction, utcFunction } from '../../../builtins/values/value-functions.ts';
 import type { TableShape } from '../../plan.ts';
 import {
   knownShape,
@@ -82,6 +82,16 @@ function followsRename(body: StatementText, current: string, stored: string): bo
   });
 }
 
+/** A document of plain values needs the server only for its spacing. Conditions become `true` or `false`. */
+function needsServer(sql: string): boolean {
+  const called = [
+    ...withoutCollated(sql).matchAll(new RegExp(String.raw`\b${functionPrefix}\w+(?=\()`, 'g')),
+  ];
+  const onlySpells =
+    /\bjson_(object|array)\(/.test(sql) && !/\bjson\(CASE|->|\bjson_(set|insert)\(/.test(sql);
+  return called.some(([name]) => !onlySpells || (name !== storeFunction && name !== `${functionPrefix}json`));
+}
+
 const storedTriggers = ({ attached }: TableShape): string =>
   attached.flatMap(({ kind, sql }) => (kind === 'trigger' ? sql : [])).join(';');
 
@@ -90,16 +100,10 @@ function checkTrigger(shape: TableShape, body: string, isUtc: boolean, shapeOf: 
   const { steps } = storedBody(statement, shapeOf, shape.name);
   const outdated = steps
     .flatMap(({ conditions, sql }) => [...conditions, sql])
-    .filter(sql => !stored.includes(sql))
-    .join(';');
-  if (followsRename(statement, outdated, stored))
+    .filter(sql => !stored.includes(sql));
+  if (followsRename(statement, outdated.join(';'), stored))
     throw refusal('a trigger has followed a rename of what it names', remedies.again);
-  if (
-    withoutCollated(outdated)
-      .replaceAll(/\/\*\w+\*\//g, '')
-      .includes(functionPrefix) ||
-    (!isUtc && usesZone(outdated))
-  )
+  if (outdated.some(sql => needsServer(sql) || (!isUtc && usesZone(sql))))
     throw refusal(
       "a trigger was stored with SQLite's functions and UTC, or for other tables",
       remedies.again,
