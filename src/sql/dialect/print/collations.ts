@@ -83,8 +83,8 @@ function withoutCaseChange(printer: Printer, value: Value | undefined): Fragment
 const isChar = (value: Value | undefined): boolean => value?.kind === 'column' && value.type.name === 'char';
 
 /**
- * Adds ranges to a condition that equates a column with the `others`, if the column's index heeds the trailing
- * spaces that its collation ignores.
+ * Adds ranges to a condition that equates a column with the `others`, if the column's index heeds the
+ * trailing spaces that its collation ignores.
  */
 export function withPaddedRanges(
   printer: Printer,
