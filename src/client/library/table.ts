@@ -199,7 +199,8 @@ export class Table {
     const cell = [keyOf(key), qualifier];
     // A busy counter would otherwise pile up versions until the expiry job runs.
     const trim = `DELETE FROM ${family.sqlName} WHERE K = ? AND Q = ? AND T >=
-      (SELECT T FROM ${family.sqlName} WHERE K = ? AND Q = ? ORDER BY T LIMIT 1 OFFSET ${family.maxVersions})`;
+      (SELECT T FROM (SELECT T FROM ${family.sqlName} WHERE K = ? AND Q = ?
+        ORDER BY T LIMIT 1 OFFSET ${family.maxVersions}) AS surplus)`;
     return this.#host.transaction(
       'serializable',
       async open => {
