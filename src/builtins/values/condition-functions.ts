@@ -65,10 +65,9 @@ export const conditionFunctions: FunctionTable = {
   /** Takes the number of a text, and the integers that MySQL would compare it with as doubles. */
   compared_exactly: {
     scalar: (number, isAccepted, ...integers) => {
+      if (typeof number !== 'number' && typeof number !== 'bigint') return number;
       const isNeighbour = (integer: Cell): boolean =>
-        typeof integer === 'bigint' &&
-        Number(integer) === Number(number) &&
-        integer !== BigInt(number as number | bigint);
+        typeof integer === 'bigint' && Number(integer) === Number(number) && integer !== BigInt(number);
       if (integers.some(isNeighbour))
         differ(
           isAccepted,

@@ -80,6 +80,7 @@ test.each<[string, unknown, ...unknown[]]>([
   ['ROUND(@other) + ROUND(@half + 1)', 7],
   ["s COLLATE utf8mb4_0900_as_cs = 'a'", 0],
   ['p > 0.33333333333333333333 AND p < ?', 1, '3.33333333333333333333'],
+  ['CONCAT(s, NULL) = b - b', null],
   ['d = ?', 0, ''],
   ['ROUND(p * ?, 1)', 1.2, 0.5],
   ['ROUND(i / ?)', 12, 0.4],
