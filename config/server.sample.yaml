@@ -154,7 +154,7 @@ tenant:
   #sizeBytesMax: 0
   # SQLite page size of new tenants: a power of two from 512 to 65536. (512 | 1024 | 2048 | 4096 | 8192 | 16384 | 32768 | 65536)
   #pageBytes: 4096
-  # Default collation of tenants that are created empty and name none. null means utf8mb4_bin. (utf8mb4_bin | utf8mb4_general_ci | utf8mb4_unicode_ci | utf8mb4_unicode_520_ci | utf8mb4_0900_ai_ci | utf8mb4_0900_as_ci)
+  # Default collation of tenants that are created empty and name none. null: text compares as bytes. (utf8mb4_bin | utf8mb4_general_ci | utf8mb4_unicode_ci | utf8mb4_unicode_520_ci | utf8mb4_0900_ai_ci | utf8mb4_0900_as_ci)
   #collation: "utf8mb4_0900_ai_ci"
 
 # Columnstore (C) replicas on this server.

@@ -18,7 +18,7 @@ export const listedCollations: readonly (readonly [name: string, id: number, pad
   ['utf8mb4_0900_as_ci', 305, false],
 ];
 
-/** MySQL's default, and that of a tenant which stores none. */
+/** MySQL's default. */
 export const usualCollation = 'utf8mb4_0900_ai_ci';
 
 /** A tenant can be created with one of these. */

@@ -3,7 +3,6 @@
  * the hidden table `__obs_database`, so that it is replicated and later connections find it. The table exists
  * only once a name was stored. The default collation is kept in the same way, in `__obs_collation`.
  */
-import { usualCollation } from '../base/collations.ts';
 import { ObError } from '../base/errors.ts';
 import type { EngineSession, TenantEngine } from '../tenant/engine.ts';
 import type { DatabaseInfo, DatabaseNames } from './database-names.ts';
@@ -92,7 +91,7 @@ export async function databaseInfoOf(session: EngineSession): Promise<DatabaseIn
     Number(hasCollation) === 1 ? await firstRow(session, 'SELECT name FROM __obs_collation') : [];
   return {
     storedName: typeof name === 'string' ? name : null,
-    collation: typeof collation === 'string' ? collation : usualCollation,
+    collation: typeof collation === 'string' ? collation : null,
     empty: Number(hasTables) === 0,
   };
 }

@@ -1,5 +1,5 @@
 /**
- * An upgrade neither starts nor stops deleting backups, and changes no table's collation, whichever level of
+ * An upgrade neither starts nor stops deleting backups, and changes no tenant's collation, whichever level of
  * defaults the site ran at. Until 0.9: this needs the program of 0.7.0, the last with levels.
  */
 import { pathToFileURL } from 'node:url';
@@ -73,8 +73,7 @@ describe.runIf(hasPreviousRelease())('an upgrade keeps the window', () => {
       site.program = program;
       await restart(site, { DEFAULTS: null });
       expect(await windowsAt(site)).toEqual([keepMs, keepMs]);
-      expect(await ignoresCase(site, 'earlier')).toEqual(comparison);
-      expect(await ignoresCase(site, 'later')).toEqual({ found: 1 });
+      for (const table of ['earlier', 'later']) expect(await ignoresCase(site, table)).toEqual(comparison);
       await restart(site, {});
       expect(await windowsAt(site)).toEqual([keepMs, keepMs]);
 

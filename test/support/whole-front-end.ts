@@ -1,9 +1,11 @@
 /** The front-end as a server has it: real engine, real log, the whole dialect. One tenant, `acme`. */
 import type { TenantInfo } from '../../src/api/tenant-types.ts';
+import { usualCollation } from '../../src/base/collations.ts';
 import { tenantId } from '../../src/base/scalars.ts';
 import { noReplica, type ReplicaReport } from '../../src/mysql/proxy-frames.ts';
 import { nodeClock } from '../../src/platform/clock.ts';
 import { nodeRandom } from '../../src/platform/random.ts';
+import { storeTenantCollation } from '../../src/sql/database-statements.ts';
 import type { TenantAccess } from '../../src/sql/directory.ts';
 import type { MysqlFrontEndOptions } from '../../src/sql/front-end.ts';
 import { createStatementServices } from '../../src/sql/statement-services.ts';
@@ -29,6 +31,7 @@ export async function startWholeFrontEnd(
   const session = site.engine.openSession({ internal: true });
   await createInitialUsers(session, rootPassword, nodeRandom);
   await session.close();
+  await storeTenantCollation(site.engine, usualCollation);
   const services = createStatementServices({ clock: nodeClock, viewTimeoutMs: 5_000, server: () => null });
   const report = {
     ...noReplica(null),

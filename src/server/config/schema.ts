@@ -274,7 +274,7 @@ export const configSchema = z.strictObject({
         }),
       collation: z.enum(tenantCollations).nullable().default('utf8mb4_0900_ai_ci').register(notes, {
         description:
-          'Default collation of tenants that are created empty and name none. null means utf8mb4_bin.',
+          'Default collation of tenants that are created empty and name none. null: text compares as bytes.',
       }),
     },
     'The SQLite engine.',

@@ -380,7 +380,7 @@ export class TenantComponents {
       leaseMs: config.palf.leaseMs,
       blockBytes: config.log.blockBytes,
       pageBytes: config.tenant.pageBytes,
-      collation: config.tenant.collation ?? 'utf8mb4_bin',
+      collation: config.tenant.collation ?? undefined,
       reached: host.reached,
       onFatal: host.onFatal,
     });

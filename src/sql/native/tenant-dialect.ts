@@ -1,6 +1,5 @@
 /** A tenant's default dialect, replicated in the hidden table `__obs_dialect`. Without that, it is MySQL. */
 import type { Cell } from '../../base/cell.ts';
-import { usualCollation } from '../../base/collations.ts';
 import { ObError } from '../../base/errors.ts';
 import { tokenUserPrefix } from '../../base/tenant-token.ts';
 import type { TenantEngine } from '../../tenant/engine.ts';
@@ -58,7 +57,7 @@ export const readTenantDialect = (engine: TenantEngine): Promise<TenantDialect> 
     return {
       dialect: name === 'sqlite' ? 'sqlite' : 'mysql',
       isUtf16: Number(letterBytes) === 2,
-      collation: typeof collation === 'string' ? collation : usualCollation,
+      collation: typeof collation === 'string' ? collation : null,
       databaseName: typeof databaseName === 'string' ? databaseName : null,
       mayHaveZone: Number(mentionsZone) > 0,
       mayNestJson: Number(mentionsJson) > 0,

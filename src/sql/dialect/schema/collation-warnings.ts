@@ -46,7 +46,7 @@ export function collationOfCharacterSet(
   return collation;
 }
 
-/** Only the copy or the dump of a table without a collation has a text column without one. */
+/** MySQL's default collation ignores case, so a text column without any collation differs from it. */
 export function warnOfBinaryDefault({ warnings }: StatementText, { columns }: TableDefinition): void {
   const column = columns.find(
     ({ collation, declared }) =>
