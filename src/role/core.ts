@@ -40,7 +40,8 @@ import {
   type RoleSettings,
 } from './procedure.ts';
 import { Recovery } from './recovery.ts';
-import { confirmEpoch, noWaiver, unconfirmed, type Waiver } from './fencing/restart-check.ts';
+import { confirmEpoch, unconfirmed } from './fencing/restart-check.ts';
+import { noWaiver, type Waiver } from './fencing/restart-verdict.ts';
 import {
   decidedOrder,
   type FailoverOverride,

@@ -1,7 +1,8 @@
 /**
  * Predicts the restart check of a cold primary, so that `status` can report it without a wake. Pure. It
- * follows `role/fencing/restart-check.ts`, from what the root service has heard on the tenant's behalf.
+ * gives the check's own decision the answers that the root service has heard on the tenant's behalf.
  */
+import { judgeRestart, type UnconfirmedSite } from '../../role/fencing/restart-verdict.ts';
 import type { ServerGrant } from '../../role/observer/lease-share.ts';
 import {
   type ColdArchive,
@@ -51,27 +52,42 @@ export function forecastRestartCheck(
   const { hasServed, isUnclaimed, confirmedBy } = restartCheckWaiverOf(entry, head);
   if (entry.role !== 'PRIMARY' || hasServed) return passingCheck;
   const { id, peer, isDoubted = false } = entry;
-
-  const isAssured = !isDoubted && lease?.isAssured === true;
-  const site = owesStandbyCheck(entry, head) && !isAssured ? peer : null;
-
+  const location = entry.archived?.location ?? null;
   const watermark = head.archives[watermarkKeyOf(entry) ?? ''];
-  const problem = watermark?.problem ?? null;
   // A tenant that the watermark cannot clear reads the archive itself, which works where the watermark does.
   const isReadable = watermark !== undefined && isArchiveRead(watermark);
-  const isLeased = peer !== null && lease?.peer === peer;
-  const awaitsArchive = !isUnclaimed && !isReadable && !isLeased && entry.takenIn !== head.run;
-  const archive = awaitsArchive ? (entry.archived?.location ?? null) : null;
+  // A doubted tenant's standby has reported a promotion. Any other that owes an answer is away.
+  const problem = isDoubted ? null : { code: 'OBS_PEER_UNREACHABLE' };
+  const isPromised = peer !== null && !isDoubted && head.promised?.[peer] === location;
+  const decision = excusedFor(head.decisions ?? [], id);
+  const excused = decision && {
+    sites: decision.sites,
+    archive: location !== null && decision.archives.includes(location),
+  };
 
-  const isPromised =
-    peer !== null && !isDoubted && head.promised?.[peer] === (entry.archived?.location ?? null);
-  if (isPromised && (confirmedBy !== null || isUnclaimed || isReadable)) return passingCheck;
-
-  const excused = excusedFor(head.decisions ?? [], id);
+  const verdict = judgeRestart<UnconfirmedSite>(
+    {
+      standbys: peer === null ? [] : [{ site: peer, hasConfirmed: confirmedBy !== null }],
+      unconfirmed: peer !== null && owesStandbyCheck(entry, head) ? [{ site: peer, problem }] : [],
+      archive: isReadable || (location === null && !isUnclaimed) ? 'confirmed' : 'unreadable',
+      isOlder: false,
+      hasObjection: false,
+    },
+    {
+      // The archive may have been lost with the site from which the tenant was taken over.
+      waiver: { sites: 'none', archive: entry.takenIn === head.run },
+      isArchiveCleared: isUnclaimed,
+      isEnrolled: lease !== null,
+      lease,
+      excused: excused ?? undefined,
+      promisedBy: isPromised ? [peer] : [],
+    },
+  );
+  if (verdict.kind === 'open' || (verdict.kind === 'ask-archive' && isReadable)) return passingCheck;
   return {
-    site: site !== null && !isDoubted && excused?.sites.includes(site) === true ? null : site,
-    archive: archive !== null && excused?.archives.includes(archive) === true ? null : archive,
-    isPending: (site === null || isPromised) && problem === null,
-    isWithheld: excused?.isWithheld === true,
+    site: verdict.unexcused.sites[0]?.site ?? null,
+    archive: verdict.unexcused.archive ? location : null,
+    isPending: (verdict.missing.sites.length === 0 || isPromised) && (watermark?.problem ?? null) === null,
+    isWithheld: decision?.isWithheld === true,
   };
 }

@@ -1,35 +1,11 @@
 /**
- * How the restart check applies the site's decision to open without the witnesses that are away. Pure.
+ * Remembers, across the rounds of one restart check, what the witnesses have said against opening. Pure.
  *
- * The decision excuses only silence. Must never open a tenant against what a witness has said, even if that
- * witness has become unreachable since.
+ * A decision to open excuses only silence. Must never open a tenant against what a witness has said, even if
+ * that witness has become unreachable since.
  */
-import type { ObError } from '../../base/errors.ts';
-import { isSilence } from '../../base/silence.ts';
-import type { Excused } from '../procedure.ts';
 import type { SilentSite } from '../protocol/control-ops.ts';
 
-/**
- * Whether the decision covers everything that a round of the check still waits for.
- *
- * The root service ends the decision for a witness that responds, but a tenant that starts with its site can
- * get here first (W26). So a site that responds without a leader is not excused, and neither is an archive
- * with a damaged manifest. Either may hide a failover that took place after the decision.
- */
-export function areExcused(
-  excused: Excused | undefined,
-  archiveError: Pick<ObError, 'code'> | null,
-  sites: readonly SilentSite[],
-): boolean {
-  if (excused === undefined) return false;
-  if (archiveError !== null && (!excused.archive || archiveError.code === 'OBS_ARCHIVE_CORRUPT'))
-    return false;
-  return sites.every(
-    ({ site, problem }) => excused.sites.includes(site) && problem !== null && isSilence(problem),
-  );
-}
-
-/** Remembers, across the rounds of one check, what the witnesses have said against opening. */
 export class ExcuseGuard {
   /** The sites whose last response was that they are primary, or are being promoted. */
   #rivals: readonly string[] = [];

@@ -13,17 +13,15 @@
  * And an operator who repeats an interrupted failover waives the responses that a new failover would not wait
  * for either.
  *
- * A paired site's archive promise makes either its response or the archive's enough (`two-of-three.ts`).
- * With automatic failover, the site's lease stands in for the paired site and for an unreadable archive (X5).
+ * This file asks the witnesses. `restart-verdict.ts` decides whether their answers are enough.
  */
 import { splitAddresses } from '../../base/address.ts';
 import { isObError, ObError } from '../../base/errors.ts';
 import { controlTextLengthMax } from '../../base/limits.ts';
 import type { RoleEpoch } from '../../base/scalars.ts';
-import { isLeaderless, isSilence } from '../../base/silence.ts';
 import type { ControlReply, ControlRequest, SilentSite, SiteDescription } from '../protocol/control-ops.ts';
 import { describe } from '../protocol/description.ts';
-import { areExcused, ExcuseGuard } from './excused.ts';
+import { ExcuseGuard } from './excused.ts';
 import { heedEpoch, staleEpoch } from './fence.ts';
 import { roleProbesMax } from '../limits.ts';
 import type { ChainHead, Follower } from '../ports.ts';
@@ -37,7 +35,16 @@ import {
   refuseOtherTenant,
   unexpected,
 } from '../switchover/seal-search.ts';
-import { hasTwoOfThree, sitesThatPromised } from './two-of-three.ts';
+import {
+  type Answers,
+  isWaived,
+  judgeRestart,
+  noWaiver,
+  type RestartVerdict,
+  type SiteWaiver,
+  type Waiver,
+} from './restart-verdict.ts';
+import { archiveConfirms, sitesThatPromised } from './two-of-three.ts';
 import { change, claimLost, load } from '../transition.ts';
 
 /** The sites that did not respond or may be primary, or `newer` once this site has recorded a newer epoch. */
@@ -45,17 +52,6 @@ type Heard = 'newer' | readonly Doubt[];
 
 /** `isAhead`: the site responded, and has more of this primary's log than the primary itself. */
 type Doubt = SilentSite & { readonly isAhead?: true };
-
-/** The sites not to wait for: unreachable ones or, with the primary guard overridden, unresponsive ones. */
-type SiteWaiver = 'none' | 'unreachable' | 'forced';
-
-/** What a repeated failover does not wait for. `archive` waives an unreadable archive. */
-export interface Waiver {
-  readonly sites: SiteWaiver;
-  readonly archive: boolean;
-}
-
-export const noWaiver: Waiver = { sites: 'none', archive: false };
 
 /** The archive could not be read, or has log that this site lacks. */
 type ArchiveDoubt =
@@ -103,32 +99,39 @@ function* awaitAnswers(
       if (context.openAnyway()) return yield* pass(context);
       const promisedBy = yield* sitesThatPromised(context);
       const isHurried: boolean = promisedBy.length > 0 && !areSitesMissing;
-      const archived = yield* askArchive(context, cleared.archive || isHurried);
+      const archived: 'newer' | ArchiveDoubt | null = yield* askArchive(
+        context,
+        cleared.archive || isHurried,
+      );
       if (archived === 'newer') return false;
-      const heard = yield* askFollowers(context, context.row().epoch, cleared.sites);
+      const followers = yield* followersToAsk();
+      const heard = yield* askEach(context, context.row().epoch, cleared.sites, followers);
       if (heard === 'newer' || (yield* wasTakenBack(context))) return false;
       isOlder ||= archived?.kind === 'ahead' || heard.some(({ isAhead }) => isAhead === true);
       if (isOlder) yield* storeOlderCopy(context, asked);
-      const waived = waiver();
-      const sites = heard.filter(
-        doubt => !isWaived(doubt, waived.sites) && (isOlder || !isAssured(context, doubt)),
-      );
-      const skipsArchive =
-        archived?.kind === 'unreadable' &&
-        (waived.archive || (!isOlder && (cleared.archive || (yield* isLeased(context)))));
-      const archive = skipsArchive ? null : archived;
-      if (archive === null && sites.length === 0) return yield* pass(context);
       const objection = guard.objection(isOlder, heard);
-      if (objection === undefined && areExcused(context.settings.excused, archive?.error ?? null, sites))
-        return context.fencing() === null;
+      const { isEnrolled = false, heldLease = null, excused } = context.settings;
+      const verdict: RestartVerdict<Doubt> = judgeRestart(
+        {
+          ...answersOf(context.row(), followers, heard, archived),
+          isOlder,
+          hasObjection: objection !== undefined,
+        },
+        {
+          waiver: waiver(),
+          isArchiveCleared: cleared.archive,
+          isEnrolled,
+          lease: heldLease,
+          excused,
+          promisedBy,
+        },
+      );
+      if (verdict.kind === 'open')
+        return verdict.by === 'answers' ? yield* pass(context) : context.fencing() === null;
+      const sites: readonly Doubt[] = verdict.missing.sites;
+      const archive = verdict.missing.archive ? archived : null;
       areSitesMissing = sites.length > 0;
-      const hasConfirmed = (site: string): boolean =>
-        waiverOf(context.row(), site) === 'none' && !heard.some(doubt => doubt.site === site);
-      const round = { promisedBy, hasConfirmed, wasArchiveCleared: archived !== null && cleared.archive };
-      if (
-        objection === undefined &&
-        (yield* hasTwoOfThree(context, { archive: archive !== null, sites }, round))
-      )
+      if (verdict.kind === 'ask-archive' && (yield* archiveConfirms(context)))
         return context.fencing() === null;
       // The archive's requests get their full time limit before clients are refused.
       if (isHurried && areSitesMissing && archive?.kind === 'unreadable') continue;
@@ -140,6 +143,21 @@ function* awaitAnswers(
     }
     yield* call('timer', 'sleep', context.settings.fenceRetryMs);
   }
+}
+
+function answersOf(
+  row: RoleRow,
+  followers: readonly Follower[],
+  unconfirmed: readonly Doubt[],
+  archived: ArchiveDoubt | null,
+): Pick<Answers<Doubt>, 'standbys' | 'unconfirmed' | 'archive'> {
+  // A replaced primary that is away is not among the unconfirmed sites, but has confirmed nothing.
+  const standbys = followers.map(({ site }) => ({
+    site,
+    hasConfirmed: waiverOf(row, site) === 'none' && !unconfirmed.some(doubt => doubt.site === site),
+  }));
+  const isDamaged = archived?.error.code === 'OBS_ARCHIVE_CORRUPT';
+  return { standbys, unconfirmed, archive: isDamaged ? 'damaged' : (archived?.kind ?? 'confirmed') };
 }
 
 /** Every party has responded without an objection, or an operator has overridden it. */
@@ -171,24 +189,6 @@ function* wasTakenBack(context: RoleContext): Procedure<boolean> {
   const { epoch, site, openings } = found.description;
   yield* heedEpoch(context, { epoch, site, address: found.address, openings, certainty: 'opened' });
   return true;
-}
-
-/** The paired site is away or slow, and the observer has its word that it has promoted nothing. */
-function isAssured({ settings: { heldLease } }: RoleContext, doubt: Doubt): boolean {
-  const isAway = isWaived(doubt, 'unreachable') || doubt.problem?.code === 'OBS_PEER_BROKE_OFF';
-  return isAway && heldLease?.isAssured === true && heldLease.peer === doubt.site;
-}
-
-/** The lease does not cover a tenant with no standby at the paired site, which recovers from its archive. */
-function* isLeased({ settings }: RoleContext): Procedure<boolean> {
-  if (settings.isEnrolled !== true) return false;
-  return (yield* call('peers', 'followers')).some(({ site }) => site === settings.heldLease?.peer);
-}
-
-/** A site that responded, and is being promoted or has more log, is never waived. */
-function isWaived({ problem }: Doubt, waiver: SiteWaiver): boolean {
-  if (problem === null || waiver === 'none') return false;
-  return waiver === 'forced' || isSilence(problem) || isLeaderless(problem);
 }
 
 /** Returns a site's waiver. Only the primary replaced by this site's failover has one, until it responds. */
@@ -269,7 +269,7 @@ function* revokeLostGrant(
   if (!mayHaveLostGrant(seal, own)) return [];
   const { operationId, epoch } = seal;
   const unrevoked: string[] = [];
-  for (const { site, address } of (yield* call('peers', 'followers')).slice(0, roleProbesMax)) {
+  for (const { site, address } of yield* followersToAsk()) {
     if (site === asker) continue;
     try {
       const told = yield* describePeer(context, address);
@@ -380,7 +380,19 @@ function* compareWithArchive(
  * lists the sites that are already being queried, so that sites that follow each other do not loop.
  */
 function* askFollowers(context: RoleContext, epoch: RoleEpoch, asked: readonly string[]): Procedure<Heard> {
-  const all = (yield* call('peers', 'followers')).slice(0, roleProbesMax);
+  return yield* askEach(context, epoch, asked, yield* followersToAsk());
+}
+
+function* followersToAsk(): Procedure<readonly Follower[]> {
+  return (yield* call('peers', 'followers')).slice(0, roleProbesMax);
+}
+
+function* askEach(
+  context: RoleContext,
+  epoch: RoleEpoch,
+  asked: readonly string[],
+  all: readonly Follower[],
+): Procedure<Heard> {
   const followers = all.filter(({ site }) => !asked.includes(site));
   const own = context.row().site;
   const known = [...new Set([...asked, own, ...followers.map(({ site }) => site)])];
