@@ -234,6 +234,8 @@ type UnfencedArchiveInfo = Pick<UnfencedArchive, 'archive' | 'why'>;
 export interface SilentSite {
   readonly addresses: string;
   readonly since: WallMicros;
+  /** All addresses refused the connection. */
+  readonly isRefused?: boolean;
 }
 
 export interface FailoverOptions {
@@ -242,6 +244,8 @@ export interface FailoverOptions {
   readonly force: boolean;
   readonly overrides?: readonly FailoverOverride[];
   readonly verify: boolean;
+  /** With the `primary` override: the caller has its own check of the primary, so no sign of life counts. */
+  readonly skipsProbe?: boolean;
   /** Set by a bulk failover, which probes the primary's site once for all tenants. */
   readonly silent?: SilentSite;
   /** When that failover was decided. The lag and the protection verdict are judged as of then. */

@@ -14,7 +14,7 @@ export function guardsOf({ maxLag, ...rest }: GuardForm): Guards & { readonly is
 }
 
 const choices = [
-  ['primary', 'The primary is dead, even if something responds at its address'],
+  ['primary', 'I know that the primary has stopped (--primary-down)'],
   ['archive', 'Proceed even if the archive cannot be read or fenced'],
   ['unapplied', 'Discard received log that could not be applied'],
 ] as const;

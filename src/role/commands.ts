@@ -19,7 +19,6 @@ import { reviewGroup } from './group/left-member.ts';
 import { type GroupDefinition, GroupWait, joinGroup, refuseAlone } from './group/membership.ts';
 import { type AutomaticOrder, isUnconfirmed } from './observer/eligibility.ts';
 import { runOperation } from './operation.ts';
-import { skips } from './failover/overrides.ts';
 import { call, type Procedure, type RoleContext } from './procedure.ts';
 import { changeProtection, type ProtectionChange } from './protection/record.ts';
 import { beginRollback, stillSealed } from './switchover/rollback.ts';
@@ -56,6 +55,8 @@ type Command =
       readonly force: boolean;
       readonly overrides?: readonly FailoverOverride[];
       readonly automatic?: AutomaticOrder;
+      readonly skipsProbe?: boolean;
+      readonly needsProof?: boolean;
       readonly decidedAt?: WallMicros;
       readonly verify: boolean;
     }
@@ -241,7 +242,7 @@ function* activate(
   if (underWay(row, ['activate'])) {
     // An automatic order must not lend its overrides to an operator's failover.
     if (command.automatic !== undefined && row.operation?.automatic === undefined) refuseUnfinished(row);
-    if (!skips(command, 'primary')) yield* refuseReturnedPrimary(context);
+    if (!command.force) yield* refuseReturnedPrimary(context);
     return yield* run(context, yield* forceActivate(context, row, command));
   }
   const again = yield* openedBy(context, row, ['activate']);

@@ -223,7 +223,8 @@ export interface UnfencedArchive {
 }
 
 /**
- * A failover guard that an operator can skip without `--force`. `primary`: that no primary is alive.
+ * A failover guard that an operator can skip without `--force`. `primary`: that the primary is proved to have
+ * stopped. One that is seen to be alive still stops the failover.
  * `archive`: that the archive can be read and fenced. `unapplied`: that all received log could be applied.
  */
 export type FailoverOverride = 'primary' | 'archive' | 'unapplied';
@@ -254,6 +255,8 @@ export interface RoleOperation {
   readonly automatic?: Revocation;
   /** When the failover began, no source described itself, other than one that only relays log. */
   readonly beganWithoutSource?: true;
+  /** The end of the lease of the primary's site is the proof that the primary has stopped. */
+  readonly restsOnLease?: true;
   /** The paired primary's archive, which the checks could read although it is not configured here. */
   readonly pairedArchive?: string;
   /** The archive in which this site has promised its primary to claim a failover, unless that is its own. */

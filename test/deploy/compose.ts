@@ -32,6 +32,6 @@ await survives('an upgrade', async () => {
     await run(`docker compose exec ${service} obstandby --version | grep 99.0.0`);
   }
 });
-await survives('a failover', () => run(`docker compose kill site-b; ${siteA} failover --all`));
+await survives('a failover', () => run(`docker compose kill site-b; ${siteA} failover --all --primary-down`));
 await run('docker compose down --volumes');
 process.exit(0);

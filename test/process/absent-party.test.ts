@@ -28,7 +28,7 @@ test('a standby that was down during a switchover finds the new primary', { tags
       code: 'OBS_ROLE_HEIR_ALIVE',
     });
     await b.kill();
-    await c.api.call('failover', { name: tenant });
+    await c.api.call('failover', { name: tenant, overrides: ['primary'] });
     expect(await isWritable(c)).toBe(true);
     await c.kill();
   }),

@@ -131,6 +131,6 @@ test('a primary is not taken for dead when its certificate expires, nor when tha
   });
   // One that is dead needs no force.
   await primary.kill();
-  await failover();
+  await standby.api.call('failover', { name: 'shop', overrides: ['primary'] });
   expect(await infoOf(standby, 'shop')).toMatchObject({ role: 'PRIMARY' });
 });

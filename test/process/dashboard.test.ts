@@ -31,11 +31,12 @@ describe.runIf(isPresent('the dashboard test', ['chromium']))('the dashboard', (
   const shows = text => expect.poll(() => page.locator('body').innerText()).toMatch(text);
   const probe = async (site, role) =>
     (await fetch(`http://${site.addresses.httpAddress}/tenants/${tenant}/${role}`)).status;
-  async function changeRole(label) {
+  async function changeRole(label, ...choices) {
     await page.getByRole('button', { name: `${label}…` }).click();
     const start = page.getByRole('button', { name: `Start ${label.toLowerCase()}` });
     await page.locator('.steps li').first().waitFor();
     expect(await start.isDisabled()).toBe(true);
+    for (const choice of choices) await page.getByLabel(choice).check();
     await page.getByLabel('to confirm').fill(tenant);
     await start.click();
     await shows(`${label} completed.`);
@@ -166,7 +167,7 @@ describe.runIf(isPresent('the dashboard test', ['chromium']))('the dashboard', (
     expect(await page.getByRole('button', { name: 'Start failover' }).isDisabled()).toBe(true);
     await page.keyboard.press('Escape');
     await sites.b.kill();
-    await changeRole('Failover');
+    await changeRole('Failover', 'the primary has stopped');
     await shows('LOSS CERTIFICATE');
     expect(await isWritable(sites.a)).toBe(true);
   });

@@ -117,7 +117,7 @@ test('a third site is not promoted beside the successor of a primary that died i
     await expect(c.api.call('failover', { name: tenant })).rejects.toMatchObject({
       code: 'OBS_ROLE_HEIR_ALIVE',
     });
-    await b.api.call('failover', { name: tenant });
+    await b.api.call('failover', { name: tenant, overrides: ['primary'] });
     await expect(c.api.call('failover', { name: tenant })).rejects.toMatchObject({
       code: 'OBS_ROLE_HEIR_ALIVE',
     });

@@ -36,8 +36,9 @@ const writers = 4;
 const ballastRows = 48;
 const ballastBytes = 500_000;
 
+/** Most of these sites share no archive, so only the operator knows that the primary has stopped. */
 const failover = (site: LocalSite, options: object = {}): Promise<unknown> =>
-  site.api.call('failover', { name: tenant, ...options });
+  site.api.call('failover', { name: tenant, overrides: ['primary'], ...options });
 
 const signal = (site: LocalSite, name: 'SIGSTOP' | 'SIGCONT'): void => {
   if (site.pid === undefined) throw new Error(`${site.name} does not run`);
@@ -91,6 +92,8 @@ test.concurrent('failover is refused while the primary answers, and the standby 
     const answer = await obstandby(b, 'failover', tenant);
     expect(answer.body.error?.code).toBe('OBS_ROLE_PRIMARY_ALIVE');
     expect(answer.exitCode).toBe(3);
+    const asserted = await obstandby(b, 'failover', tenant, '--primary-down');
+    expect(asserted.body.error?.code).toBe('OBS_ROLE_PRIMARY_ALIVE');
     await expectOnePrimary(sites, a, a);
   });
 });
@@ -106,8 +109,10 @@ test.concurrent('failover is refused when more may be missing than allowed, and 
     const refused = await obstandby(b, 'failover', tenant, '--max-lag', '1ms');
     expect(refused.body.error?.code).toBe('OBS_ROLE_LAG_EXCEEDED');
     expect(refused.exitCode).toBe(3);
+    const unproven = await obstandby(b, 'failover', tenant, '--max-lag', '1h');
+    expect([unproven.exitCode, unproven.body.error?.code]).toEqual([3, 'OBS_ROLE_STOP_UNPROVEN']);
     expect((await infoOf(b)).role).toBe('STANDBY');
-    const done = await obstandby(b, 'failover', tenant, '--max-lag', '1h');
+    const done = await obstandby(b, 'failover', tenant, '--primary-down', '--max-lag', '1h');
     expect(done.exitCode).toBe(0);
     await ledger.nextAcknowledgement(deadlineMs);
     await ledger.stop();

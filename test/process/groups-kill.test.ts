@@ -62,7 +62,11 @@ test(`no payment survives without its order in ${kills} kills of the primary sit
       ids => ids.length === 0,
     );
 
-    const { certificate } = await standby.api.call('group-role-change', { name: 'shop', kind: 'failover' });
+    const { certificate } = await standby.api.call('group-role-change', {
+      name: 'shop',
+      kind: 'failover',
+      overrides: ['primary'],
+    });
     expect(certificate).toMatchObject({ flaw: null, members: members.map(tenant => ({ tenant })) });
     expect(await unordered(at(standby)), `round ${round}`).toEqual([]);
     const kept = await idsIn(at(standby), payments);

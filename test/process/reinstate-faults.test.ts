@@ -31,7 +31,7 @@ beforeAll(async () => {
   await query(old, "INSERT INTO item VALUES ('lost')");
   await old.kill();
   await primary.start();
-  await primary.api.call('failover', { name });
+  await primary.api.call('failover', { name, overrides: ['primary'] });
   await query(primary, "INSERT INTO item VALUES ('new')");
   await old.start();
   await until(

@@ -100,7 +100,7 @@ test('after a switchover the cluster follows new tenants, and fails all of them 
   await Promise.all(other.servers.map(server => server.kill()));
   await until(
     'failover --all',
-    () => obstandby(cluster.servers[1], 'failover', '--all'),
+    () => obstandby(cluster.servers[1], 'failover', '--all', '--primary-down'),
     each => each.exitCode === 0,
   );
   await untilRoles(cluster, ['PRIMARY', 'PRIMARY', 'PRIMARY']);

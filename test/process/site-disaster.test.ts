@@ -133,7 +133,7 @@ async function loseSite(primary, standby) {
   for (let round = 0; round < 3; round += 1) await allWrite(asynchronous);
   await primary.kill();
   await standby.start();
-  const { body } = await obstandby(standby, 'failover', '--all');
+  const { body } = await obstandby(standby, 'failover', '--all', '--primary-down');
   expect(body.tenants.filter(({ state }) => state !== 'done')).toEqual([]);
   for (const { tenant, certificate } of body.tenants)
     if (synchronous.includes(tenant)) expect(certificate.protection.mode).toBe('maximum-protection');

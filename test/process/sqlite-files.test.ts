@@ -167,26 +167,28 @@ test('a cluster adopts a file, which survives a switchover and comes out of the 
 });
 
 test('a restore inside an adoption is refused, and the first state that it offers is complete', async () => {
+  const primary = await startSite();
   const name = 'early';
   const source = sample('PRAGMA page_size = 1024');
   source.exec('CREATE TABLE big AS SELECT randomblob(5000000) AS bytes');
-  await adoptAt(site, name, source.name);
+  await adoptAt(primary, name, source.name);
   const from = `file://${join(directory, name)}`;
-  await site.api.call('archive-dest', { name, dest: `LOCATION=${from}?create=true` });
-  await site.api.call('archive-start', { name });
+  await primary.api.call('archive-dest', { name, dest: `LOCATION=${from}?create=true` });
+  await primary.api.call('archive-start', { name });
   await expect.poll(() => exported(from, name)).toEqual(contentOf(source.name));
   const offeredAfter = (untilScn: number): Promise<number> =>
-    site.api.call('restore', { name: 'first', from, untilScn }).then(
+    primary.api.call('restore', { name: 'first', from, untilScn }).then(
       () => untilScn,
       (error: Error) => Number(/\(SCN (\d+) to/.exec(error.message)?.[1]),
     );
   const first = await offeredAfter(1);
   await expect(exported(from, name, first - 1)).rejects.toMatchObject({ code: 'OBS_ARCHIVE_NOT_ENOUGH_LOG' });
   expect(await offeredAfter(first - 1)).toBe(first);
-  await site.api.call('restore', { name: 'first', from, untilScn: first });
-  expect(await exported(site, 'first')).toEqual(contentOf(source.name));
-  await (await connect(site, 'first')).query('SELECT 1');
+  await primary.api.call('restore', { name: 'first', from, untilScn: first });
+  expect(await exported(primary, 'first')).toEqual(contentOf(source.name));
+  await (await connect(primary, 'first')).query('SELECT 1');
 
+  await primary.kill();
   const other = await startSite();
   const failOver = () => obstandby(other, 'failover', 'late', '--primary-down', '--skip-archive');
   await other.api.call('standby-create', { name: 'late', source: `LOCATION=${from} DELAY=1h` });

@@ -63,7 +63,7 @@ describe.runIf(runs)('over a bucket alone', () => {
         ([row]) => row?.['n'] === 0,
       );
       await b.kill();
-      await a.api.call('failover', { name: tenant, maxLagMs: 600_000 });
+      await a.api.call('failover', { name: tenant, maxLagMs: 600_000, overrides: ['primary'] });
       const certificate = await a.api.call('certificate', { name: tenant });
       expect(certificate).toMatchObject({ newEpoch: (await infoOf(a)).roleEpoch });
       expect(await isWritable(a)).toBe(true);

@@ -142,7 +142,7 @@ test('status names a tenant whose mode is pending after a failover', async () =>
     await sites.measure(() => sites.call(a, 'tenant-protection', { name, mode: 'maximum-protection' }));
     expect(await status()).not.toContain('not in force');
     await sites.measure(async () => a.kill());
-    await sites.call(b, 'failover', { name });
+    await sites.call(b, 'failover', { name, overrides: ['primary'] });
     expect(await status()).toMatch(/not in force .*: shop/);
   }).run();
 });
@@ -209,7 +209,7 @@ test('a primary that holds log back is not taken for dead, and its archive has n
 
     const { archive: before } = await tenantAt(sites, a);
     a.kill();
-    await sites.measure(() => sites.call(b, 'failover', { name }));
+    await sites.measure(() => sites.call(b, 'failover', { name, overrides: ['primary'] }));
     const { archive: after } = await tenantAt(sites, b);
     expect(after).toMatchObject({ state: 'DOING', roundId: before?.roundId, lagTargetMs: 1_000 });
     expect(await sites.call(b, 'archive-verify', { name })).toMatchObject({ problems: [], holes: [] });

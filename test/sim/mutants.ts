@@ -23,7 +23,7 @@ import { overloadMutants } from './overload/mutants.ts';
 import { pruningMutants } from './pruning/mutants.ts';
 import { quietMutants } from './quiet/mutants.ts';
 import { absentMutants } from './role/absent-mutants.ts';
-import { mistakenMutants, tieMutants } from './role/mistaken-mutants.ts';
+import { mistakenMutants } from './role/mistaken-mutants.ts';
 import { stallMutants } from './role/stall-mutants.ts';
 import type { SwarmName } from './simulators.ts';
 import { logMutants } from './sites/mutants.ts';
@@ -43,7 +43,6 @@ export const allMutants = [
   ...inSwarm('stalls', stallMutants),
   ...inSwarm('absent', absentMutants),
   ...inSwarm('mistaken', mistakenMutants),
-  ...inSwarm('failovers', tieMutants),
   ...inSwarm('observer', observerMutants),
   ...inSwarm('manual', manualMutants),
   ...inSwarm('rearming', rearmingMutants),

@@ -31,7 +31,7 @@ const mutants: Readonly<Record<string, Mutant>> = {
       : undefined,
 };
 
-test('every channel stops a plain failover, and a dead primary does not', () => {
+test('every channel stops a failover that is not forced, and a dead primary does not', () => {
   const reached = new Set(seeds.flatMap(seed => Object.keys(runSlowLink({ seed }))));
   const channels = ['subscription', 'login', 'pairing', 'observer', 'archive'];
   expect(reached).toEqual(

@@ -340,7 +340,7 @@ test('a failover of a delayed standby takes back what other replicas have shown'
     kind: 'activate',
     operationId: nodeRandom.uuid(),
     verify: false,
-    overrides: ['unapplied'],
+    overrides: ['primary', 'unapplied'],
   } as const;
   // The log that the delay holds back counts as lag.
   const maxLagMs = heldBackMs - 1;

@@ -42,7 +42,14 @@ function current(site: TenantNodes, node: TenantNode): Promise<void> {
 }
 
 const failover = (node: TenantNode, maxLagMs: number, verify: boolean) =>
-  node.userTenant.role.command({ kind: 'activate', operationId: 'failover', maxLagMs, force: false, verify });
+  node.userTenant.role.command({
+    kind: 'activate',
+    operationId: 'failover',
+    maxLagMs,
+    force: false,
+    overrides: ['primary'],
+    verify,
+  });
 
 test('the SCNs follow the clock through a cascade, and the lag grows once the primary is dead', async () => {
   const { here, there, primary, standby, quiet } = await startSites();

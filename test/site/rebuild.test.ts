@@ -385,7 +385,7 @@ test('a sole replica whose engine cannot apply its log has a role, and is promot
     const refused = sole.userTenant.role.command({ ...order, force: false });
     await expect(refused).rejects.toMatchObject({ code: 'OBS_ROLE_APPLY_STOPPED' });
     expect(tenantInfo(sole.host, sole.userTenant).standby?.obstacle?.kind).toBe('stopped');
-    await sole.userTenant.role.command({ ...order, force: false, overrides: ['unapplied'] });
+    await sole.userTenant.role.command({ ...order, force: false, overrides: ['primary', 'unapplied'] });
     await run(await there.writable(), "INSERT INTO t VALUES (2, 'two')");
     expect(await weakly(sole, 'SELECT id FROM t')).toEqual([[2]]);
   } finally {

@@ -257,7 +257,7 @@ test('an old primary that hears of a failover from the archive of both sites fol
   await old.close();
   const { role } = (await here.led()).userTenant;
   const failover = { kind: 'activate', maxLagMs: null, force: false, verify: false } as const;
-  await role.command({ ...failover, operationId: nodeRandom.uuid() });
+  await role.command({ ...failover, overrides: ['primary'], operationId: nodeRandom.uuid() });
   await insert(here, 2);
 
   await there.startNode(old.id);

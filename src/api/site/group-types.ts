@@ -24,6 +24,8 @@ const inputs = {
     maxLagMs: z.int().min(0).nullable().default(null),
     force: z.boolean().default(false),
     overrides: failoverOverrides.default([]),
+    /** With `planOnly` and the `primary` override: plan the failover although the primary runs. */
+    isDrill: z.boolean().optional(),
   }),
   restore: z.strictObject({
     name,

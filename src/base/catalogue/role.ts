@@ -185,6 +185,10 @@ export const roleErrors = {
     message: 'this standby cannot rule out that another site is primary: {why}',
     hint: 'If another site is primary, follow it: obstandby standby source {tenant} --from HOST:PORT --user root@{tenant} --password-file FILE. If none is: obstandby failover {tenant} --force',
   },
+  OBS_ROLE_STOP_UNPROVEN: {
+    message: 'the primary of tenant {tenant} may still be running: {why}',
+    hint: 'Make sure that it has stopped, or that no client can reach it. Then run the failover with --primary-down.',
+  },
   OBS_ROLE_LAG_EXCEEDED: {
     message:
       "this standby may be missing up to {lagMs} ms of the primary's log; the limit is {maxLagMs} ms{parts?}",

@@ -10,6 +10,7 @@ import type { CliCommand } from '../cli-command.ts';
 import { type CommandContext, type ServerCommand, withTarget } from '../command.ts';
 import { exitCodes, usageError } from '../exit-codes.ts';
 import { stepText, table } from '../output.ts';
+import { askingIfDown } from '../primary-down.ts';
 import { restoreWarnings } from '../text/restore-warnings.ts';
 import { type UntilOptions, untilReport, untilScnOf } from '../options/times.ts';
 import { drillMany, reinstateMany } from './rejoin.ts';
@@ -144,6 +145,7 @@ export function addGroup(program: CliCommand): void {
         kind: 'failover',
         planOnly: true,
         overrides,
+        isDrill: true,
       });
       if (cut !== undefined) context.output.note(`A failover would keep ${groupCutText(cut)}`);
       return drillMany(context, membersOf(await groupNamed(context, name)), options.check ?? []);
@@ -199,7 +201,9 @@ async function changeRole(
   done: string,
 ): Promise<number> {
   output.nameSites(await api.about());
-  const outcome = await api.call('group-role-change', request, output.progress);
+  const run = (each: typeof request): Promise<GroupOutcome> =>
+    api.call('group-role-change', each, output.progress);
+  const outcome = await (request.kind === 'failover' ? askingIfDown(request, run) : run(request));
   const left = outcome.members.flatMap(({ tenant, steps, error }) =>
     error === undefined
       ? failedSteps(steps).map(step => `  ${tenant} ${stepText(step)}`)

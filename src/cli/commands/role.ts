@@ -36,6 +36,7 @@ import {
 } from '../command.ts';
 import { exitCodes, usageError } from '../exit-codes.ts';
 import { stepText } from '../output.ts';
+import { askingIfDown } from '../primary-down.ts';
 import { durationMs } from '../options/times.ts';
 
 /**
@@ -76,18 +77,20 @@ async function changeRoles(
     detail: 'no tenant has ended yet',
     ms: 0,
   });
-  const outcomes = await api
-    .call('site-role-change', { ...request, pattern, parallel }, report => {
+  const run = (each: typeof request): Promise<OperationResult<'site-role-change'>> =>
+    api.call('site-role-change', { ...each, pattern, parallel }, report => {
       const { ended, total, step } = report as BatchReport;
       showProgress(output, ended, total, step);
-    })
-    .catch((error: unknown) => {
-      if (!isObError(error) || error.kind !== 'unknown' || request.planOnly === true) throw error;
-      if (error.code === 'OBS_ROLE_WAITS_FOR_SPACE') throw error;
-      const nextStep =
-        'When the site responds again, run obstandby resume --all, or obstandby rollback --all.';
-      throw new ObError(error.code, { ...error.details, nextStep }, error);
     });
+  const outcomes = await (request.kind === 'failover'
+    ? askingIfDown(request, run, all => all)
+    : run(request)
+  ).catch((error: unknown) => {
+    if (!isObError(error) || error.kind !== 'unknown' || request.planOnly === true) throw error;
+    if (error.code === 'OBS_ROLE_WAITS_FOR_SPACE') throw error;
+    const nextStep = 'When the site responds again, run obstandby resume --all, or obstandby rollback --all.';
+    throw new ObError(error.code, { ...error.details, nextStep }, error);
+  });
   return reportOutcomes(output, outcomes);
 }
 
@@ -130,13 +133,13 @@ export interface FailoverFlags extends RoleOptions {
 export const withFailoverOptions = (command: ServerCommand): ServerCommand =>
   command
     .option('--max-lag <time>', 'refuse if more than this much data could be lost, e.g. 2s')
-    .option(
-      '--primary-down',
-      'assert that the primary is dead: proceed even if something responds at its address',
-    )
+    .option('--primary-down', 'assert that the primary has stopped, where this site cannot prove it')
     .option('--skip-archive', 'proceed even if the archive cannot be read or fenced')
     .option('--discard-unapplied', 'proceed even if received log could not be applied, and lose that log')
-    .option('--force', 'skip every check: the three above, --max-lag, and those of a sealed or fenced site')
+    .option(
+      '--force',
+      'skip every check, even if the primary is seen to be alive, or this site is sealed or fenced',
+    )
     .option('--plan', 'run the checks, list the steps and show the possible loss without changing anything')
     .option('--certificate', 'print the loss certificate of the last failover');
 
@@ -277,7 +280,7 @@ export function addRoleChanges(program: CliCommand): void {
         return exitCodes.done;
       }
       const request = { name, ...guardsOf(options), verify: planOnly };
-      const failover = changeRole(api, 'failover', request, output.progress);
+      const failover = askingIfDown(request, each => changeRole(api, 'failover', each, output.progress));
       const outcome = await notingLeaseWait({ api, output }, failover);
       const text = planOnly ? stepsText(outcome.steps) : certificateText(outcome.certificate);
       output.result({ ok: true, tenant: name, ...outcome }, text);

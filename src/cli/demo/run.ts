@@ -196,7 +196,9 @@ async function play(
     output.note(`Killing all servers of site-a (SIGKILL)${next}`);
     const failover = await measure(clients, output, async () => {
       await a.kill();
-      if (observer === null) await b.call('failover', { name: tenant, maxLagMs: 30_000 }, progress);
+      // A standby that follows only an archive cannot prove that its primary has stopped.
+      if (observer === null)
+        await b.call('failover', { name: tenant, maxLagMs: 30_000, overrides: ['primary'] }, progress);
     });
     await sleep(phaseMs / 3);
     await Promise.all([ledger.stop(), plain.stop()]);

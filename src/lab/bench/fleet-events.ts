@@ -96,9 +96,15 @@ export class FleetEvents {
 
   async #roleChanges(secondMs: number): Promise<void> {
     const { cluster, standby } = this.#fleet;
+    // Without an archive, a killed site is not proved to have stopped.
+    const overrides = this.#fleet.hasArchive ? [] : (['primary'] as const);
     const change = (site: LocalCluster, kind: 'switchover' | 'failover'): Promise<void> =>
       this.#timed(`${kind}Seconds`, () =>
-        this.#finish(site.call('site-role-change', { kind }).then(mustSucceed)),
+        this.#finish(
+          site
+            .call('site-role-change', { kind, ...(kind === 'failover' && { overrides }) })
+            .then(mustSucceed),
+        ),
       );
     // Writes that failed before the switchover must not count against it.
     await this.#event('beforeSwitchoverPauseSeconds', () => Promise.resolve());

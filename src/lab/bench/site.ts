@@ -71,7 +71,7 @@ async function run(context: BenchContext): Promise<Figures> {
   // A hung site is the slow case: its probe ends by a timeout, not by a refused connection.
   second.pause();
   const failoverSeconds = await secondsOf(async () =>
-    mustSucceed(await first.api.call('site-role-change', { kind: 'failover' })),
+    mustSucceed(await first.api.call('site-role-change', { kind: 'failover', overrides: ['primary'] })),
   );
   return { tenants, switchoverSeconds, pauseMsMax, failoverSeconds };
 }

@@ -143,7 +143,7 @@ export class EnrolledSite {
     };
     if (!isTold()) this.#renewNow();
     await this.until(isTold);
-    return this.#settled(core.leaseOf(site, this.observed, clock.now()));
+    return this.#settled(core[planOnly ? 'plannedLeaseOf' : 'leaseOf'](site, this.observed, clock.now()));
   }
 
   serve(renewal: Renewal): Promise<Answer> {

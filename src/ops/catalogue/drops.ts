@@ -165,6 +165,7 @@ export async function undrop(
       maxLagMs: null,
       force: false,
       overrides: ['primary'],
+      skipsProbe: true,
       verify: false,
     });
     await store.update();

@@ -33,6 +33,7 @@ export interface ColdBatchOptions {
 /** These refusals concern the primary's site, so waking the other tenants would only repeat them. */
 const siteRefusals: ReadonlySet<string> = new Set([
   'OBS_ROLE_PRIMARY_ALIVE',
+  'OBS_ROLE_STOP_UNPROVEN',
   'OBS_FAILOVER_LEASE_HELD',
   'OBS_FAILOVER_NO_LEASE',
 ]);
@@ -142,8 +143,8 @@ export class ColdBatch {
     if (probed === undefined) return false;
     const name = probed.row.tenant;
     // If the primary's site responds, it may have lost only this tenant, and this promotion shows nothing
-    // about the others. So the site must also be unreachable, unless the operator overrides that guard.
-    const silence = skips(order, 'primary') ? Promise.resolve(true) : isSourceSilent(name);
+    // about the others. So the site must also be unreachable, unless the failover is forced.
+    const silence = order.force ? Promise.resolve(true) : isSourceSilent(name);
     const promotion = silence.then(() => promote(name));
     turns.adopt(name, promotion);
     try {

@@ -13,6 +13,7 @@ import { matchesGlob, whyNotFollowing } from '../../api/tenant-batch.ts';
 import type { SilentSite, StepReport, TenantInfo } from '../../api/tenant-types.ts';
 import { must } from '../../base/assert.ts';
 import { isObError, ObError } from '../../base/errors.ts';
+import { wasRefused } from '../../base/silence.ts';
 import type { Clock } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/logger.ts';
 import { FailureLog } from '../../platform/failure-log.ts';
@@ -29,8 +30,8 @@ import type { BatchJournal, SiteStore } from '../site/site-store.ts';
 /** The site from which a standby pulls its log over the network. */
 interface StandbySource {
   readonly addresses: string;
-  /** Whether nothing responds at the addresses. */
-  readonly isSilent: () => Promise<boolean>;
+  /** Returns the failure if nothing responds at the addresses. */
+  readonly probe: () => Promise<ObError | null>;
 }
 
 export interface SiteCommandOptions {
@@ -313,7 +314,9 @@ export class SiteCommand implements Authority {
     let probe = this.#probes.get(addresses);
     if (probe === undefined || clock.now() - probe.startedAt >= validMs) {
       const since = clock.wall();
-      const silent = source.isSilent().then(isSilent => (isSilent ? { addresses, since } : null));
+      const silent = source
+        .probe()
+        .then(failure => failure && { addresses, since, isRefused: wasRefused(failure) });
       probe = { startedAt: clock.now(), silent };
       this.#probes.set(addresses, probe);
     }

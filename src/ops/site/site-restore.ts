@@ -359,7 +359,7 @@ export class SiteRestore {
       const options = { maxLagMs: null, force: false, overrides: ['primary'], verify: false } as const;
       const { steps, damage } = isOpen
         ? { steps: [], damage: info.damage }
-        : await operations.activateStandby(name, options);
+        : await operations.activateStandby(name, { ...options, skipsProbe: true });
       settled.unshift(tenant);
       const outdated = unread ?? (await restoreUsers());
       const problem = damage?.message ?? outdated ?? steps.find(step => step.state === 'failed')?.detail;

@@ -33,6 +33,8 @@ export interface ArchiveSurvey {
   readonly promised: string | undefined;
   /** An archive with a newer epoch of this standby's own primary. The failover must read that epoch's log. */
   readonly reopened: ChainHead | undefined;
+  /** A primary is known to write to one of the archives. A restored copy has no such archive. */
+  readonly isFollowed: boolean;
 }
 
 /**
@@ -97,7 +99,7 @@ export function* surveyArchives(
     if (head.epoch > (reopened?.epoch ?? 0)) reopened = head;
   }
   readable.sort((a, b) => (a.head.log?.begin ?? 0) - (b.head.log?.begin ?? 0));
-  return { readable, notes, promised, reopened };
+  return { readable, notes, promised, reopened, isFollowed: known.some(({ isExpected }) => isExpected) };
 }
 
 /** An automatic failover, or a decided order, was judged for the epoch that this standby has. */

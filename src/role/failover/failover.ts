@@ -1,11 +1,11 @@
 /**
  * Failover ("activate"): promotes this standby with the log it has, because the primary is lost.
  *
- * Unless that guard is overridden, must never promote while the primary shows a sign of life, when the
- * possible loss exceeds the limit, when an archive has log that this standby lacks, or when received log
- * could not be applied. If forced, must never be stopped by an archive (W8). The loss is reported exactly:
- * the fork point is recorded with the decision (W4), and the report is completed once the old primary's log
- * can be read.
+ * Unless that guard is overridden, must never promote without proof that the primary has stopped (W42), when
+ * the possible loss exceeds the limit, when an archive has log that this standby lacks, or when received log
+ * could not be applied. Unless forced, must never promote while the primary shows a sign of life. If forced,
+ * must never be stopped by an archive (W8). The loss is reported exactly: the fork point is recorded with the
+ * decision (W4), and the report is completed once the old primary's log can be read.
  */
 
 import { must } from '../../base/assert.ts';
@@ -37,9 +37,17 @@ import { judgeAutomatic, notEligible } from '../observer/promotion.ts';
 import { decide } from '../opening.ts';
 import { type Failover, isOverridden, skips } from './overrides.ts';
 import type { LocalObservation } from '../ports.ts';
-import { isRelay, type Probe, refuseAlive, refuseReturned, refuseUnknownPrimary } from './primary-probe.ts';
+import {
+  isRelay,
+  type Probe,
+  refuseAlive,
+  refuseReturned,
+  refuseSeenAlive,
+  refuseUnknownPrimary,
+} from './primary-probe.ts';
 import { knownPrimary } from '../fencing/primary-search.ts';
-import { watchArchives } from './primary-watch.ts';
+import { isWrittenByPrimary, watchArchives } from './primary-watch.ts';
+import { stopUnproven, whyUnproven } from './stop-proof.ts';
 import { call, type Procedure, type RoleContext } from '../procedure.ts';
 import { afterFailover, beforeFailover, protectionOf } from '../protection/record.ts';
 import { type ProtectionVerdict, verdictAtCut } from '../protection/verdict.ts';
@@ -67,6 +75,10 @@ export interface ActivateOrder {
   readonly overrides?: readonly FailoverOverride[];
   /** The primary is not probed, as its lease is revoked. Comes with the `primary` and `archive` overrides. */
   readonly automatic?: AutomaticOrder;
+  /** With the `primary` override: the caller has its own check of the primary, so no sign of life counts. */
+  readonly skipsProbe?: boolean;
+  /** In a dry run: the failover follows at once, so a missing proof is a refusal, and not a note. */
+  readonly needsProof?: boolean;
   /** When the failover of the whole site was decided. The loss is judged as of then. */
   readonly decidedAt?: WallMicros;
   readonly group?: string;
@@ -75,6 +87,9 @@ export interface ActivateOrder {
 interface ActivateFinding {
   readonly source: SiteAddress | null;
   readonly isSourceFound: boolean;
+  /** Why the primary is not proved to have stopped. Null if it is, or need not be. */
+  readonly unproven: string | null;
+  readonly isLeased: boolean;
   readonly local: LocalObservation;
   readonly protection: ProtectionVerdict | undefined;
   readonly detail: string;
@@ -124,6 +139,10 @@ const isOrdered = (context: RoleContext): boolean => decidedOrder(context.row())
 const looksForPrimary = (context: RoleContext, failover: Failover): boolean =>
   !skips(failover, 'primary') && !isOrdered(context);
 
+/** The operator's word that the primary is down does not cover one that is seen to be alive. */
+const heedsSigns = (context: RoleContext, { force, automatic, skipsProbe }: ActivateOrder): boolean =>
+  !force && automatic === undefined && skipsProbe !== true && !isOrdered(context);
+
 /** Every failover of a standby with a decided order carries out that order. An operator may add overrides. */
 export function underOrder(row: RoleRow, command: ActivateOrder): ActivateOrder {
   const order = decidedOrder(row);
@@ -137,7 +156,13 @@ export function underOrder(row: RoleRow, command: ActivateOrder): ActivateOrder 
 export function* verifyActivation(context: RoleContext, order: ActivateOrder): Procedure<ActivateFinding> {
   refuseNoActivation(context, yield* load(context), order.force);
   try {
-    return yield* checkActivation(context, order);
+    const finding = yield* checkActivation(context, order);
+    if (finding.unproven === null) return finding;
+    if (order.needsProof === true) throw stopUnproven(context.row().tenant, finding.unproven);
+    return {
+      ...finding,
+      detail: `${finding.detail}; needs --primary-down, as the primary may still be running`,
+    };
   } finally {
     yield* resumePulling(context);
   }
@@ -172,16 +197,22 @@ function* lostSuccessor(context: RoleContext, { by }: FencedRecord): Procedure<S
  */
 function* checkActivation(context: RoleContext, order: ActivateOrder): Procedure<ActivateFinding> {
   const row = context.row();
-  const { found, addresses, waitedMs = 0 } = yield* probe(context, order);
+  const { found, addresses, waitedMs = 0, hasYielded = false, failures = [] } = yield* probe(context, order);
   const successor = row.fenced === null ? null : yield* lostSuccessor(context, row.fenced);
   let survey = yield* surveyArchives(context, order);
-  const watchedMs = looksForPrimary(context, order) ? yield* watchArchives(context, survey.readable) : 0;
+  // The watch would take the heartbeats of a source that only relays log for the primary's.
+  const watchedMs =
+    heedsSigns(context, order) && !isRelay(found) ? yield* watchArchives(context, survey.readable) : 0;
   // The primary's last write may have reached the archive during the watch.
   if (watchedMs > 0) survey = yield* surveyArchives(context, order);
   const isSourceFound = found !== null && !isRelay(found);
   const hasPrimary = addresses.length > 0 || knownPrimary(row) !== null;
   const waits =
-    hasPrimary && !isSourceFound && looksForPrimary(context, order) ? yield* checkRevocable(context) : [];
+    hasPrimary && !isSourceFound && looksForPrimary(context, order) ? yield* checkRevocable(context) : null;
+  const isLeased = waits !== null;
+  const isArchiveSilent = survey.readable.some(({ head }) => isWrittenByPrimary(row, head));
+  const needsProof = looksForPrimary(context, order) && (hasPrimary || survey.isFollowed);
+  const unproven = needsProof ? whyUnproven({ isLeased, hasYielded, failures, isArchiveSilent }) : null;
   yield* call('local', 'stopPulling');
   const pulled = context.row();
   // The probe holds for a newer epoch of the same primary, which the standby may have read from an archive.
@@ -213,7 +244,7 @@ function* checkActivation(context: RoleContext, order: ActivateOrder): Procedure
     (order.automatic !== undefined && protection !== undefined) || isSealedHere(context.row(), order, local);
   const reach = group && reachOf(group, row.epoch, { local, protection, isFinal, now });
   const origin = order.automatic === undefined ? [] : [automaticNote];
-  const detail = [...origin, loss, ...archived.notes, ...survey.notes, ...waits].join('; ');
+  const detail = [...origin, loss, ...archived.notes, ...survey.notes, ...(waits ?? [])].join('; ');
   const address = found?.address ?? addresses[0] ?? null;
   const site = found?.description.site ?? order.automatic?.peer ?? row.operation?.peer?.site ?? 'unknown';
   const source = address === null ? null : { site, address };
@@ -223,6 +254,8 @@ function* checkActivation(context: RoleContext, order: ActivateOrder): Procedure
   return {
     source: successor ?? row.sealed?.target ?? knownPrimary(row) ?? source,
     isSourceFound,
+    unproven,
+    isLeased,
     local,
     protection,
     detail,
@@ -243,10 +276,14 @@ function isSealedHere({ operation }: RoleRow, order: ActivateOrder, { end }: Loc
 
 function* probe(context: RoleContext, order: ActivateOrder): Procedure<Probe> {
   if (isOrdered(context)) return { found: null, addresses: [] };
-  if (order.automatic === undefined)
-    return yield* skips(order, 'primary')
-      ? describeSource(context)
-      : refuseAlive(context, refuseLongSilence(context, order));
+  if (looksForPrimary(context, order)) return yield* refuseAlive(context, refuseLongSilence(context, order));
+  try {
+    if (heedsSigns(context, order)) return yield* refuseSeenAlive(context);
+  } catch (error) {
+    // The archive is read only for a primary that is fenced, and the survey decides whether it is needed.
+    if (!isArchiveFailure(error)) throw error;
+  }
+  if (order.automatic === undefined) return yield* describeSource(context);
   const addresses = yield* call('peers', 'sourceAddresses');
   if (addresses.length === 0)
     throw notEligible(context.row(), 'it has no network source, so its primary could not be fenced');
@@ -285,7 +322,8 @@ function* isRecorded(context: RoleContext, operationId: string): Procedure<boole
 
 function* checkAndRecord(context: RoleContext, before: RoleRow, order: ActivateOrder): Procedure<RoleRow> {
   const finding = yield* checkActivation(context, order);
-  const { local, source } = finding;
+  const { local, source, unproven } = finding;
+  if (unproven !== null) throw stopUnproven(before.tenant, unproven);
   const operation: RoleOperation = {
     ...newOperation(order.operationId, 'activate', context.now()),
     peer: source,
@@ -300,6 +338,7 @@ function* checkAndRecord(context: RoleContext, before: RoleRow, order: ActivateO
     ...(order.overrides?.length ? { overrides: order.overrides } : {}),
     ...(order.automatic === undefined ? {} : { automatic: revocationOf(order.automatic) }),
     ...(finding.isSourceFound || order.automatic !== undefined ? {} : { beganWithoutSource: true }),
+    ...(finding.isLeased && { restsOnLease: true }),
     ...(before.fenced === null ? {} : { fenced: before.fenced }),
     previousRecoveryUntilScn: before.recoveryUntilScn,
   };
@@ -332,9 +371,8 @@ function* checkAndRecord(context: RoleContext, before: RoleRow, order: ActivateO
 }
 
 /**
- * Before an undecided failover is continued by a command that does not itself say that the primary is down.
- * The recorded override was given for a primary that did not respond, and does not cover one that has
- * returned since (W10).
+ * Before an undecided failover is continued by a command that is not forced. The recorded override was given
+ * for a primary that did not respond, and does not cover one that has returned since (W10).
  */
 export function* refuseReturnedPrimary(context: RoleContext): Procedure<void> {
   const { operation, switchoverStatus, tenant } = context.row();
@@ -348,7 +386,7 @@ export function* refuseReturnedPrimary(context: RoleContext): Procedure<void> {
     if (!(error instanceof ObError)) throw error;
     const nextStep =
       `The primary has returned since the failover began. To keep it: obstandby rollback ${tenant}. ` +
-      `To promote this standby anyway, stop the primary and run obstandby failover ${tenant} --primary-down`;
+      `To promote this standby anyway, stop the primary and run obstandby resume ${tenant}`;
     throw new ObError(error.code, { ...error.details, nextStep }, error);
   }
 }
@@ -475,7 +513,8 @@ export function* claimAndActivate(context: RoleContext, row: RoleRow): Procedure
   const cut = must(operation.cut, 'cut of a failover');
   // Probe again now that the row records the failover. A primary that returns later waits for its outcome,
   // and one that has already returned responds here.
-  if (looksForPrimary(context, operation)) yield* refuseAlive(context);
+  if (looksForPrimary(context, operation)) yield* requireStopped(context, operation);
+  else if (!operation.forced) yield* refuseReturnedPrimary(context);
   const claimed = yield* claimForFailover(context, operation, cut);
   if (claimed.lostTo !== null) {
     // Another site was promoted or reopened.
@@ -522,6 +561,15 @@ export function* claimAndActivate(context: RoleContext, row: RoleRow): Procedure
         : { unfencedArchive: { ...unfenced, epoch, operationId: operation.id, cut } }),
     }),
   });
+}
+
+/** The primary may have restarted behind a broken link since F1, which has watched the archive. */
+function* requireStopped(context: RoleContext, { restsOnLease }: RoleOperation): Procedure<void> {
+  const { hasYielded = false, failures = [] } = yield* refuseAlive(context);
+  // A restored copy has no primary to probe.
+  if (failures.length === 0) return;
+  const why = whyUnproven({ isLeased: restsOnLease === true, hasYielded, failures, isArchiveSilent: true });
+  if (why !== null) throw stopUnproven(context.row().tenant, why);
 }
 
 function oldPrimaryOf(operation: RoleOperation, site: string): RoleRow['unfenced'] {

@@ -6,7 +6,7 @@
  */
 import { isObError, ObError } from '../../base/errors.ts';
 import type { RoleEpoch } from '../../base/scalars.ts';
-import { isLeaderless, isSilence } from '../../base/silence.ts';
+import { isLeaderless, isSilence, wasReset } from '../../base/silence.ts';
 import { type InspectedArchive, isOfOwnPrimary } from './archived-log.ts';
 import type { SiteDescription } from '../protocol/control-ops.ts';
 import { possibleTargets } from '../switchover/target-notice.ts';
@@ -14,6 +14,7 @@ import { leaderAwaitedMs } from '../limits.ts';
 import type { ChainHead } from '../ports.ts';
 import { describePrimary, knownPrimary } from '../fencing/primary-search.ts';
 import { primarySiteOf, watchNetwork } from './primary-watch.ts';
+import type { StopEvidence } from './stop-proof.ts';
 import { call, type Procedure, type RoleContext } from '../procedure.ts';
 import {
   describeSite,
@@ -23,7 +24,7 @@ import {
   type Search,
 } from '../switchover/seal-search.ts';
 
-export interface Probe extends Pick<Search, 'found'> {
+export interface Probe extends Pick<Search, 'found'>, Partial<Pick<StopEvidence, 'hasYielded' | 'failures'>> {
   readonly addresses: readonly string[];
   /** The time spent waiting for signs of life after the probe had failed. */
   readonly waitedMs?: number;
@@ -40,29 +41,62 @@ export function* refuseAlive(context: RoleContext, beforeWatch?: Procedure<void>
   yield* refuseServing(context, source.found);
   const primary = yield* listen(context, () => describePrimary(context, source.addresses));
   yield* refuseServing(context, primary.found);
+  const failures = [source.failure, primary.failure];
   for (const { address } of possibleTargets(context.row())) {
-    const { found } = yield* listen(context, () => describeSite(context, address));
+    const { found, failure } = yield* listen(context, () => describeSite(context, address));
     if (found !== null) refuseSuccessor(context, found);
+    failures.push(failure);
   }
-  // A moved primary reported its new address in its restart check. An old one may now be another site's.
-  if (announced !== null && ![...source.addresses, knownPrimary(context.row())?.address].includes(announced))
-    yield* refuseServing(context, (yield* describeSite(context, announced)).found);
+  failures.push(yield* refuseMoved(context, announced, source.addresses));
   if (beforeWatch !== undefined) yield* beforeWatch;
   // A site of this epoch that described itself and was let pass has stopped for this site's claim.
-  const hasStopped = [source, primary].some(
+  const hasYielded = [source, primary].some(
     ({ found }) => (found?.description.epoch ?? 0) >= context.row().epoch,
   );
-  return hasStopped ? source : { ...source, waitedMs: yield* watchNetwork(context, since, source.addresses) };
+  const waitedMs = hasYielded ? 0 : yield* watchNetwork(context, since, source.addresses);
+  return { ...source, waitedMs, hasYielded, failures: failures.filter(failure => failure !== null) };
 }
 
 /**
- * The probe of a resumed failover whose primary guard is overridden. The override covers a source that only
+ * A moved primary reported its new address in its restart check. An old one may now be another site's, so
+ * only a failure that leaves room for this tenant's primary is returned.
+ */
+function* refuseMoved(
+  context: RoleContext,
+  announced: string | null,
+  sources: readonly string[],
+): Procedure<ObError | null> {
+  if (announced === null || [...sources, knownPrimary(context.row())?.address].includes(announced))
+    return null;
+  const { found, failure } = yield* describeSite(context, announced);
+  yield* refuseServing(context, found);
+  return failure !== null && (isSilence(failure) || isLeaderless(failure)) ? failure : null;
+}
+
+/**
+ * The probe of a failover whose operator says that the primary is down. Throws as `refuseReturned` does, and
+ * OBS_ROLE_PRIMARY_ALIVE for a sign of life on the network.
+ */
+export function* refuseSeenAlive(context: RoleContext): Procedure<Probe> {
+  const { since, announced } = yield* call('life', 'begin', primarySiteOf(context.row()));
+  const { found, failure, addresses } = yield* refuseReturned(context);
+  yield* refuseMoved(context, announced, addresses);
+  // The signs that a source gives are its own. One that describes itself here is no serving primary.
+  if (found !== null) return { found, addresses };
+  // A site that responds may have lost only this tenant, so only the tenant's own signs count.
+  const site = failure?.code === 'OBS_ROLE_PRIMARY_UNCLEAR' ? null : primarySiteOf(context.row());
+  return { found, addresses, waitedMs: yield* watchNetwork(context, since, addresses, site) };
+}
+
+/**
+ * Probes the sites for a failover whose primary guard is overridden. The override covers a source that only
  * relays log, and a site that responds without describing itself; the sites behind them are still probed.
  * Throws OBS_ROLE_PRIMARY_ALIVE or OBS_ROLE_HEIR_ALIVE.
  */
-export function* refuseReturned(context: RoleContext): Procedure<void> {
+export function* refuseReturned(context: RoleContext): Procedure<Search & Pick<Probe, 'addresses'>> {
   const row = context.row();
-  const source = yield* findDescribed(context, () => describeSource(context));
+  const search = yield* listenLeniently(context, () => describeSource(context));
+  const source = search.found;
   const told = isRelay(source) ? (source?.description.primary ?? null) : null;
   // The override was not given for the primary of a newer epoch, even if only the source can reach it.
   if (told === null || (told.epoch > row.epoch && told.site !== row.site))
@@ -77,6 +111,7 @@ export function* refuseReturned(context: RoleContext): Procedure<void> {
     const found = yield* findDescribed(context, () => describeSite(context, address));
     if (found !== null) refuseSuccessor(context, found);
   }
+  return { ...search, addresses: sources };
 }
 
 /** Null also for a site that responds without describing itself. */
@@ -84,10 +119,15 @@ function* findDescribed(
   context: RoleContext,
   search: () => Procedure<Search>,
 ): Procedure<FoundSource | null> {
+  return (yield* listenLeniently(context, search)).found;
+}
+
+/** As `listen`, but OBS_ROLE_PRIMARY_UNCLEAR is returned as the failure. */
+function* listenLeniently(context: RoleContext, search: () => Procedure<Search>): Procedure<Search> {
   try {
-    return (yield* listen(context, search)).found;
+    return yield* listen(context, search);
   } catch (error) {
-    if (isObError(error, 'OBS_ROLE_PRIMARY_UNCLEAR')) return null;
+    if (isObError(error, 'OBS_ROLE_PRIMARY_UNCLEAR')) return { found: null, failure: error };
     throw error;
   }
 }
@@ -189,7 +229,7 @@ function refuseSuccessor(context: RoleContext, { address, description }: FoundSo
 /**
  * Repeats the search until the site responds or proves unreachable. It waits for a site that is electing a
  * leader, because a new leader that had recent contact with the last one serves without a restart check. One
- * broken connection is retried: a dying process is then unreachable, while one that breaks off again is
+ * broken connection is retried: a dying process then refuses connections, while one that breaks off again is
  * alive.
  */
 function* listen<S extends Search>(context: RoleContext, search: () => Procedure<S>): Procedure<S> {
@@ -198,8 +238,9 @@ function* listen<S extends Search>(context: RoleContext, search: () => Procedure
   for (let leftMs = leaderAwaitedMs; ; leftMs -= fenceRetryMs) {
     const heard = yield* search();
     const { failure } = heard;
-    if (failure === null || isSilence(failure)) return heard;
-    if (mayBeDying && failure.code === 'OBS_PEER_BROKE_OFF') mayBeDying = false;
+    if (failure === null) return heard;
+    if (mayBeDying && (failure.code === 'OBS_PEER_BROKE_OFF' || wasReset(failure))) mayBeDying = false;
+    else if (isSilence(failure)) return heard;
     else if (!isLeaderless(failure)) throw unclear(failure);
     else if (leftMs <= 0) return heard;
     yield* call('timer', 'sleep', fenceRetryMs);

@@ -35,31 +35,40 @@ export function stillAlive(row: RoleRow, address: string, channels: readonly Sig
     // The released name of this detail.
     witnesses: channels.join(' '),
     evidence: `; ${channels.map(channel => signs[channel]).join(', and ')}`,
-    nextStep: `${instead} To fail over, stop the primary first, or add --primary-down to promote this standby anyway.`,
+    nextStep: `${instead} To fail over, stop the primary first, or add --force to promote this standby anyway.`,
   });
 }
 
 /**
  * Asks the channels on the network. `since` is the start of the probe, and `sources` are its addresses.
- * Returns the time that it waited. Throws OBS_ROLE_PRIMARY_ALIVE.
+ * Without a `site`, only the log subscription counts. Returns the time that it waited. Throws
+ * OBS_ROLE_PRIMARY_ALIVE.
  */
 export function* watchNetwork(
   context: RoleContext,
   since: number,
   sources: readonly string[],
+  site: string | null = primarySiteOf(context.row()),
 ): Procedure<number> {
   const row = context.row();
   const address = knownPrimary(row)?.address ?? sources[0];
   // A restored copy replaces no primary, although its log names the site that wrote it.
   if (address === undefined) return 0;
   for (let firstAt: number | undefined; ; ) {
-    const evidence = yield* call('life', 'evidence', primarySiteOf(row));
+    const evidence = yield* call('life', 'evidence', site);
     const verdict = judgeLife(evidence, since);
     firstAt ??= evidence.at;
     if (verdict.kind === 'alive') throw stillAlive(row, address, verdict.channels);
     if (verdict.kind === 'silent') return evidence.at - firstAt;
     yield* call('timer', 'sleep', lifeWatchPollMs);
   }
+}
+
+/** Whether a living primary would write to this archive. */
+export function isWrittenByPrimary(row: RoleRow, head: InspectedArchive['head']): boolean {
+  // A site that took the tenant over while it was cold has claimed nothing, but renews its watermark.
+  const isTaken = head.isColdPair === true && primarySiteOf(row) !== null;
+  return isTaken || (head.epoch >= row.epoch && head.site !== row.site);
 }
 
 /** Returns the time that it waited. Throws OBS_ROLE_PRIMARY_ALIVE. */
@@ -70,10 +79,7 @@ export function* watchArchives(
   const row = context.row();
   let waitedMs = 0;
   for (const { name, head } of archives) {
-    if (head.log === null) continue;
-    // A site that took the tenant over while it was cold has claimed nothing, but renews its watermark.
-    const isTaken = head.isColdPair === true && primarySiteOf(row) !== null;
-    if (!isTaken && (head.epoch < row.epoch || head.site === row.site)) continue;
+    if (head.log === null || !isWrittenByPrimary(row, head)) continue;
     const { lastMessage } = yield* call('life', 'evidence', null);
     if (outlivesSubscription(head.aliveScn ?? head.closedScn ?? head.log.end.scn, lastMessage))
       waitedMs += yield* watchArchive(row, name);

@@ -32,6 +32,8 @@ export interface GroupOrder {
   readonly maxLagMs: number | null;
   readonly force: boolean;
   readonly overrides: readonly FailoverOverride[];
+  /** The plan of a failover is made although the primary runs. */
+  readonly isDrill?: boolean | undefined;
   /** By incarnation. */
   readonly automatic?: Readonly<Record<string, AutomaticOrder>>;
   readonly decidedAt?: WallMicros;
@@ -174,6 +176,8 @@ function commandOf(order: GroupOrder, row: RoleRow, isCheck: boolean): RoleComma
     overrides,
     ...(automatic && { automatic }),
     ...(decidedAt && { decidedAt }),
+    ...(order.planOnly && order.isDrill === true && { skipsProbe: true }),
+    ...(isCheck && !order.planOnly && { needsProof: true }),
   };
   return { kind: 'activate', operationId, ...guards, verify: isCheck };
 }

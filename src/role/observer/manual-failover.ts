@@ -19,13 +19,16 @@ const notRevoked = ({ tenant }: RoleRow, why: string): ObError =>
 const waitText = ({ leftMs }: PeerLease): string =>
   `the failover waits about ${Math.max(1, Math.ceil(leftMs / 1_000))} s for the lease of the primary's site to end`;
 
-/** F1: returns a note on the wait at F2, if there will be one. Throws OBS_FAILOVER_LEASE_HELD. */
-export function* checkRevocable(context: RoleContext): Procedure<readonly string[]> {
-  if (context.settings.isEnrolled !== true) return [];
+/**
+ * F1: returns a note on the wait at F2, if there will be one, or null if no lease binds the primary. Throws
+ * OBS_FAILOVER_LEASE_HELD.
+ */
+export function* checkRevocable(context: RoleContext): Procedure<readonly string[] | null> {
+  if (context.settings.isEnrolled !== true) return null;
   const lease = yield* call('lease', 'revoke', { site: primarySiteOf(context.row()), planOnly: true });
-  if (lease === null) return [];
+  if (lease === null) return null;
   if (lease.obstacle !== null) throw notRevoked(context.row(), lease.obstacle);
-  return [waitText(lease)];
+  return lease.hasEnded === true ? [] : [waitText(lease)];
 }
 
 /**

@@ -92,6 +92,8 @@ export const peerLeaseSchema = z.object({
   leftMs: whole,
   thresholdMs: whole,
   obstacle: z.string().nullable(),
+  /** Only in a plan. The lease is revoked, and has run out. */
+  hasEnded: z.boolean().optional(),
 });
 export type PeerLease = z.output<typeof peerLeaseSchema>;
 

@@ -267,6 +267,16 @@ export class SiteCore {
     return { leftMs: Math.max(0, thresholdMs - silentMs), thresholdMs, obstacle };
   }
 
+  /** As `leaseOf`, but distinguishes a lease that has ended from one that does not bind that site. */
+  plannedLeaseOf(site: string | null, other: Answer['other'], now: MonoMs): PeerLease | null {
+    const { phase, revocation, enrolment } = this.#state;
+    const hasEnded =
+      site === this.peer.id && phase === 'on' && !enrolment.observeOnly && revocation === 'promoting';
+    return hasEnded
+      ? { leftMs: 0, thresholdMs: enrolment.thresholdMs, obstacle: null, hasEnded }
+      : this.leaseOf(site, other, now);
+  }
+
   /** The lease that this site granted has run out, and nothing but the observer prevents a revocation. */
   mayRevoke(now: Instant): boolean {
     const { phase, revocation, enrolment } = this.#state;

@@ -16,7 +16,7 @@ import { addressText, netAddress, splitAddresses } from '../../base/address.ts';
 import { isSurvivable, ObError } from '../../base/errors.ts';
 import { rootCallMs, storePreflightMs, storePreflightRequestMs } from '../../base/limits.ts';
 import { type NodeId, roleEpoch, sysTenantId } from '../../base/scalars.ts';
-import { isSilence } from '../../base/silence.ts';
+import { isSilence, wasReset } from '../../base/silence.ts';
 import { notRootLeader } from '../../cluster/not-leader.ts';
 import { scramIterationsMin, type ScramVerifier } from '../../codec/scram.ts';
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
@@ -510,15 +510,16 @@ async function sourceOf(
 ): ReturnType<SitePorts['sourceOf']> {
   const route = (await host.store.startState(tenantId)).restoreSource?.service ?? null;
   if (route === null) return null;
-  const isSilent = async (): Promise<boolean> => {
+  const probe = async (mayBeDying = true): Promise<ObError | null> => {
     try {
       const link = new PeerLink({ host, localTenant: name, incarnation }).unlisted();
       (await link.connect(route, roleEpoch(0), host.settings.probeMs)).close();
-      return false;
+      return null;
     } catch (error) {
       if (!isSurvivable(error)) throw error;
-      return isSilence(error);
+      if (mayBeDying && wasReset(error)) return probe(false);
+      return isSilence(error) ? error : null;
     }
   };
-  return { addresses: route.addresses.map(addressText).join(';'), isSilent };
+  return { addresses: route.addresses.map(addressText).join(';'), probe };
 }

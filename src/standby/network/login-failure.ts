@@ -15,7 +15,16 @@ export const shown = (address: NetAddress): string => `${address.host}:${address
 
 export function notConnected(address: NetAddress, error: unknown): ObError {
   const code = error instanceof TlsRefusal ? 'OBS_PEER_TLS' : 'OBS_PEER_UNREACHABLE';
-  return new ObError(code, { address: shown(address), why: reasonOf(error) }, error);
+  // A name with several IP addresses fails with an error for each.
+  const attempts: unknown[] = error instanceof AggregateError ? error.errors : [error];
+  const codes = attempts.map(each => (each as NodeJS.ErrnoException | null)?.code);
+  const details = {
+    address: shown(address),
+    why: reasonOf(error),
+    ...(codes.every(each => each === 'ECONNREFUSED') && { isRefused: true }),
+    ...(codes.includes('ECONNRESET') && { isReset: true }),
+  };
+  return new ObError(code, details, error);
 }
 
 interface Attempt {

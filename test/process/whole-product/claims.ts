@@ -51,8 +51,8 @@ async function loseSite({ deployment, primary, standby, site }: Scene): Promise<
       takeover.staying.every(each => !each.tenants.includes(tenant)) &&
       (status.tenants.find(({ name }) => name === tenant).protection?.mode ?? 'maximum-performance') !==
         'maximum-performance';
-    if (!isAutomatic)
-      await deployment.mustRun(standby, tenant === 'busy' ? 'group failover pair' : `failover ${tenant}`);
+    const failover = tenant === 'busy' ? 'group failover pair' : `failover ${tenant}`;
+    if (!isAutomatic) await deployment.mustRun(standby, `${failover}${deployment.primaryDown}`);
     await writers.writesAt('proxy', deadlineMs);
     const keptMs = isAutomatic ? performance.now() : askedMs - lossMs - lagMarginMs;
     history.assertKept(

@@ -126,6 +126,11 @@ export class Deployment {
     appendFileSync(join(this.directory, 'trace.txt'), `${this.trace.at(-1)}\n`);
   }
 
+  /** The option for a failover past a dead site. Its relays accept connections, so only a lease is proof. */
+  get primaryDown(): string {
+    return this.layout.hasObserver ? '' : ' --primary-down';
+  }
+
   /**
    * Runs a command at a site, and returns its exit code with its JSON. `paths` are further words, which may
    * have spaces.

@@ -110,9 +110,9 @@ async function runIfUp({ deployment }: Scene, site: Site, command: string): Prom
   if (site.isUp) await deployment.run(site, command);
 }
 
-function changeRole(scene: Scene, verb: string): Promise<void> {
+function changeRole(scene: Scene, verb: string, options = ''): Promise<void> {
   const one = scene.tenant === 'busy' ? `group ${verb} pair` : `${verb} ${scene.tenant}`;
-  return runIfUp(scene, scene.standby, scene.random.pick([one, `${verb} --all`]));
+  return runIfUp(scene, scene.standby, scene.random.pick([one, `${verb} --all`]) + options);
 }
 
 async function failOver(scene: Scene): Promise<void> {
@@ -121,7 +121,7 @@ async function failOver(scene: Scene): Promise<void> {
   const isCutOff = primary.isPaused || (primary.isUp && standby.isCutOffFrom(primary.name) && !hasArchive);
   if (isCutOff && !hasObserver)
     for (const history of deployment.histories) history.mayHaveTwoPrimaries = true;
-  await changeRole(scene, 'failover');
+  await changeRole(scene, 'failover', isCutOff || !primary.isUp ? deployment.primaryDown : '');
   // A second primary needs time to show.
   await sleep(3_000);
 }

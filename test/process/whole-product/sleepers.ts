@@ -40,7 +40,7 @@ export const outages: Record<string, Event> = {
         deployment.backend.customers.some(each => each.name === name && each.auditedEpoch === null);
       const { code, tenants } = await until(
         `failover --all succeeds at ${standby.name}`,
-        () => deployment.run(standby, 'failover --all'),
+        () => deployment.run(standby, `failover --all${deployment.primaryDown}`),
         ({ tenants }) => tenants?.every(({ tenant, error }) => error === undefined || isNew(tenant)),
       );
       const left = tenants.filter(({ state }) => state !== 'done' && state !== 'skipped');

@@ -165,7 +165,7 @@ const atTheStandby: Script = async world => {
   await world.exchange(b);
   await scheduler.sleep(15_000);
   await world.start(b);
-  await world.call(b, 'site-role-change', { kind: 'failover', overrides: ['archive'] });
+  await world.call(b, 'site-role-change', { kind: 'failover', overrides: ['primary', 'archive'] });
   await world.mustCommit(b, 't0');
   await world.mustLeaveAlone();
   await world.mustNotRelyOnIt(b);

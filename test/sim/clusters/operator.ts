@@ -43,6 +43,11 @@ function adviceIn(text: string, site: Site, other: Site, refused?: readonly stri
     }
     if (refused === undefined) continue;
     if (/\b(command|it) again\b|\btry again\b/i.test(sentence)) advice.push({ site, words: refused });
+    if (sentence.includes('failover with --primary-down'))
+      advice.push({
+        site,
+        words: [...(refused[0] === 'failover' ? refused : ['failover', tenant]), '--primary-down'],
+      });
     if (sentence.includes('add --force')) advice.push({ site, words: [...new Set([...refused, '--force'])] });
   }
   return advice;

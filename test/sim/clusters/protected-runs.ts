@@ -113,7 +113,7 @@ const certified: Script = async (world, random) => {
   await scheduler.sleep(random.between(2_000, 5_000));
   world.kill(a);
   check(!(await writing), 'P1: a commit was acknowledged within the lease of a site poll');
-  await world.changeRoles(b, { kind: 'failover' });
+  await world.changeRoles(b, { kind: 'failover', overrides: ['primary'] });
   await scheduler.sleep(2 * timeoutMs);
   for (const name of world.names) await mustKeep(world, b, name, 'P1');
 };

@@ -34,6 +34,12 @@ async function mustChange(world: SiteRoles, site: Site, request: Partial<SiteRol
   check(succeeded(await world.changeRoles(site, request)), `the ${request.kind} at ${site.name} failed`);
 }
 
+/** Without an archive, a killed primary is not proved to have stopped. */
+const failoverOf = ({ hasArchive }: SiteRoles): Partial<SiteRoleChange> => ({
+  kind: 'failover',
+  overrides: hasArchive ? [] : ['primary'],
+});
+
 async function mustServeAll(world: SiteRoles, site: Site, invariant: string): Promise<void> {
   for (const name of world.names) {
     await world.mustWrite(site, name);
@@ -126,7 +132,7 @@ const earlyReturn: Script = async (world, random) => {
   const { a, b, scheduler } = world;
   await world.untilCold();
   world.kill(a);
-  await mustChange(world, b, { kind: 'failover' });
+  await mustChange(world, b, failoverOf(world));
   // Nothing is claimed while the archive stalls, so only the orders keep the old primaries closed.
   await scheduler.sleep(2_000);
   world.archive.cutOff = b.servers.map(({ serving }) => serving?.process);
@@ -155,7 +161,7 @@ const archiveAhead: Script = async (world, random) => {
     await world.call(a, 'backup', { name });
   }
   world.kill(a);
-  await mustChange(world, b, { kind: 'failover' });
+  await mustChange(world, b, { kind: 'failover', overrides: ['primary'] });
   await Promise.all([
     world.write(b, 't0'),
     scheduler.sleep(random.between(0, 250)).then(() => world.kill(b)),
@@ -180,7 +186,7 @@ const takenBack: Script = async world => {
     const { archive, log } = await world.call<TenantInfo>(b, 'tenant-show', { name: 't0' });
     return (archive?.checkpointScn ?? 0) >= log.endScn;
   });
-  await mustChange(world, a, { kind: 'failover', overrides: ['primary'] });
+  await mustChange(world, a, { kind: 'failover', force: true });
   await world.mustWrite(a, 't1');
   check(!(await world.write(b, 't1')), 'Z4: t1 has opened over a later claim');
   network.heal();
@@ -228,7 +234,7 @@ const interruptedOrder: Script = async (world, random) => {
   world.kill(a);
   await scheduler.sleep(10_000);
   const crash = scheduler.sleep(random.between(0, 300)).then(() => world.kill(b));
-  await Promise.all([unlessRefused(world.changeRoles(b, { kind: 'failover' })), crash]);
+  await Promise.all([unlessRefused(world.changeRoles(b, failoverOf(world))), crash]);
   await world.start(b);
   if (b.servers.length > 1) world.count('clusters that take over');
   if (random.chance(1, 2)) {
@@ -242,7 +248,7 @@ const interruptedOrder: Script = async (world, random) => {
     world.kill(a);
   }
   await world.eventually('the failover succeeds', async () =>
-    succeeded(await world.changeRoles(b, { kind: 'failover' })),
+    succeeded(await world.changeRoles(b, failoverOf(world))),
   );
   await mustServeAll(world, b, 'Z2');
 };
@@ -255,7 +261,7 @@ const staleOrder: Script = async world => {
   const { a, b, network } = world;
   await world.untilCold();
   world.kill(a);
-  await mustChange(world, b, { kind: 'failover' });
+  await mustChange(world, b, { kind: 'failover', overrides: ['primary'] });
   network.siteLatencyMs = 400;
   await world.start(a);
   await world.eventually(
@@ -263,7 +269,7 @@ const staleOrder: Script = async world => {
     async () => (await world.call<TenantInfo>(a, 'tenant-show', { name: 't0' })).role === 'STANDBY',
   );
   world.kill(b);
-  await mustChange(world, a, { kind: 'failover', pattern: 't0' });
+  await mustChange(world, a, { kind: 'failover', overrides: ['primary'], pattern: 't0' });
   await world.mustWrite(a, 't0');
   forbidTwoPrimaries(world);
   await world.start(b);
@@ -287,7 +293,7 @@ const cutOffTaker: Script = async world => {
     'W13: a failover has passed a site that still writes to the archive',
   );
   world.kill(b);
-  await mustChange(world, a, { kind: 'failover' });
+  await mustChange(world, a, { kind: 'failover', overrides: ['primary'] });
   await mustServeAll(world, a, 'Z2');
 };
 
@@ -380,7 +386,7 @@ const archiveLostLater: Script = async world => {
   });
   world.kill(a);
   archive.failingKeys = null;
-  await mustChange(world, b, { kind: 'failover' });
+  await mustChange(world, b, { kind: 'failover', overrides: ['primary'] });
   const { cold } = await world.call<TenantInfo>(b, 'tenant-show', { name: 't1' });
   check(cold === true, 'Z8: t1 has woken although it has caught up');
   for (const [state, name] of [
@@ -484,7 +490,11 @@ const ownAddress: Script = async world => {
   await world.start(b);
   await scheduler.sleep(12_000);
   const outcomes = await world.changeRoles(b, { kind: 'failover' });
-  check(succeeded(outcomes), 'W18: a site has taken its own response for that of its partner');
+  check(
+    outcomes.every(({ error }) => error?.code === 'OBS_ROLE_STOP_UNPROVEN'),
+    'W18: a site has taken its own response for that of its partner',
+  );
+  await mustChange(world, b, { kind: 'failover', overrides: ['primary'] });
   await mustServeAll(world, b, 'Z2');
 };
 

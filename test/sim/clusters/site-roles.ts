@@ -46,7 +46,7 @@ export class SiteRoles extends SimSites {
   readonly #script: (world: SiteRoles) => Promise<void>;
   /** The acknowledged rows of each tenant. */
   readonly #written = new Map<string, number[]>();
-  readonly #hasArchive: boolean;
+  readonly hasArchive: boolean;
   readonly #isLone: boolean;
   #lastId = 0;
 
@@ -54,7 +54,7 @@ export class SiteRoles extends SimSites {
     super(options.sizes ?? [1, 1], new SimRandom(options.seed ?? 1), options.trace, options.hasRoutes);
     this.names = Array.from({ length: options.tenants }, (_, index) => `t${index}`);
     this.#script = script;
-    this.#hasArchive = options.hasArchive ?? true;
+    this.hasArchive = options.hasArchive ?? true;
     this.#isLone = options.isLone ?? false;
     const { warmMax, cools } = options;
     for (const server of this.servers) {
@@ -67,7 +67,7 @@ export class SiteRoles extends SimSites {
     const [first, joined] = this.firstAndJoined;
     await this.startServers();
     // As after `join`, the site that takes over in a reversed run has no default archive of its own.
-    if (this.#hasArchive)
+    if (this.hasArchive)
       for (const site of this.isReversed ? [first] : this.sites)
         await this.call(site, 'archive-default', { dest: this.archive.location });
     for (const name of this.names) {
@@ -90,7 +90,7 @@ export class SiteRoles extends SimSites {
   }
 
   async #untilProtected(primary: Site, standby: Site): Promise<void> {
-    if (this.#hasArchive)
+    if (this.hasArchive)
       await this.untilAll(primary, 'are archived', ({ logMode }) => logMode === 'ARCHIVELOG');
     if (!this.#isLone) await this.untilAll(standby, 'follow', info => info.standby?.syncStatus === 'NORMAL');
   }

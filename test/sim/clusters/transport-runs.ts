@@ -183,7 +183,7 @@ export class TransportStory {
     world.kill(old);
     world.archive.heal();
     await world.scheduler.sleep(this.#random.between(1_000, 40_000));
-    await this.command(next, 'failover --all');
+    await this.command(next, 'failover --all --primary-down');
     [this.primary, this.standby] = [next, old];
     for (const name of this.names) await world.mustWrite(next, name);
     if (this.#transport === 'network') world.network.heal();

@@ -106,9 +106,9 @@ const restartsAfterSwitchover: Script = async run => {
 };
 
 /** The old site returns where it reaches the archive, but not the site that has replaced it. */
-async function returnAfterFailover({ world }: Run): Promise<string[]> {
+async function returnAfterFailover({ world }: Run, overrides: readonly 'primary'[] = []): Promise<string[]> {
   const { a, b, archive, network } = world;
-  const outcomes = await world.changeRoles(b, { kind: 'failover' });
+  const outcomes = await world.changeRoles(b, { kind: 'failover', overrides });
   const promoted = world.names.filter(name =>
     outcomes.some(({ tenant, state }) => tenant === name && state !== 'failed'),
   );
@@ -139,7 +139,8 @@ const failoverWithoutArchive: Script = async run => {
   const fault = choose([...unreadable, 'read-only', 'full'] as const);
   archive.fail(fault, [b]);
   await scheduler.sleep(outageMs);
-  await returnAfterFailover(run);
+  // The operator's word stands in for the archive's silence, and not for the claim there.
+  await returnAfterFailover(run, ['primary']);
   await mustServe(world, a, 'the standby');
   world.network.heal();
   await settle(run, a);
@@ -149,7 +150,7 @@ const failoverWithoutArchive: Script = async run => {
   world.kill(a);
   archive.fail(fault, [b]);
   await scheduler.sleep(outageMs);
-  await world.changeRoles(b, { kind: 'failover', overrides: ['archive'] });
+  await world.changeRoles(b, { kind: 'failover', overrides: ['primary', 'archive'] });
   for (const name of world.names) {
     await world.mustWrite(b, name);
     check((await world.missing(b, name)).length === 0, `${name} lacks a commit after the failover`);

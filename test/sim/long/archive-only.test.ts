@@ -68,7 +68,7 @@ test.each([
       world.kill(a);
       world.archive.heal();
       await scheduler.sleep(40_000);
-      await story.command(b, 'failover --all');
+      await story.command(b, 'failover --all --primary-down');
       await scheduler.sleep(60_000);
       await world.start(a);
       await scheduler.sleep(30_000);

@@ -107,7 +107,9 @@ test(
         expect(output).toContain('--max-lag 2m');
         expect(output).not.toContain('--force');
       }
-      expect(await world.atStandby('failover --all --max-lag 2m')).toMatchObject({ exitCode: 0 });
+      expect(await world.atStandby('failover --all --max-lag 2m --primary-down')).toMatchObject({
+        exitCode: 0,
+      });
       const { failover } = await world.call<TenantInfo>(world.b, 'tenant-show', { name: 't0' });
       expect(failover).toMatchObject({ epoch: 2, lostTransactions: null });
       expect(failover?.keptScn).toBeLessThan(diedAt);

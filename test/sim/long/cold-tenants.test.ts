@@ -218,7 +218,7 @@ test(
         code: expect.stringMatching(/^OBS_ROLE_PRIMARY/),
       });
       expect(await sites.list(a)).toMatchObject([{ cold: true, role: 'PRIMARY' }]);
-      await sites.call(b, 'failover', { name, overrides: ['primary'] });
+      await sites.call(b, 'failover', { name, force: true });
       await scheduler.sleep(12_000);
       expect(await sites.list(a)).toMatchObject([{ role: 'STANDBY' }]);
     }),

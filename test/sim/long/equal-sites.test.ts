@@ -69,7 +69,7 @@ test('a failover reads the default that the first site had when the other last h
     await world.mustWrite(b, 'acme');
     await untilBackedUp(world, b, 'acme');
     world.kill(b);
-    expect(await succeed(a, 'failover --all')).toContain(`taken from ${archive.location}`);
+    expect(await succeed(a, 'failover --all --primary-down')).toContain(`taken from ${archive.location}`);
     expect(await world.missing(a, 'acme')).toEqual([]);
   }));
 

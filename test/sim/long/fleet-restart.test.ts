@@ -118,7 +118,7 @@ async function writableAfterFailoverOf(promoted: string, names: readonly string[
     for (const server of fleet.cluster.servers) server.kill();
     const undo = applyPatches([oneWay, ...mutation]);
     try {
-      await fleet.call('failover', { name: promoted }, fleet.standby);
+      await fleet.call('failover', { name: promoted, overrides: ['primary'] }, fleet.standby);
       for (const server of fleet.cluster.servers) server.start();
       await fleet.scheduler.sleep(10_000);
       const results = await Promise.all(names.map(name => writes(fleet, name, 2_000)));

@@ -183,7 +183,7 @@ describe('a site that has been promoted since it was excused, and responds witho
       expect(await run(a, 'tenant open --all')).toEqual(saying(0, /without site b/));
       world.kill(a);
       await world.start(b);
-      await world.changeRoles(b, { kind: 'failover' });
+      await world.changeRoles(b, { kind: 'failover', overrides: ['primary'] });
       await world.mustWrite(b, 't0');
       for (const server of b.servers.slice(1)) server.kill();
       await restart(world);

@@ -36,7 +36,7 @@ test.each([
       await takeAddress(world, survivor, dead);
       const { pairings } = servingAt(survivor).parts.site.control();
       expect(pairings).toMatchObject([{ id: dead.id, from: dead.servers[0].peerAddress }]);
-      for (const line of ['failover t0', 'failover --all']) await run(survivor, line);
+      for (const line of ['failover t0', 'failover --all']) await run(survivor, `${line} --primary-down`);
       for (const name of world.names) await world.mustWrite(survivor, name);
 
       world.network.misdirected.clear();
@@ -55,7 +55,7 @@ test('a standby under another name fails over too, and one beside its source sti
     await world.call(b, 'standby-create', { name: 'copy', source: source(a, 'shop') });
     await world.call(b, 'standby-create', { name: 'twin', source: source(b, 'copy') });
     await takeAddress(world, b, a);
-    await run(b, 'failover copy');
+    await run(b, 'failover copy --primary-down');
     await world.eventually(
       'the twin follows',
       async () => (await world.call<TenantInfo>(b, 'tenant-show', { name: 'twin' })).roleEpoch === 2,

@@ -85,7 +85,7 @@ test('only the same secret gets the token again, at either site, and a revoked t
     world.names.push('acme');
     await world.untilAll(b, 'follow', ({ standby }) => standby?.syncStatus === 'NORMAL');
     world.kill(a);
-    await world.changeRoles(b, { kind: 'failover' });
+    await world.changeRoles(b, { kind: 'failover', overrides: ['primary'] });
     expect(await signUp(world, b)).toEqual(first);
   }));
 

@@ -397,7 +397,7 @@ test('a failover from the archive alone fences the taker of cold handovers', { t
     await lose(world);
     await empty(world);
     await world.call(b, 'standby-create', { name: 't0', source: `LOCATION=${world.archive.location}` });
-    await run(b, 'failover t0');
+    await run(b, 'failover t0 --primary-down');
     await world.mustWrite(b, 't0');
     await world.start(a);
     await world.untilAll(a, 'are fenced', ({ role }) => role === 'STANDBY');

@@ -6,6 +6,7 @@ import { ArchiveReader } from '../../../src/archive/restore-reader.ts';
 import { must } from '../../../src/base/assert.ts';
 import { ObError } from '../../../src/base/errors.ts';
 import { ColdRoles } from '../../../src/ops/role-change/cold-roles.ts';
+import { TenantHandlers } from '../../../src/ops/tenant-handlers.ts';
 import { openHostStore } from '../../../src/replica/sites/host-store.ts';
 import { totals } from '../clusters/costs.ts';
 import { SiteRoles } from '../clusters/site-roles.ts';
@@ -94,7 +95,7 @@ test('Z10: a site whose orders are unanswered stops when the other site takes th
     await world.untilCold();
     world.network.partition(a.hosts, b.hosts);
     for (const site of [b, a]) {
-      await world.changeRoles(site, { kind: 'failover', overrides: ['primary'] });
+      await world.changeRoles(site, { kind: 'failover', force: true });
       await scheduler.sleep(25_000);
     }
     expect(await world.call(a, 'tenant-show', { name: 't0' })).toMatchObject({ cold: true, roleEpoch: 3 });
@@ -115,7 +116,13 @@ test('Z9: tenants that a failover has only ordered refuse strong reads, and its 
     world.kill(b);
     const interrupt = () => Promise.reject(new ObError('OBS_LOG_LEASE_LOST', { stream: 1 }));
     onTestFinished(applyPatches([wrap(ColdRoles.prototype, it => it.review, interrupt)]));
-    // During the probes, the standbys could see in the archive that their primaries have woken, and wake too.
+    // During the watch, the standbys could see in the archive that their primaries have woken, and wake too.
+    const unwatched = wrap(
+      TenantHandlers.prototype,
+      it => it.activateStandby,
+      (real, name, options, progress) => real(name, { ...options, skipsProbe: true }, progress),
+    );
+    onTestFinished(applyPatches([unwatched]));
     const request = { kind: 'failover', overrides: ['primary'] };
     const failOver = async () => (await world.changeRoles(a, request)).map(({ state }) => state);
     expect(await failOver()).toEqual(['failed', 'failed', 'done']);

@@ -146,10 +146,10 @@ test('a failover of a site that follows only the archive does not choose between
     const { tenant } = await loseBoth(world);
     await run(b, `standby follow --archive ${location}`);
     await world.scheduler.sleep(20_000);
-    const { exitCode, output } = await run(b, 'failover --all');
+    const { exitCode, output } = await run(b, 'failover --all --primary-down');
     expect([exitCode, await namesAt(world, b)], output).toEqual([4, ['t1']]);
     expect(output).toContain(`tenant=${tenant}`);
     await succeed(b, `standby create t0 --location ${location}?tenant=${tenant}`);
-    await run(b, 'failover --all');
+    await run(b, 'failover --all --primary-down');
     expect(await show(world, b, 't0')).toMatchObject({ incarnation: tenant, role: 'PRIMARY' });
   }));

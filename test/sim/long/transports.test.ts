@@ -120,7 +120,7 @@ test('a reinstated copy learns of a drop that happened while its site was down',
     await world.mustWrite(a, 't0');
     world.kill(a);
     archive.heal();
-    await succeed(b, 'failover --all');
+    await succeed(b, 'failover --all --primary-down');
     await world.scheduler.sleep(10_000);
     await succeed(b, 'tenant drop t0 --yes');
     await world.start(a);
@@ -143,7 +143,7 @@ test('a group switches over, fails over and is reinstated through the archive', 
     await world.mustWrite(b, 't0');
     world.kill(b);
     archive.heal();
-    await succeed(a, 'failover --all');
+    await succeed(a, 'failover --all --primary-down');
     await world.start(b);
     await world.eventually('t0 is fenced', async () => (await show(world, b, 't0')).fenced === true);
     await succeed(b, 'reinstate --all');
@@ -200,7 +200,7 @@ test(
       );
       await scheduler.sleep(5_000);
       world.kill(a);
-      await succeed(b, 'failover --all');
+      await succeed(b, 'failover --all --primary-down');
       await world.start(a);
       const transport = async () => (await show(world, a, 'late')).standby?.transport;
       await world.eventually('it follows the archive', async () => (await transport()) === 'archive');
@@ -215,7 +215,7 @@ test('the old primary follows the new tenants of a site that was rebuilt', { tag
     await switchOver(a, b);
     for (const name of names) await untilFollowed(world, b, a, name);
     world.kill(b);
-    await succeed(a, 'failover --all');
+    await succeed(a, 'failover --all --primary-down');
     const rebuilt = world.addSite('x');
     await world.start(rebuilt);
     await world.eventually('x is ready', async () => (await run(rebuilt, 'status')).exitCode === 0);
@@ -225,7 +225,7 @@ test('the old primary follows the new tenants of a site that was rebuilt', { tag
     await world.call(rebuilt, 'tenant-create', { name: 'late', rootPassword: 'secret' });
     await scheduler.sleep(40_000);
     world.kill(rebuilt);
-    await succeed(a, 'failover --all');
+    await succeed(a, 'failover --all --primary-down');
     expect(await namesAt(world, a)).toContain('late');
     expect((await show(world, a, 'late')).role).toBe('PRIMARY');
   }).run(),

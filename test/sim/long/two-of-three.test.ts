@@ -103,7 +103,7 @@ test("a failover names archive accept if only the primary's site has run it", { 
     expect(await outputOf(b, 'failover t0')).toMatch(/archive accept URI.*--skip-archive/s);
     await outputOf(b, `archive accept ${archive.location} --yes`);
     expect(await outputOf(b, 'failover t0')).toContain('or was accepted in its place');
-    await outputOf(b, 'failover t0 --skip-archive');
+    await outputOf(b, 'failover t0 --skip-archive --primary-down');
     expect(await world.missing(b, 't0')).toEqual([]);
   }),
 );

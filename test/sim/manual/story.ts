@@ -113,8 +113,8 @@ export class Story extends ColdSites {
   async #disaster(): Promise<void> {
     const [rome, oslo] = [this.#rome, this.#oslo];
     await this.#loseRome();
-    await this.#show('failover', oslo, 'failover orders');
-    await this.#run(oslo, 'failover --all');
+    await this.#show('failover', oslo, 'failover orders --primary-down');
+    await this.#run(oslo, 'failover --all --primary-down');
     this.network.heal();
     await this.start(rome);
     await this.#serveClients(rome);
@@ -131,7 +131,8 @@ export class Story extends ColdSites {
     await this.#loseRome();
     await this.#show('site-down', oslo, 'status', 4);
     await this.#show('failover-plan', oslo, 'failover --all --plan');
-    await this.#show('failover-all', oslo, 'failover --all');
+    await this.#show('failover-unproven', oslo, 'failover orders', 3);
+    await this.#show('failover-all', oslo, 'failover --all --primary-down');
     this.network.heal();
     await this.#romeReturns();
     await this.#run(rome, 'reinstate --all');

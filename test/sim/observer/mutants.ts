@@ -300,6 +300,11 @@ export const manualMutants: readonly Mutant[] = [
         it => it.leaseOf,
         () => null,
       ),
+      wrap(
+        SiteCore.prototype,
+        it => it.plannedLeaseOf,
+        () => ({ leftMs: 0, thresholdMs: 0, obstacle: null, hasEnded: true }),
+      ),
     ],
     caughtBy: /^X1.*acknowledged/,
     seed: 1,

@@ -8,7 +8,15 @@ import type { Counts } from '../simulators.ts';
 import { GroupWorld } from '../tenant-groups/world.ts';
 import { checkAll, InvariantBroken } from './invariants/all.ts';
 import { integers } from './random-run.ts';
-import { command, freshCommand, primaries, refusalOf, restart, runUntil } from './scenario.ts';
+import {
+  command,
+  failOverConfirmed,
+  freshCommand,
+  primaries,
+  refusalOf,
+  restart,
+  runUntil,
+} from './scenario.ts';
 import { type Transport, World } from './world.ts';
 
 export const runAbsent = (seed: number): Counts => ({
@@ -145,7 +153,7 @@ function missSwitchover(random: () => number): Counts {
   if (switches) command(world, 'B', 'switchover');
   world.crash('A');
   restart(world, 'C');
-  command(world, 'C', 'activate');
+  failOverConfirmed(world, 'C');
   restart(world);
   if (primaries(world).join() !== (switches ? 'B' : 'C'))
     throw new InvariantBroken(`W15: writable are [${primaries(world).join()}]`);

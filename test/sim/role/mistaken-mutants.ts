@@ -94,9 +94,6 @@ export const mistakenMutants: readonly Mutant[] = [
     caughtBy: /^W25: /,
     seed: 1,
   },
-];
-
-export const tieMutants: readonly Mutant[] = [
   {
     mistake: 'a site that fences its archive late takes any claim of its epoch for its own',
     patches: [
@@ -112,8 +109,7 @@ export const tieMutants: readonly Mutant[] = [
         },
       ),
     ],
-    caughtBy: /^W3: 2 primaries/,
-    seed: 379711065,
-    seedsMax: 1,
+    caughtBy: /^W25: /,
+    seed: 1,
   },
 ];

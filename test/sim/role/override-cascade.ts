@@ -74,6 +74,7 @@ export function runCascade(options: Omit<WorldOptions, 'sites'>, random: () => n
   if (!world.site('A').up)
     throw new InvariantBroken(`W10: no primary runs, but resume failed with ${refusal}`);
 
+  world.crash('A');
   const last = failover('C');
   if (!isPromoted()) throw new InvariantBroken(`W10: the repeated failover was refused with ${last}`);
   return 'returned behind a standby';

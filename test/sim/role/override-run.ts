@@ -56,6 +56,8 @@ export function runOverrides({ seed, mutant, trace }: OverrideRun): Record<strin
   const isLate = !obstacles.has('primary') && random() < 0.15;
   if (isLate) world.now = wallMicros(world.now + 60_000_000);
 
+  /** No override passes a primary that describes itself. */
+  const isSeen = (): boolean => obstacles.has('primary') && !world.refusals.has('A');
   const named = new Set<FailoverOverride>();
   const failover = (overrides: readonly FailoverOverride[]): RoleCommand => {
     for (const guard of overrides) named.add(guard);
@@ -67,7 +69,8 @@ export function runOverrides({ seed, mutant, trace }: OverrideRun): Record<strin
     const token = world.command('B', command);
     world.wake();
     world.settle();
-    const passed = isLate ? 'lag' : [...obstacles].find(guard => !named.has(guard));
+    const unnamed = [...obstacles].find(guard => !named.has(guard) || (guard === 'primary' && isSeen()));
+    const passed = isLate ? 'lag' : unnamed;
     if (world.failedOver && !wasDecided && passed !== undefined)
       throw new InvariantBroken(`W10: the failover passed the ${passed} guard with [${[...named].join()}]`);
     return refusalOf(world, token);
@@ -96,6 +99,11 @@ export function runOverrides({ seed, mutant, trace }: OverrideRun): Record<strin
   if (world.failedOver) return { resumed: 1 };
   if (isLate) return { refused: 1 };
 
+  if (isSeen()) {
+    give(failover([...obstacles]));
+    world.crash('A');
+    obstacles.delete('primary');
+  }
   const last = give(failover([...obstacles]));
   if (!world.failedOver)
     throw new InvariantBroken(`W10: [${[...obstacles].join()}] was refused with ${last}`);

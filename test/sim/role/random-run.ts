@@ -9,7 +9,7 @@ import type { RoleCommand } from '../../../src/role/commands.ts';
 import { isUnfinished } from '../../../src/role/row.ts';
 import { archiveFaults } from './chain.ts';
 import { checkAll, checkAtRest, InvariantBroken } from './invariants/all.ts';
-import { command, freshCommand, restart } from './scenario.ts';
+import { command, freshCommand, primaryDown, restart } from './scenario.ts';
 import { tracer } from './trace.ts';
 import { type Mutant, World } from './world.ts';
 
@@ -176,7 +176,10 @@ function giveCommand(
     ...(site === 'A' && sealsByHand ? (['switchover-to-standby'] as const) : []),
     ...(site === promoted ? (['activate', 'activate'] as const) : []),
   ];
-  world.command(site, freshCommand(world, pick(kinds)));
+  const kind = pick(kinds);
+  // A standby that follows only an archive has no proof that its primary has stopped.
+  const needsWord = kind === 'activate' && world.options.transport === 'archive';
+  world.command(site, needsWord ? primaryDown(world) : freshCommand(world, kind));
 }
 
 /** Faults stop; an operator resumes, and rolls back what can not be resumed. */

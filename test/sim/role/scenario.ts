@@ -44,6 +44,26 @@ export const freshCommand = (world: World, kind: RoleCommand['kind'], force = fa
   }
 };
 
+/** A failover whose operator says that the primary is down. */
+export const primaryDown = (world: World): RoleCommand => ({
+  kind: 'activate',
+  operationId: world.newOperationId(),
+  maxLagMs: null,
+  force: false,
+  overrides: ['primary'],
+  verify: false,
+});
+
+/** Runs a failover, and repeats it with the operator's word if it lacks proof, as on a terminal. */
+export function failOverConfirmed(world: World, site: string): number {
+  const plain = command(world, site, 'activate');
+  if (refusalOf(world, plain) !== 'OBS_ROLE_STOP_UNPROVEN') return plain;
+  const token = world.command(site, primaryDown(world));
+  world.wake();
+  world.settle();
+  return token;
+}
+
 export function command(world: World, site: string, kind: RoleCommand['kind'], force = false): number {
   world.writeBudget = 60;
   const token = world.command(site, freshCommand(world, kind, force));

@@ -1,7 +1,7 @@
 /**
  * One failover whose probe gets no answer, because the primary is slow, has moved, is known only by its
- * archive, or has just died. Checks W13: a channel that hears the primary stops a plain failover, and a dead
- * site is not waited for.
+ * archive, or has just died. Checks W13: a channel that hears the primary stops a failover unless it is
+ * forced, and a dead site is not waited for.
  */
 import { must } from '../../../src/base/assert.ts';
 import type { SignChannel } from '../../../src/role/failover/signs-of-life.ts';
@@ -66,14 +66,15 @@ export function runSlowLink({ seed, mutant }: OverrideRun): Record<string, numbe
   world.write();
   world.settle();
   const channel = befall(world, fate, random);
-  const isOverridden = channel !== null && random() < 0.2;
+  const isForced = channel !== null && random() < 0.2;
+  const saysDown = fate === 'lost with only an archive' || random() < 0.3;
   const beganAt = world.channels.now;
   const token = world.command('B', {
     kind: 'activate',
     operationId: world.newOperationId(),
     maxLagMs: null,
-    force: false,
-    overrides: isOverridden ? ['primary'] : random() < 0.3 ? ['archive', 'unapplied'] : [],
+    force: isForced,
+    overrides: saysDown ? ['primary'] : random() < 0.3 ? ['archive', 'unapplied'] : [],
     verify: random() < 0.3,
   });
   for (let round = 0; round < 100 && !world.replies.has(token); round += 1) {
@@ -82,7 +83,7 @@ export function runSlowLink({ seed, mutant }: OverrideRun): Record<string, numbe
   }
   const reply = world.replies.get(token);
   const outcome = reply?.kind === 'failed' ? reply.error.details['witnesses'] : reply?.kind;
-  const expected = isOverridden ? 'ok' : (channel ?? 'ok');
+  const expected = isForced ? 'ok' : (channel ?? 'ok');
   if (outcome !== expected)
     throw new InvariantBroken(
       `W13: the primary was ${fate}, and the outcome ${outcome} instead of ${expected}`,
@@ -93,5 +94,5 @@ export function runSlowLink({ seed, mutant }: OverrideRun): Record<string, numbe
   const waitedMs = world.channels.now - beganAt;
   if (waitedMs > (waitMsMax[fate] ?? waitedMs))
     throw new InvariantBroken(`W13: the failover waited ${waitedMs} ms for a primary that was ${fate}`);
-  return { [isOverridden ? 'overridden' : (channel ?? fate)]: 1 };
+  return { [isForced ? 'overridden' : (channel ?? fate)]: 1 };
 }

@@ -50,6 +50,11 @@ export interface WorldOptions {
   readonly mutant?: Mutant;
   /** The sites end interrupted role changes by themselves. */
   readonly recovers?: boolean;
+  /**
+   * A failover has to find its own proof that the primary has stopped. Otherwise it is told that the primary's
+   * lease has ended, even if the primary runs, so that the run tests what stops a replaced primary.
+   */
+  readonly needsProof?: boolean;
   readonly check?: (world: World) => void;
 }
 
@@ -69,6 +74,7 @@ interface Call {
 }
 
 const emptyLog = { lsn: lsn(0), scn: scn(0), checksum: 0 };
+const endedLease = { leftMs: 0, thresholdMs: 30_000, obstacle: null, hasEnded: true };
 const sleepTriesMax = 6;
 const wouldWait = Symbol('would wait');
 
@@ -82,6 +88,8 @@ export class World {
   readonly chain = new ModelChain({ epoch: roleEpoch(1), site: 'A', operationId: null, start: emptyLog });
   /** Pairs `a>b` that do not hear each other. */
   readonly cut = new Set<string>();
+  /** A cut link resets connections, as a relay does, instead of dropping packets. */
+  cutsReset = false;
   readonly channels = new ModelSignChannels();
   /** Sites that reach their source and get no log from it. */
   readonly stalled = new Set<string>();
@@ -138,6 +146,7 @@ export class World {
           fenceRetryMs: 5_000,
           recoverMs: options.recovers === true ? 5_000 : 0,
           wasJustServed: false,
+          isEnrolled: options.needsProof !== true,
         },
         mode: index === 0 ? 'APPEND' : 'RAW_WRITE',
         restoreSource: index === 0 ? null : options.transport === 'archive' ? 'archive' : 'A:2882',
@@ -263,7 +272,7 @@ export class World {
           const pending = { effectId, effect, waiting, tries: 0 };
           site.pending.push(pending);
           const call = { caller: site, generation: site.generation, pending };
-          if (effect.port === 'life') this.#listen(site, pending);
+          if (effect.port === 'life' || (effect.port === 'lease' && !waiting)) this.#listen(site, pending);
           if (waiting) this.delegate?.(site, effect, outcome => this.#answer(call, outcome));
           break;
         }
@@ -478,7 +487,7 @@ export class World {
       case 'peers.control': {
         const [address, request = { op: 'describe' }] = effect.parameters;
         const target = this.at(this.misdirected.get(address) ?? address);
-        if (target === undefined || !this.connected(site, target)) throw timedOut;
+        if (target === undefined || !this.connected(site, target)) throw this.#unreachable(site, target);
         if (this.channels.missesProbe(site, target)) throw timedOut;
         const refusal = this.refusals.get(target.name);
         if (refusal !== undefined) throw refusal;
@@ -572,14 +581,24 @@ export class World {
       case 'life.archiveProgress':
         return this.channels.archiveProgress();
 
-      case 'lease.confirm':
       case 'lease.revoke':
+        return effect.parameters[0].planOnly ? endedLease : null;
       case 'lease.waiveEpoch':
-        throw new Error('only the observer simulation has a site lease');
+        return undefined;
+      case 'lease.confirm':
+        throw new Error('only the observer simulation has automatic failovers');
 
       case 'timer.sleep':
         return undefined;
     }
+  }
+
+  /** The machine of a stopped site refuses connections, unless the link to it is cut in either direction. */
+  #unreachable(from: ModelSite, to: ModelSite | undefined): ObError {
+    if (to === undefined) return timedOut;
+    if ([`${from.name}>${to.name}`, `${to.name}>${from.name}`].some(link => this.cut.has(link)))
+      return this.cutsReset ? reset : timedOut;
+    return to.up ? timedOut : refused;
   }
 
   #member(name: string): World | undefined {
@@ -702,6 +721,11 @@ export class World {
 export const notLeader = (): ObError => new ObError('OBS_PEER_NOT_LEADER', { tenant: 'shop' });
 
 const timedOut = new ObError('OBS_PEER_TIMEOUT', { address: 'the site', what: 'anything', timeoutMs: 1 });
+
+const notConnected = (details: object): ObError =>
+  new ObError('OBS_PEER_UNREACHABLE', { address: 'the site', why: 'no connection', ...details });
+const reset = notConnected({ isReset: true });
+export const refused = notConnected({ isRefused: true });
 
 const overTheWire = (outcome: Outcome<CommandResult | ControlReply>): Outcome<unknown> =>
   outcome.kind === 'failed'

@@ -86,7 +86,7 @@ const withoutArchive =
     world.archive.fail('denied', [world.b]);
     await command(stage, 'failover');
     await command(stage, 'rollback');
-    await command(stage, 'failover', { overrides: ['archive'] });
+    await command(stage, 'failover', { overrides: ['primary', 'archive'] });
     await use(world.b);
   };
 

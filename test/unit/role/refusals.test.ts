@@ -5,7 +5,7 @@ import { isObError, ObError } from '../../../src/base/errors.ts';
 import { lsn, scn, wallMicros } from '../../../src/base/scalars.ts';
 import type { CommandResult, RoleCommand } from '../../../src/role/commands.ts';
 import { isUnfinished } from '../../../src/role/row.ts';
-import { command, freshCommand, runUntil } from '../../sim/role/scenario.ts';
+import { command, freshCommand, primaryDown, runUntil } from '../../sim/role/scenario.ts';
 import { type Mutant, World } from '../../sim/role/world.ts';
 import { SimRandom } from '../../support/sim/random.ts';
 
@@ -198,7 +198,7 @@ test('a failover first takes the log that its primary left in the archive, howev
     world.crash('A');
     const archived = world.chain.log.length;
     expect(world.site('B').log.length).toBeLessThan(archived);
-    expect(isObError(give(world, 'B', activate(world, null)))).toBe(false);
+    expect(isObError(give(world, 'B', primaryDown(world)))).toBe(false);
     expect(world.site('B').row.certificate?.cutLsn).toBe(archived);
   }
 });
@@ -224,7 +224,7 @@ test('a failover is refused while the archive has log that does not come, unless
   const bounded = behind();
   const b = bounded.site('B');
   b.row = { ...b.row, recoveryUntilScn: b.end.scn };
-  expect(isObError(give(bounded, 'B', activate(bounded, null)))).toBe(false);
+  expect(isObError(give(bounded, 'B', primaryDown(bounded)))).toBe(false);
 });
 
 test('what is here and not applied counts as missing: a failover cuts it away', () => {
@@ -330,7 +330,7 @@ test('a restarted primary stays closed, and is not sealed, until its followers h
   expect(world.primaries()).toEqual([]);
   const refusal = world.site('A').core?.view().writesRefused;
   expect(refusal?.code).toBe('OBS_ROLE_FENCE_PENDING');
-  expect(refusal?.message).toMatch(/site B at B:2882: .* did not respond .*; site C at C:2882: /);
+  expect(refusal?.message).toMatch(/site B at B:2882: cannot connect .*; site C at C:2882: /);
   refused(world, 'A', freshCommand(world, 'switchover-to-standby'), 'OBS_ROLE_FENCE_PENDING');
   world.site('A').step({ kind: 'open-anyway' }, world.now);
   world.wake();

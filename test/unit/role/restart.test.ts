@@ -8,7 +8,7 @@ import { roleEffectsMax } from '../../../src/role/limits.ts';
 import { newPrimaryRow } from '../../../src/role/row.ts';
 import { checkAll, checkAtRest } from '../../sim/role/invariants/all.ts';
 import { runRandom } from '../../sim/role/random-run.ts';
-import { command, primaries, restart } from '../../sim/role/scenario.ts';
+import { command, failOverConfirmed, primaries, restart } from '../../sim/role/scenario.ts';
 import { World } from '../../sim/role/world.ts';
 
 function writeAndShip(world: World, writes: number): void {
@@ -70,7 +70,7 @@ test('a standby that answers does not speak for one that reads the archive alone
   const world = new World({ sites: 3, transport: 'archive', check: checkAll });
   world.site('A').followers.add('B:2882');
   for (const name of ['A', 'B']) world.crash(name);
-  command(world, 'C', 'activate');
+  failOverConfirmed(world, 'C');
   expect(primaries(world)).toEqual(['C']);
 
   world.chain.up = false;

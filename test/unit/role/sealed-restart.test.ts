@@ -4,7 +4,15 @@ import { ObError } from '../../../src/base/errors.ts';
 import type { RoleCommand } from '../../../src/role/commands.ts';
 import { checkAll, checkAtRest } from '../../sim/role/invariants/all.ts';
 import { integers } from '../../sim/role/random-run.ts';
-import { command, freshCommand, primaries, refusalOf, restart, runUntil } from '../../sim/role/scenario.ts';
+import {
+  command,
+  failOverConfirmed,
+  freshCommand,
+  primaries,
+  refusalOf,
+  restart,
+  runUntil,
+} from '../../sim/role/scenario.ts';
 import { type Transport, World } from '../../sim/role/world.ts';
 
 function sealed(sites: number, transport: Transport = 'network'): World {
@@ -16,7 +24,7 @@ function sealed(sites: number, transport: Transport = 'network'): World {
 /** A dies, that site takes over, and A returns where the two do not hear each other. */
 function failOverUnseen(world: World, promoted: string): void {
   world.crash('A');
-  command(world, promoted, 'activate');
+  failOverConfirmed(world, promoted);
   world.cut.add(`A>${promoted}`).add(`${promoted}>A`);
   restart(world, 'A');
 }
@@ -68,7 +76,7 @@ test('nor the site that it was sealed for, and that has not got its answer', () 
 test('its archive has to answer for standbys that are known there alone', () => {
   const world = sealed(2, 'archive');
   world.crash('A');
-  command(world, 'B', 'activate');
+  failOverConfirmed(world, 'B');
   world.cut.add('A>B').add('B>A');
   world.chain.up = false;
   restart(world, 'A');
@@ -248,7 +256,7 @@ test.each(['before', 'after'])(
     runUntil(world, () => a.row.step === 'S3');
     world.crash('A');
     restart(world, 'A');
-    command(world, 'B', 'activate');
+    failOverConfirmed(world, 'B');
     world.command('A', freshCommand(world, 'rollback'));
     runUntil(world, () => a.row.step === 'R2');
     if (when === 'before') world.crash('A');

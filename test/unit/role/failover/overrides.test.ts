@@ -18,12 +18,31 @@ function failOver(world, options) {
   return outcome.kind === 'ok' ? 'ok' : outcome.error.code;
 }
 
-test('only the primary override passes a primary that responds, which is then fenced', () => {
+test('only force passes a primary that responds, which is then fenced', () => {
   const world = worldWith('network');
-  expect(failOver(world, { overrides: ['archive', 'unapplied'] })).toBe('OBS_ROLE_PRIMARY_ALIVE');
-  expect(failOver(world, { overrides: ['primary'] })).toBe('ok');
+  expect(failOver(world, { overrides: ['primary', 'archive', 'unapplied'] })).toBe('OBS_ROLE_PRIMARY_ALIVE');
+  expect(failOver(world, { force: true })).toBe('ok');
   expect(world.primaries().map(({ name }) => name)).toEqual(['B']);
   expect(world.site('B').row.certificate).toMatchObject({ forced: true });
+});
+
+test('a plan says that proof is missing, and only the failover itself is refused', () => {
+  const world = new World({ sites: 2, transport: 'both', needsProof: true });
+  world.cut.add('B>A');
+  const plan = world.command('B', { ...freshCommand(world, 'activate'), verify: true });
+  world.settle();
+  expect(world.replies.get(plan).value.steps[0].detail).toContain('needs --primary-down');
+  expect(failOver(world, { verify: true, needsProof: true })).toBe('OBS_ROLE_STOP_UNPROVEN');
+  expect(failOver(world, {})).toBe('OBS_ROLE_STOP_UNPROVEN');
+  expect(world.site('B')).toMatchObject({ pulling: true, row: { operation: null } });
+});
+
+test('an archive that is skipped has not confirmed that the primary is down', () => {
+  const world = new World({ sites: 2, transport: 'both', needsProof: true });
+  world.crash('A');
+  world.chain.up = false;
+  expect(failOver(world, { overrides: ['archive'] })).toBe('OBS_ROLE_STOP_UNPROVEN');
+  expect(failOver(world, { overrides: ['primary', 'archive'] })).toBe('ok');
 });
 
 test('no override lifts the lag limit', () => {
