@@ -61,7 +61,8 @@ test('a tenant is archived, copied, switched over and failed over with SQL alone
     await expect(run(a, "ALTER SYSTEM ACTIVATE STANDBY MAX_LAG = '10m'")).rejects.toThrow(
       'may still be running',
     );
-    expect(await run(a, 'ALTER SYSTEM ACTIVATE STANDBY FORCE')).toContain('kept up to SCN');
+    const asserted = "ALTER SYSTEM ACTIVATE STANDBY PRIMARY_DOWN MAX_LAG = '10m'";
+    expect(await run(a, asserted)).toContain('kept up to SCN');
     await query(a, 'INSERT INTO kept VALUES (3)');
     expect(await query(a, 'SELECT id FROM kept ORDER BY id')).toEqual([{ id: 1 }, { id: 2 }, { id: 3 }]);
     await archiveIs(a, 'DOING');

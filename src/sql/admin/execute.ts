@@ -95,7 +95,8 @@ export async function executeAdmin(statement: AdminStatement, context: AdminCont
       return steps(await operations.switchoverToPrimary(own(statement.tenant), { verify: statement.verify }));
     case 'activate-standby': {
       const { tenant, verify, force, maxLagMs } = statement;
-      const outcome = await operations.activateStandby(own(tenant), { verify, force, maxLagMs });
+      const word = statement.isPrimaryDown === true && { overrides: ['primary'] as const };
+      const outcome = await operations.activateStandby(own(tenant), { verify, force, maxLagMs, ...word });
       if (verify) return steps(outcome.steps);
       const { certificate, damage } = outcome;
       return ok(certified(certificate) + (damage === undefined ? '' : `; ${damage.message}`));

@@ -272,10 +272,12 @@ function activateStandby(cursor: TokenCursor, tenants: TenantClauses): AdminStat
   let tenant: string | null | undefined;
   let verify = false;
   let force = false;
+  let isPrimaryDown = false;
   let maxLagMs: number | null = null;
   while (!cursor.done) {
     if (cursor.take('verify')) verify = true;
     else if (cursor.take('force')) force = true;
+    else if (cursor.take('primary_down')) isPrimaryDown = true;
     else if (cursor.take('max_lag')) {
       optionalEquals(cursor);
       maxLagMs = durationMs(cursor);
@@ -288,6 +290,7 @@ function activateStandby(cursor: TokenCursor, tenants: TenantClauses): AdminStat
     tenant: tenant === undefined ? tenants.none() : tenant,
     verify,
     force,
+    ...(isPrimaryDown && { isPrimaryDown }),
     maxLagMs,
   };
 }

@@ -63,6 +63,8 @@ export type AdminStatement =
       readonly tenant: string | null;
       readonly verify: boolean;
       readonly force: boolean;
+      /** The operator's word that the primary has stopped. */
+      readonly isPrimaryDown?: boolean;
       /** Null selects the server's default limit. */
       readonly maxLagMs: number | null;
     }

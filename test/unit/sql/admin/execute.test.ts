@@ -144,6 +144,12 @@ test('a failover says what it kept and what it is known to have lost', async () 
   });
 });
 
+test('PRIMARY_DOWN overrides only the primary guard of a failover', async () => {
+  const { calls } = await run('ALTER SYSTEM ACTIVATE STANDBY TENANT = a PRIMARY_DOWN');
+  const options = { maxLagMs: null, force: false, overrides: ['primary'], verify: false };
+  expect(calls).toEqual([['activateStandby', 'a', options]]);
+});
+
 test('a failover that is only checked says what would be missing, and shows no certificate', async () => {
   expect((await run('ALTER SYSTEM ACTIVATE STANDBY TENANT = a VERIFY')).answer).toEqual({
     kind: 'ok',
