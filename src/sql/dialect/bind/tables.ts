@@ -14,15 +14,7 @@ import { metadataTable } from '../session/information-schema.ts';
 import type { MetadataTable } from '../session/metadata-table.ts';
 import type { Binder } from './binder.ts';
 import { bindQuery } from './queries.ts';
-import {
-  columnValue,
-  emptyScope,
-  lower,
-  outputsOfTable,
-  type Scope,
-  sourceOf,
-  unknownOutputs,
-} from './scope.ts';
+import { emptyScope, lower, outputsOfTable, type Scope, sourceOf, unknownOutputs } from './scope.ts';
 import { knownShape } from './shape-lookup.ts';
 import type { Field, From, Outputs, Source } from './typed-tree.ts';
 import { viewQueryOf } from './view-queries.ts';
