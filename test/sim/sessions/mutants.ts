@@ -1,5 +1,6 @@
 /** Mistakes in sessions, each with a seed whose history shows it. */
 import type { Column } from '../../../src/base/cell.ts';
+import { PacketChannel } from '../../../src/mysql/packet-channel.ts';
 import { RoutedSession } from '../../../src/proxy/routed-session.ts';
 import { SessionContinuity } from '../../../src/proxy/session-continuity.ts';
 import { SessionTransaction } from '../../../src/sql/session-transaction.ts';
@@ -20,6 +21,13 @@ interface SessionMutant {
 const lastColumns = new WeakMap<TenantSession, readonly Column[]>();
 const restarted = new WeakSet<EngineSession>();
 
+/** The session has just decided to end its connection, and may close it at once. */
+let isSpared = false;
+function spare(): void {
+  isSpared = true;
+  queueMicrotask(() => (isSpared = false));
+}
+
 export const sessionMutants: readonly SessionMutant[] = [
   {
     mistake: 'the first result after a schema change has the old column names',
@@ -39,12 +47,20 @@ export const sessionMutants: readonly SessionMutant[] = [
   },
   {
     mistake: 'the proxy keeps a connection whose SET or ROLLBACK it has failed',
-    patch: wrap(
-      RoutedSession.prototype,
-      it => it.run,
-      function (real, ...parameters) {
-        return real(...parameters).finally(() => (this.endReason = undefined));
-      },
+    patch: together(
+      wrap(
+        RoutedSession.prototype,
+        it => it.run,
+        function (real, ...parameters) {
+          Object.defineProperty(this, 'endReason', { configurable: true, get: () => undefined, set: spare });
+          return real(...parameters);
+        },
+      ),
+      wrap(
+        PacketChannel.prototype,
+        it => it.destroy,
+        real => (isSpared ? undefined : real()),
+      ),
     ),
     caughtBy: /^K8:/,
     seed: 8,
