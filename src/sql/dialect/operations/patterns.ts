@@ -178,6 +178,7 @@ function search({ args: [query, mode, ...columns], isCondition }: Call, printer:
     asText(printer, query),
     wordOf(mode) === 'boolean',
     isCondition === true,
+    printer.isPortable,
   );
 }
 

@@ -89,7 +89,8 @@ export const renameSearchSql = (
 
 /**
  * Returns the relevance of the row of `alias` (0 without a match), or with `asCondition` only whether it
- * matches. Throws OBS_SQL_NO_FULL_TEXT_KEY.
+ * matches. `isStored`: the text is for the schema, where it calls only `text_query`.
+ * Throws OBS_SQL_NO_FULL_TEXT_KEY.
  */
 export function matchSql(
   shape: TableShape,
@@ -98,13 +99,20 @@ export function matchSql(
   query: Fragment,
   isBoolean: boolean,
   asCondition: boolean,
+  isStored: boolean,
 ): Fragment {
   const sorted = (names: readonly string[]): string =>
     JSON.stringify(names.map(name => name.toLowerCase()).toSorted());
   const key = fullTextKeys(shape).find(other => sorted(namesOf(other)) === sorted(columns));
   if (key === undefined) throw new ObError('OBS_SQL_NO_FULL_TEXT_KEY');
   const search = searchTable(shape.name, key.name);
-  const matches = sql`FROM ${search} WHERE ${search} MATCH ${functionPrefix}text_query(${query}, ${isBoolean ? '1' : '0'})`;
+  const fields = key.columns.map((_, at) => `c${at}`).join(', ');
+  const filter =
+    isBoolean && !isStored
+      ? sql` AND (NOT ${functionPrefix}text_query_is_wide(${query}) OR ${functionPrefix}text_matches(${query}, ${fields}))`
+      : [];
+  const mode = !isBoolean ? '0' : isStored ? '1' : '2';
+  const matches = sql`FROM ${search} WHERE ${search} MATCH ${functionPrefix}text_query(${query}, ${mode})${filter}`;
   if (asCondition) return sql`(${alias}.rowid IN (SELECT rowid ${matches}))`;
   return sql`ifnull((WITH "$matches" AS MATERIALIZED (SELECT rowid AS id, -rank AS score ${matches}) SELECT score FROM "$matches" WHERE id = ${alias}.rowid), 0.0)`;
 }
