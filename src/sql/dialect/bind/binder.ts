@@ -228,7 +228,7 @@ export class Binder {
     const isKnown = (arg: Value): boolean =>
       arg.kind === 'word' ||
       arg.type.collation !== undefined ||
-      !/^(unknown|text|enum|set|json)$/.test(arg.type.kind);
+      !/^(unknown|text|enum|set)$/.test(arg.type.kind);
     return args.every(isKnown) ? { ...type, collation } : type;
   }
 

@@ -155,10 +155,13 @@ const origins = ['clause', 'column', 'connection'];
 const strengthOf = ({ name, origin }: Collation): number =>
   4 * origins.indexOf(origin) + (name === 'binary' ? 0 : name === 'nocase' ? 2 : name === 'default' ? 3 : 1);
 
+/** A JSON document that is used as text has `utf8mb4_bin`, as strongly as a column does. */
+const documentCollation: Collation = { name: 'binary', origin: 'column' };
+
 /** The collation in which values of these types are compared or joined. */
 export function commonCollation(types: readonly SqlType[]): Collation | undefined {
   let strongest: Collation | undefined;
-  for (const { collation } of types)
+  for (const { kind, collation = kind === 'json' ? documentCollation : undefined } of types)
     if (collation !== undefined && (strongest === undefined || strengthOf(collation) < strengthOf(strongest)))
       strongest = collation;
   // That of the connection yields to one that only SQLite knows.

@@ -17,11 +17,10 @@ import {
   server,
 } from './operation.ts';
 
-/** The text of a JSON string compares by its bytes. */
-const unquotedType: SqlType = {
-  ...orNull(text(json.length + 1, { name: 'binary', origin: 'connection' })),
-  name: 'longtext',
-};
+/** A text that is taken from a document compares by its bytes. */
+const bytewise = (length: number): SqlType => orNull(text(length, { name: 'binary', origin: 'connection' }));
+
+const unquotedType: SqlType = { ...bytewise(json.length + 1), name: 'longtext' };
 
 /**
  * SQLite's paths have no wildcards and no `last`, and do not treat a scalar as a one-element array. A path
@@ -121,7 +120,7 @@ export const jsonOperations: Operations = {
   json_unquote: custom(1, 1, () => unquotedType, unquote),
   json_quote: define(
     'any',
-    ([{ type }]) => orNull(text(6 * type.length + 2)),
+    ([{ type }]) => bytewise(6 * type.length + 2),
     'json_quote({0})',
     'iif({0} IS NULL, NULL, json_quote({0}))',
   ),
@@ -138,7 +137,7 @@ export const jsonOperations: Operations = {
     merged("iif(json_type({1}) = 'object', json_patch({0}, {1}), json({1}))"),
   ),
   json_keys: define('document any?', json),
-  json_type: define('document', orNull(text(17)), jsonType),
+  json_type: define('document', bytewise(17), jsonType),
   json_valid: define('document', orNull(boolean), 'json_valid({0})'),
   json_length: define('document any?', orNull(bigint)),
   json_depth: define('document', orNull(bigint)),
