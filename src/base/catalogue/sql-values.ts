@@ -85,6 +85,12 @@ export const sqlValueErrors = {
     hint: 'Use ANY_VALUE of it, or remove ONLY_FULL_GROUP_BY from sql_mode.',
     mysql: { number: 1140, sqlState: '42000' },
   },
+  OBS_SQL_UNSELECTED_SORT_KEY: {
+    message:
+      "Column '{column}' is in ORDER BY but not in SELECT DISTINCT, which sql_mode=only_full_group_by forbids",
+    hint: 'Select it too, use GROUP BY and sort by MIN or MAX of it, or remove ONLY_FULL_GROUP_BY from sql_mode.',
+    mysql: { number: 3065, sqlState: 'HY000' },
+  },
   OBS_SQL_TARGET_IN_SUBQUERY: {
     message: "You can't specify target table '{table}' for update in FROM clause",
     hint: 'Read the table through a derived table: (SELECT id FROM (SELECT id FROM t) AS copy).',

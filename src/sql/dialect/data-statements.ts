@@ -144,7 +144,7 @@ export function translateData(
   const { printer, scope } = prepare(parser, options);
   const { binder } = printer;
   if (tree.kind === 'query') {
-    const query = bindQuery(binder, tree.query, scope);
+    const query = bindQuery(binder, tree.query, scope, options.isView === true ? {} : { use: 'result' });
     const steps = [printQuery(printer, query, options.isView === true ? 'view' : 'client')];
     // The result's columns are described as in the response to PREPARE, whatever is bound.
     const described = binder.hasBoundValues

@@ -11,7 +11,7 @@ import { operationOf } from '../operations/table.ts';
 import type * as syntax from '../parse/tree.ts';
 import type { CallClauses, Expression, Name, SortKey, Window } from '../parse/tree.ts';
 import { nameSql, nestedTooDeeply, quoteName } from '../print/fragment.ts';
-import { bindQuery } from './queries.ts';
+import { bindQuery, type QueryUse } from './queries.ts';
 import { columnValue, fieldOf, fieldsNamed, lower, type Scope } from './scope.ts';
 import type { ShapeLookup } from './shape-lookup.ts';
 import { asDoubleLiteral, type SelectItem, type Source, type Value } from './typed-tree.ts';
@@ -77,6 +77,12 @@ function numberType(written: string): SqlType {
 const charactersOf = (value: string): number =>
   value.length - (value.length > 1_000 ? 0 : (value.match(/[\ud800-\udbff]/g)?.length ?? 0));
 
+/** The subquery of EXISTS, IN, ANY and ALL is the last argument. */
+function queryUse({ name, args }: syntax.Call, at: number): QueryUse | undefined {
+  if (at < args.length - 1) return undefined;
+  return name === 'exists' ? 'existence' : name === 'any row' || name === 'all rows' ? 'members' : undefined;
+}
+
 export class Binder {
   readonly statement: StatementText;
   readonly options: BindOptions;
@@ -113,7 +119,7 @@ export class Binder {
     return result;
   }
 
-  value(expression: Expression, scope: Scope): Value {
+  value(expression: Expression, scope: Scope, use?: QueryUse): Value {
     const { collation } = this.options;
     switch (expression.kind) {
       case 'number':
@@ -147,7 +153,7 @@ export class Binder {
         };
       }
       case 'query': {
-        const query = this.nested(() => bindQuery(this, expression.query, scope));
+        const query = this.nested(() => bindQuery(this, expression.query, scope, { use }));
         const { body } = query;
         const type = body.outputs.list[0]?.type ?? unknown;
         return {
@@ -198,7 +204,9 @@ export class Binder {
     const operation = operationOf(call);
     // Inside an aggregate, a name means a column.
     const scope = operation.isAggregate === true ? { ...around, hidingItems: undefined } : around;
-    const args = call.args.map(arg => this.value(arg, scope)) as readonly Value[] as Arguments<Value>;
+    const args = call.args.map((arg, at) =>
+      this.value(arg, scope, queryUse(call, at)),
+    ) as readonly Value[] as Arguments<Value>;
     const clauses = call.clauses && this.#clauses(call.clauses, scope);
     const inferred = this.#collated(operation.type(args, clauses), args);
     const isSigned =

@@ -160,3 +160,10 @@ export function ungroupedColumn(
   const fixed = dependencies.closureOf(grouped);
   return loose.find(field => isLoose(fixed, field))?.output.name;
 }
+
+/** A column that sorts the rows of DISTINCT, although their values do not decide it. */
+export function unselectedColumn(select: Select, order: Query['order'], scope: Scope): string | undefined {
+  if (order.length === 0 || !select.outputs.isComplete || (select.isGrouped && select.group.length === 0))
+    return undefined;
+  return ungroupedColumn({ ...select, items: [], group: itemValues(select), having: null }, order, scope);
+}

@@ -5,7 +5,7 @@ import type * as syntax from '../parse/tree.ts';
 import type { Expression, Limit, Name } from '../parse/tree.ts';
 import { quoteName } from '../print/fragment.ts';
 import type { Binder } from './binder.ts';
-import { commonQueries, ungroupedColumn } from './grouping.ts';
+import { commonQueries, ungroupedColumn, unselectedColumn } from './grouping.ts';
 import { columnValue, lower, type Scope, sourceOf, unknownOutputs } from './scope.ts';
 import { bindTables, fieldsOf, renamed, type Tables } from './tables.ts';
 import {
@@ -29,6 +29,9 @@ import { notSupported } from '../lex/statement-text.ts';
 /** Receives the outputs of a compound's first member, which the others may read if the query is recursive. */
 type Anchor = (outputs: Outputs) => void;
 
+/** What is taken from a query: a statement's rows, the set of its values, or whether it has a row. */
+export type QueryUse = 'result' | 'members' | 'existence';
+
 export function bindWith(
   binder: Binder,
   common: syntax.With | null,
@@ -40,7 +43,7 @@ export function bindWith(
   const tables = common.tables.map(table => {
     const define: Anchor = outputs =>
       void commonTables.set(lower(table.name), renamed(outputs, table.columns));
-    const query = binder.nested(() => bindQuery(binder, table.query, scope, define));
+    const query = binder.nested(() => bindQuery(binder, table.query, scope, { anchor: define }));
     define(query.body.outputs);
     commonQueries.set(commonTables.get(lower(table.name)) ?? query.body.outputs, query.body);
     return { ...table, query };
@@ -48,12 +51,24 @@ export function bindWith(
   return { with: { recursive: common.recursive, tables }, scope };
 }
 
-export function bindQuery(binder: Binder, query: syntax.Query, outer: Scope, anchor?: Anchor): Query {
+export function bindQuery(
+  binder: Binder,
+  query: syntax.Query,
+  outer: Scope,
+  { anchor, use }: { readonly anchor?: Anchor; readonly use?: QueryUse | undefined } = {},
+): Query {
   binder.reads = true;
   const common = bindWith(binder, query.with, outer);
   const limit = bindLimit(binder, query.limit, common.scope);
-  if (query.body.kind === 'select')
-    return { with: common.with, ...bindSelect(binder, query.body, query.order, common.scope), limit };
+  if (query.body.kind === 'select') {
+    const isSet =
+      use === 'members' ? limit === null : use === 'existence' && (limit?.offset ?? null) === null;
+    const select = bindSelect(binder, query.body, query.order, common.scope, {
+      isSet,
+      isResult: use === 'result',
+    });
+    return { with: common.with, ...select, limit };
+  }
   const body = bindBody(binder, query.body, common.scope, anchor);
   const source = sourceOf(null, body.outputs);
   const values = fieldsOf(source).map(field => columnValue(field));
@@ -280,18 +295,49 @@ function byRelevance(condition: Value | null): Query['order'] {
     : [];
 }
 
+/** A subquery may hold an aggregate of the query around it. */
+const mayAggregate = (value: Value): boolean =>
+  value.kind === 'query' ||
+  isAggregate(value) ||
+  (value.kind === 'call' && (value.clauses?.over ?? null) !== null);
+
+/** Throws if ONLY_FULL_GROUP_BY refuses the query. `isResult`: MySQL may ignore the order of any other. */
+function checkGrouping(
+  binder: Binder,
+  body: Select,
+  order: Query['order'],
+  scope: Scope,
+  isResult: boolean,
+): void {
+  const refuse = (
+    code: `OBS_SQL_${'UNGROUPED_COLUMN' | 'UNAGGREGATED_COLUMN' | 'UNSELECTED_SORT_KEY'}`,
+    column: string | undefined,
+  ): void => {
+    if (column !== undefined && binder.hasMode(/ONLY_FULL_GROUP_BY|\bANSI\b/))
+      throw new ObError(code, { column });
+  };
+  if (body.isGrouped)
+    refuse(
+      body.group.length > 0 ? 'OBS_SQL_UNGROUPED_COLUMN' : 'OBS_SQL_UNAGGREGATED_COLUMN',
+      ungroupedColumn(body, order, scope),
+    );
+  if (body.distinct && isResult) refuse('OBS_SQL_UNSELECTED_SORT_KEY', unselectedColumn(body, order, scope));
+}
+
+/** `isSet`: neither the order of the rows nor their repetition matters. */
 function bindSelect(
   binder: Binder,
   select: syntax.Select,
   keys: syntax.Query['order'],
   outer: Scope,
+  { isSet = false, isResult = false } = {},
 ): Pick<Query, 'body' | 'order'> {
   const tables = select.from === null ? null : bindTables(binder, select.from, outer);
   const columns: Scope = { outer, sources: tables?.sources ?? [], merged: tables?.merged ?? [] };
   const items = bindItems(binder, select.items, tables ?? { fields: [], merged: [] }, columns);
   const scope: Scope = { ...columns, items: namedItems(items, true) };
   const values = keys.length + select.group.length === 0 ? [] : resultValues(items).map(({ value }) => value);
-  const group = select.group.map(key => itemAt(key, values) ?? binder.value(key, scope));
+  const groupKeys = select.group.map(key => itemAt(key, values) ?? binder.value(key, scope));
 
   // HAVING prefers a select item to an ungrouped column. A sort key that is a bare name prefers the item.
   const hidingItems = select.having === null && keys.length === 0 ? undefined : namedItems(items, false);
@@ -301,11 +347,20 @@ function bindSelect(
     direction,
   }));
   for (const [at, key] of select.group.entries())
-    if (key.kind === 'name' && group[at]?.kind === 'column' && key.path.length === 1)
+    if (key.kind === 'name' && groupKeys[at]?.kind === 'column' && key.path.length === 1)
       hidingItems?.delete(key.path.map(lower).join());
   const having = binder.optional(select.having, { ...scope, hidingItems });
 
   const where = binder.optional(select.where, scope);
+  // MySQL drops such a GROUP BY, so IN sees the values of all rows. Here a quotient keeps it, to be rounded.
+  const dropsGroups =
+    isSet &&
+    having === null &&
+    !items.some(item => item.kind === 'value' && item.value.type.unrounded === true) &&
+    ![...items.filter(item => item.kind === 'value'), ...order].some(({ value }) =>
+      contains(value, mayAggregate),
+    );
+  const group = dropsGroups ? [] : groupKeys;
   const isGrouped =
     group.length > 0 ||
     items.some(item => item.kind === 'value' && contains(item.value, isAggregate)) ||
@@ -326,10 +381,6 @@ function bindSelect(
     windows: select.windows.map(({ name, window }) => ({ name, window: binder.window(window, scope) })),
     isGrouped,
   };
-  const column = isGrouped ? ungroupedColumn(body, order, scope) : undefined;
-  if (column !== undefined && binder.hasMode(/ONLY_FULL_GROUP_BY|\bANSI\b/))
-    throw new ObError(group.length > 0 ? 'OBS_SQL_UNGROUPED_COLUMN' : 'OBS_SQL_UNAGGREGATED_COLUMN', {
-      column,
-    });
+  checkGrouping(binder, body, isSet ? [] : order, scope, isResult);
   return { body, order: order.length > 0 || isGrouped || select.distinct ? order : byRelevance(where) };
 }

@@ -82,9 +82,10 @@ class Scanner {
     return this.#take(tokens.where) && this.#condition() && this.#at === this.#text.length;
   }
 
-  endsQuery(): boolean {
+  /** `distinct`: the columns of SELECT DISTINCT, which are the only plain sort keys. */
+  endsQuery(distinct?: readonly string[]): boolean {
     if (this.#take(tokens.where) && !this.#condition()) return false;
-    if (this.#take(tokens.order) && !this.#sortKeys()) return false;
+    if (this.#take(tokens.order) && !this.#sortKeys(distinct)) return false;
     if (this.#take(tokens.limit) && !this.#values(anyKind, tokens.offset)) return false;
     return this.#at === this.#text.length;
   }
@@ -108,9 +109,10 @@ class Scanner {
     return this.#take(tokens.nullTest);
   }
 
-  #sortKeys(): boolean {
+  #sortKeys(allowed: readonly string[] | undefined): boolean {
     do {
-      if ((this.#column()?.length ?? 0) === 0) return false;
+      const name = this.#read(tokens.name);
+      if ((this.#column(name)?.length ?? 0) === 0 || allowed?.includes(name) === false) return false;
       this.#take(tokens.direction);
     } while (this.#take(tokens.comma));
     return true;
@@ -134,8 +136,7 @@ class Scanner {
     return kinds.includes(kindOf(text)) && !hasSpellings(text);
   }
 
-  #column(): readonly ParameterKind[] | undefined {
-    const name = this.#read(tokens.name);
+  #column(name = this.#read(tokens.name)): readonly ParameterKind[] | undefined {
     return this.#columns.get(name) ?? this.#columns.get(name.toLowerCase());
   }
 
@@ -197,7 +198,8 @@ function plainSelect(text: string, context: DialectContext): EnginePlan | null {
     return distinct === undefined ? kinds !== undefined || name === '*' : (kinds?.length ?? 0) > 0;
   };
   const scanner = new Scanner(head, shape);
-  if (!(isPlain(list) || list.split(',').every(isPlain)) || !scanner.endsQuery()) return null;
+  if (!(isPlain(list) || list.split(',').every(isPlain))) return null;
+  if (!scanner.endsQuery(distinct === undefined ? undefined : list.split(/\s*,\s*/))) return null;
   const plan: EnginePlan = {
     kind: 'engine',
     class: 'select',
