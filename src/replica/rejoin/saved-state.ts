@@ -42,6 +42,9 @@ interface Copy {
   readonly log: LogStream;
 }
 
+const applying =
+  '\n-- Apply this file with `obstandby sql TENANT < FILE`. Other clients may split its statements wrongly.';
+
 const headings = {
   fork: '-- Changes of the transactions that the new primary lacks. Review them before you apply them there.',
   primary:
@@ -92,7 +95,13 @@ export async function saveReport(
   await leaveWalMode(host, base);
   const comparedWith = isExact ? 'fork' : 'primary';
   const path = join(context.scratch, 'report.sql');
-  const workerData = { before: base.path, after: database, isExact, path, heading: headings[comparedWith] };
+  const workerData = {
+    before: base.path,
+    after: database,
+    isExact,
+    path,
+    heading: headings[comparedWith] + applying,
+  };
   const thread = startThread('./report-thread', import.meta.url, { workerData });
   try {
     const [changedRows] = (await once(thread, 'message', { signal })) as [number];
