@@ -238,7 +238,8 @@ export class SessionState implements DialectContext {
    */
   #sqliteCounter(name: string): Cell {
     const initial = this.owner.clientName === libsqlClient ? null : 0;
-    if (name === 'total_changes') return this.totalChanges;
+    if (name === 'total_changes')
+      return this.totalChanges === 0 && typeof this.lastChanges !== 'number' ? initial : this.totalChanges;
     if (name === 'changes') return this.lastChanges === undefined ? initial : this.lastChanges;
     if (this.doubtsRowid) return null;
     return Number(this.lastInsertId) === 0 ? initial : this.lastInsertId;

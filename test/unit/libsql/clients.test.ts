@@ -133,6 +133,7 @@ test('a write reports its rows and its row id, also with RETURNING and to the ne
   expect(read).toMatchObject({ rowsAffected: 0, lastInsertRowid: undefined });
   for (const name of ['last_insert_rowid()', 'changes()'])
     await expect(client.execute(`INSERT INTO v (i) VALUES (${name})`)).rejects.toThrow(`${name} is refused`);
+  await expect(client.execute('SELECT total_changes()')).rejects.toThrow('total_changes() is refused');
 });
 
 test('a batch is atomic, and a read batch cannot write', async () => {
