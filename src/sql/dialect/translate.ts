@@ -408,6 +408,8 @@ const refusedVerbs: Readonly<Record<string, string>> = {
 };
 
 function refused(statement: StatementText): ObError {
+  if (statement.word(0) === 'alter' && /^(view|algorithm|sql)$/.test(statement.word(1)))
+    return notSupported('ALTER VIEW; use CREATE OR REPLACE VIEW');
   const what = refusedVerbs[statement.word(0)];
   if (what === undefined || !Object.hasOwn(refusedVerbs, statement.word(0))) return statement.errorAt(0);
   return notSupported(what);

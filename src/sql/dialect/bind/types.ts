@@ -158,6 +158,9 @@ const strengthOf = ({ name, origin }: Collation): number =>
 /** A JSON document that is used as text has `utf8mb4_bin`, as strongly as a column does. */
 const documentCollation: Collation = { name: 'binary', origin: 'column' };
 
+/** That of `->>`: `utf8mb4_bin`, which yields to a column's. */
+export const unquotedCollation: Collation = { name: 'binary', origin: 'connection', pads: true };
+
 /** The collation in which values of these types are compared or joined. */
 export function commonCollation(types: readonly SqlType[]): Collation | undefined {
   let strongest: Collation | undefined;
@@ -165,11 +168,12 @@ export function commonCollation(types: readonly SqlType[]): Collation | undefine
     if (collation !== undefined && (strongest === undefined || strengthOf(collation) < strengthOf(strongest)))
       strongest = collation;
   // That of the connection yields to one that only SQLite knows.
-  const yields =
-    strongest?.origin === 'connection' &&
-    (strongest.name !== 'binary' || strongest.declared !== undefined) &&
-    types.some(type => type.collation === undefined && (type.kind === 'unknown' || isTextual(type)));
-  return yields ? undefined : strongest;
+  if (strongest?.origin !== 'connection') return strongest;
+  if (!types.some(type => type.collation === undefined && (type.kind === 'unknown' || isTextual(type))))
+    return strongest;
+  return strongest.name === 'binary' && strongest.declared === undefined
+    ? { ...strongest, pads: false }
+    : undefined;
 }
 
 /** A string that is made of values of these types: binary if one of them is. */

@@ -17,6 +17,7 @@ import { checkDefinitions } from '../differences/definitions.ts';
 import { mayBeRespelled } from '../differences/foreign-keys.ts';
 import type { TableUse } from '../differences/refusal.ts';
 import { rowChecksOf } from '../differences/row-checks.ts';
+import { guardingOwnKeys } from '../differences/row-order.ts';
 import { storing, strictColumn } from '../print/column-values.ts';
 import { called, quoteCell, textOf } from '../print/fragment.ts';
 import { hasSpellings } from '../print/lenient-columns.ts';
@@ -216,6 +217,7 @@ function plainDelete(text: string, context: DialectContext): EnginePlan | null {
   const shape = head && shapeNamed(context, 'DELETE', head[1]);
   const scanner = head && shape && new Scanner(head, shape);
   if (scanner?.endsWrite() !== true || declaredTriggers(shape).length > 0) return null;
+  if (shape !== null && guardingOwnKeys(shape).length > 0) return null;
   if (shape?.columns.some(({ name }) => mayBeRespelled(shape, name)) === true) return null;
   return {
     kind: 'engine',

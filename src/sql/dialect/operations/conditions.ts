@@ -131,7 +131,18 @@ const comparison = custom(
   2,
   condition,
   ({ args: [left, right], syntax: { name }, isCondition }, printer) => {
-    const exact = compare(printer, left, name, right);
+    const bounded = (condition: Fragment, value: Value, operator: string, other: Value): Fragment =>
+      operator === '<>' || operator === '<=>'
+        ? condition
+        : printer.indexes.withUnquotedRanges(condition, value, [
+            [operator.startsWith('<') ? null : other, operator.startsWith('>') ? null : other],
+          ]);
+    const exact = bounded(
+      bounded(compare(printer, left, name, right), left, name, right),
+      right,
+      swapped(name),
+      left,
+    );
     if (isCondition === true && name === '=') {
       const narrowed = (condition: Fragment, value: Value, other: Value): Fragment =>
         printer.indexes.withCaseRange(withRanges(printer, condition, value, [other]), value, other);
@@ -165,7 +176,11 @@ function between({ args: [value, low, high], isCondition }: Call, printer: Print
     withoutDocuments(printer, asIndexed(printer, [value, low, high])),
     false,
   ).map(each => bare(each, rank.order));
-  const exact = grouped(rank.equality, sql`${tested ?? []} BETWEEN ${joined(bounds, ' AND ')}`);
+  const exact = printer.indexes.withUnquotedRanges(
+    grouped(rank.equality, sql`${tested ?? []} BETWEEN ${joined(bounds, ' AND ')}`),
+    value,
+    [[low, high]],
+  );
   return isCondition === true ? withTimeRange(printer, exact, value, low, high) : exact;
 }
 
@@ -185,7 +200,11 @@ function inList({ args: [value, ...list], isCondition }: Call, printer: Printer)
   const classes = Map.groupBy(spelled, each => comparisonClass(value, each));
   const tests = (list.length === 0 ? [[]] : [...classes.values()]).map(members => {
     const [left = [], ...values] = comparable(printer, [value, ...members], true);
-    const exact = within(left, listed(values));
+    const exact = printer.indexes.withUnquotedRanges(
+      within(left, listed(values)),
+      value,
+      members.map(member => [member, member]),
+    );
     return isCondition === true ? withRanges(printer, exact, value, members) : exact;
   });
   return tests.reduce((all, next) => infix(all, 'OR', next, rank.or));
@@ -258,8 +277,11 @@ const resultsOf = (args: readonly Value[], from: number): Value[] =>
 
 /** The operand of a CASE and its WHEN values, or no operand and a whole comparison for each WHEN. */
 function caseTests(printer: Printer, operand: Value, whens: readonly Value[]): readonly (Fragment | null)[] {
+  // Unlike a comparison, CASE converts a string for a computed TIME too.
+  const isTime = operand.kind === 'call' && operand.type.kind === 'time';
+  const tested = isTime ? printedValue(printer.value(operand), operand.type) : operand;
   const compared = (values: readonly Value[]): readonly Fragment[] =>
-    comparable(printer, withoutDocuments(printer, [operand, ...values]), true);
+    comparable(printer, withoutDocuments(printer, [tested, ...values]), true);
   if (new Set(whens.map(when => comparisonClass(operand, when))).size === 1) return compared(whens);
   return [null, ...whens.map(when => joined(compared([when]), ' = '))];
 }

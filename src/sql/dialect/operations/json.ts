@@ -1,6 +1,6 @@
 /** JSON functions and operators. A value of the type is the text of its document. */
 import { type Call, isCall, type Value, wordOf } from '../bind/typed-tree.ts';
-import { bigint, boolean, json, orNull, type SqlType, text } from '../bind/types.ts';
+import { bigint, boolean, json, orNull, type SqlType, text, unquotedCollation } from '../bind/types.ts';
 import { asDocument, asJsonValue, asText } from '../print/conversions.ts';
 import { called, type Fragment, infix, rank, sql } from '../print/fragment.ts';
 import type { Printer } from '../print/printer.ts';
@@ -20,7 +20,7 @@ import {
 /** A text that is taken from a document compares by its bytes. */
 const bytewise = (length: number): SqlType => orNull(text(length, { name: 'binary', origin: 'connection' }));
 
-const unquotedType: SqlType = { ...bytewise(json.length + 1), name: 'longtext' };
+const unquotedType: SqlType = { ...orNull(text(json.length + 1, unquotedCollation)), name: 'longtext' };
 
 /**
  * SQLite's paths have no wildcards and no `last`, and do not treat a scalar as a one-element array. A path

@@ -6,7 +6,14 @@
 import { collated, padsBytes, tenantCollations, type Weights, weightsOf } from '../../../base/collations.ts';
 import { paddedRangesMax } from '../../limits.ts';
 import { keyPositions, type Value } from '../bind/typed-tree.ts';
-import { type Collation, commonCollation, holdsText, ignoresCase, type SqlType } from '../bind/types.ts';
+import {
+  type Collation,
+  commonCollation,
+  holdsText,
+  ignoresCase,
+  type SqlType,
+  unquotedCollation,
+} from '../bind/types.ts';
 import { bare, called, type Fragment, grouped, infix, joined, rank, sql } from './fragment.ts';
 import type { Printer } from './printer.ts';
 import { remedies } from '../differences/refusal.ts';
@@ -63,7 +70,8 @@ const carriesCollation = (value: Value): boolean =>
 /** `sql`, which is the text of `value`, with its collation as far as SQLite has it. */
 export function withCollation(sql: Fragment, value: Value): Fragment {
   const { kind, collation } = value.type;
-  if (kind !== 'text' || collation?.origin === 'connection' || carriesCollation(value)) return sql;
+  const isOfLiteral = collation?.origin === 'connection' && collation !== unquotedCollation;
+  if (kind !== 'text' || isOfLiteral || carriesCollation(value)) return sql;
   if (collation?.pads === true) return collating(sql, 'RTRIM');
   return ignoresCase(collation) ? collating(sql, 'NOCASE') : sql;
 }
@@ -125,6 +133,8 @@ export function comparableTexts(
     );
   const [first] = values;
   if (first === undefined || collation === undefined || collation.origin === 'clause') return texts;
+  // SQLite uses no indexes for an OR that contains a COLLATE.
+  if (collation === unquotedCollation) return texts.map(text => called('rtrim', text));
   // A CHAR column holds no trailing spaces, so it keeps its index.
   if (collation.isStoredUnpadded === true && values.some(isChar))
     return texts.map((text, at) => (isChar(values[at]) ? text : called('rtrim', text)));

@@ -276,6 +276,9 @@ function asDates(comparison: Comparison): readonly Fragment[] {
 /** Times are compared as numbers, because their text sorts wrongly if negative or from 100 hours up. */
 function asTimes({ printer, operands, values, isEquality }: Comparison): readonly Fragment[] {
   const [column, ...others] = values.filter(value => !isLiteral(value) && !isPlaceholder(value));
+  // MySQL converts a string only for a TIME column.
+  if (column?.kind === 'call' && values.every(value => value === column || value.kind === 'string'))
+    return operands.map(value => printer.value(value));
   const scale = column?.type.scale ?? 0;
   if (!isEquality || others.length > 0) printer.approximates();
   if (printer.isPortable || (isEquality && others.length === 0))

@@ -28,7 +28,7 @@ import {
   type SqlType,
   text as textType,
 } from '../bind/types.ts';
-import { decimalCall, decimalText, exactChain } from './decimals.ts';
+import { decimalCall, decimalText, exactChain, storedAverage } from './decimals.ts';
 import {
   called,
   type Fragment,
@@ -162,7 +162,7 @@ export const asExact: Convert = (printer, value) => {
     (losesDigits(value.text) || (value.type.kind === 'decimal' && value.type.scale === 0))
   )
     return [quoteText(value.text)];
-  return exactChain(printer, value, true) ?? asNumber(printer, value);
+  return exactChain(printer, value, true) ?? storedAverage(printer, value) ?? asNumber(printer, value);
 };
 
 /** SQLite takes a text for the number that it starts with, too. */

@@ -1,5 +1,5 @@
 /** Prints exact DECIMAL arithmetic. One call to the server's function evaluates a whole operator chain. */
-import { decimalFunction } from '../../../builtins/values/decimal-arithmetic.ts';
+import { decimalFunction, decimalSumFunction } from '../../../builtins/values/decimal-arithmetic.ts';
 import { type Call, isCall, type Value, wordOf } from '../bind/typed-tree.ts';
 import { asNumeric, isExact } from '../bind/types.ts';
 import { asExact } from './conversions.ts';
@@ -67,6 +67,23 @@ export function exactChain(printer: Printer, value: Value, mayBeText: boolean): 
   };
   add(value, value.syntax.name);
   return decimalCall(operators, scale, operands, mayBeText);
+}
+
+/** AVG as MySQL stores it: the sum divided by the count, cut as a quotient is. Null for any other value. */
+export function storedAverage(printer: Printer, value: Value): Fragment | null {
+  const isStored = printer.checksOperands && !printer.isInCondition && !printer.isPortable;
+  if (!isStored || !isCall(value, 'avg') || value.type.kind !== 'decimal') return null;
+  const {
+    args: [operand],
+    clauses,
+    type,
+  } = value;
+  if ((clauses?.over ?? null) !== null || operand.type.unrounded === true) return null;
+  const [sum = [], count = []] = [decimalSumFunction, 'count'].map(name =>
+    printer.call(name, [asExact(printer, operand)], clauses),
+  );
+  const digits = String(Math.ceil(type.scale / 9) * 9);
+  return sql`CAST(${decimalCall('/t', type.scale, [sum, count, [digits]], true)} AS REAL)`;
 }
 
 export const decimalText = (value: Fragment, scale: number): Fragment =>

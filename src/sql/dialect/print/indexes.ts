@@ -5,15 +5,23 @@
  */
 import { ObError } from '../../../base/errors.ts';
 import { partsOf } from '../../../base/stored-schema.ts';
+import { paddedRangesMax } from '../../limits.ts';
 import type { TableShape } from '../../plan.ts';
 import { isPortableCall } from '../differences/portable-calls.ts';
 import { Binder } from '../bind/binder.ts';
 import { emptyScope } from '../bind/scope.ts';
 import { type Call, contains, isCall, printed, type Value } from '../bind/typed-tree.ts';
-import { commonCollation, holdsText, ignoresCase, isNumeric, unknown } from '../bind/types.ts';
+import {
+  commonCollation,
+  holdsText,
+  ignoresCase,
+  isNumeric,
+  unknown,
+  unquotedCollation,
+} from '../bind/types.ts';
 import { server } from '../operations/operation.ts';
 import { changesCase } from '../schema/schema-warnings.ts';
-import { type Fragment, infix, rank, textOf } from './fragment.ts';
+import { type Fragment, infix, joined, rank, sql, textOf } from './fragment.ts';
 import { Printer } from './printer.ts';
 
 /** Without comments, quotes around names, qualifiers, parentheses, spaces and letter case. */
@@ -86,6 +94,40 @@ export class ExpressionIndexes {
     if (indexed === null) return condition;
     const bound = (side: string): Fragment => server('case_bound', this.#printer.value(other), side);
     return infix([indexed, ' BETWEEN ', bound('0'), ' AND ', bound('1')], 'AND', condition, rank.and);
+  }
+
+  /**
+   * Adds ranges to `condition`, which implies that the value is within one pair of bounds, if the value is an
+   * indexed `->>`. Its index heeds the trailing spaces that the condition ignores.
+   */
+  withUnquotedRanges(
+    condition: Fragment,
+    value: Value,
+    bounds: readonly (readonly [low: Value | null, high: Value | null])[],
+  ): Fragment {
+    if (value.type.collation !== unquotedCollation || bounds.length === 0 || bounds.length > paddedRangesMax)
+      return condition;
+    const others = bounds.flat().filter(bound => bound !== null);
+    const isNarrowed =
+      commonCollation([value, ...others].map(({ type }) => type))?.pads === true &&
+      others.every(
+        other =>
+          (other.type.kind === 'text' || holdsText(other.type)) &&
+          !contains(other, each => isCall(each, 'rand', 'uuid')),
+      );
+    const indexed = isNarrowed ? this.find(value) : null;
+    if (indexed === null) return condition;
+    // Without the hints, SQLite would prefer one scan to many ranges.
+    const term = (operator: string, bound: Value | null, end = ''): Fragment[] =>
+      bound === null
+        ? []
+        : [
+            sql`likelihood(${this.#printer.value(indexed)} ${operator} rtrim(${this.#printer.value(bound)})${end}, 0.001)`,
+          ];
+    const ranges = bounds.map(([low, high]) =>
+      joined([...term('>=', low), ...term('<', high, " || '!'")], ' AND '),
+    );
+    return infix(condition, 'AND', sql`(${joined(ranges, ' OR ')})`, rank.and);
   }
 
   #indexed(call: Call, isDeclared: boolean): Fragment | null {

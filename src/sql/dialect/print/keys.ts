@@ -1,6 +1,7 @@
 /** Prints grouping and sort keys for values whose stored forms SQLite orders differently from MySQL. */
 import { functionPrefix } from '../../../builtins/functions/definition.ts';
 import { isCall, type Value } from '../bind/typed-tree.ts';
+import { unquotedCollation } from '../bind/types.ts';
 import type { SortKey } from '../parse/tree.ts';
 import { checkOrder, collationKey, weightsIn } from './collations.ts';
 import { asDocument, asNumber, settled } from './conversions.ts';
@@ -57,6 +58,8 @@ export function groupKey(printer: Printer, value: Value): Fragment {
 function sortKey(printer: Printer, value: Value): Fragment {
   checkOrder(printer, value.type.collation);
   const indexed = printer.indexes.find(value);
+  // The index of `->>` sorts by bytes.
+  if (indexed?.type.collation === unquotedCollation) return printer.value(indexed);
   if (indexed !== null) return collationKey(printer, printer.value(indexed), indexed);
   const isNumbered = /^(enum|set|time)$/.test(value.type.kind) && needsSortKey(printer, value);
   return isNumbered ? asNumber(printer, value) : groupKey(printer, value);

@@ -31,6 +31,7 @@ import {
   sql,
   textOf,
 } from './fragment.ts';
+import { storedAverage } from './decimals.ts';
 import { groupKey, needsGroupKey, needsSortKey, sortKeys } from './keys.ts';
 import type { Printer } from './printer.ts';
 import { printCondition } from './filters.ts';
@@ -46,7 +47,14 @@ export function printWith(printer: Printer, common: With | null): Fragment {
   if (common === null) return [];
   const tables = common.tables.map(({ name, columns, hint, query }) => {
     const names = columns.length === 0 ? '' : `(${columns.map(nameSql).join(', ')})`;
-    return sql`${nameSql(name)}${names} AS ${hint}(${printQuery(printer, query, 'table')})`;
+    const { body } = query;
+    const [head, rows] = [`${nameSql(name)}${names} AS `, printQuery(printer, query, 'table')];
+    const isDistinct = body.kind === 'compound' && body.isRecursive && body.operators.at(-1) === 'UNION';
+    if (!isDistinct || printer.isPortable || !hasGroupKeys(printer, body.outputs))
+      return sql`${head}${hint}(${rows})`;
+    // SQLite's UNION ends the recursion, but keeps texts that only MySQL's collation takes for equal.
+    const all = sql`WITH RECURSIVE ${head}(${rows}) SELECT * FROM ${nameSql(name)}`;
+    return sql`${head}${hint}(${firstOfEachKey(printer, all, body.outputs)})`;
   });
   return sql`WITH ${common.recursive ? 'RECURSIVE ' : ''}${joined(tables, ', ')} `;
 }
@@ -240,11 +248,14 @@ export function printItems(
   items: readonly SelectItem[],
   reader: Reader,
   rounds = true,
+  keepsAverages = false,
 ): Fragment {
   const printItem = (item: SelectItem): Fragment => {
     if (item.kind === 'star') return [item.table === null ? '*' : `${nameSql(item.table)}.*`];
     const { value, alias, name } = item;
-    const result = bare(itemValue(printer, value, reader, rounds));
+    const result = bare(
+      (keepsAverages ? storedAverage(printer, value) : null) ?? itemValue(printer, value, reader, rounds),
+    );
     if (alias !== null) return sql`${result} AS ${nameSql(alias)}`;
     // SQLite names a column as it was declared, and any other value by its text.
     const isNamed =
@@ -293,7 +304,8 @@ function printSelect(
       printer,
       select.items,
       reader,
-      roundsItems(select) || (reader !== 'table' && reader !== 'expression'),
+      roundsItems(select) || (reader === 'table' ? isGrouped : reader !== 'expression'),
+      reader === 'expression' && !select.distinct,
     ),
     needsAggregate ? ', count(*)' : '',
     clause('FROM', from && printFrom(printer, from)),
@@ -303,17 +315,22 @@ function printSelect(
     clause('WINDOW', joined(windows, ', ')),
     clause('ORDER BY', sortKeys(printer, order)),
   ];
-  if (!needsAggregate && (!isKeyed || isRegrouped)) return rows;
-  const columns = columnsOf(outputs);
-  const items = renaming(
-    columns.map(column => printer.stored(column)),
+  if (!needsAggregate) return isKeyed && !isRegrouped ? firstOfEachKey(printer, rows, outputs) : rows;
+  return sql`SELECT * FROM (${reading(rows, outputs.list.length + 1, storedItems(printer, outputs))})`;
+}
+
+const storedItems = (printer: Printer, outputs: Outputs): Fragment =>
+  renaming(
+    columnsOf(outputs).map(column => printer.stored(column)),
     outputs,
   );
-  if (needsAggregate) return sql`SELECT * FROM (${reading(rows, columns.length + 1, items)})`;
-  // The first row of each key is kept, in the order of the query.
-  const numbered = sql`${reading(rows, columns.length, ['*, row_number() OVER () AS n'])}`;
-  const firsts = sql`SELECT *, min(n) FROM (${numbered}) GROUP BY ${listed(columns.map(column => groupKey(printer, column)))}`;
-  return sql`SELECT ${items} FROM (${firsts}) ORDER BY n`;
+
+/** Keeps the first row of each key, in the order of the query. */
+function firstOfEachKey(printer: Printer, rows: Fragment, outputs: Outputs): Fragment {
+  const [columns, items] = [columnsOf(outputs), storedItems(printer, outputs)];
+  const numbered = sql`${reading(rows, columns.length, ['*, row_number() OVER () AS "$at"'])}`;
+  const firsts = sql`SELECT *, min("$at") FROM (${numbered}) GROUP BY ${listed(columns.map(column => groupKey(printer, column)))}`;
+  return sql`SELECT ${items} FROM (${firsts}) ORDER BY "$at"`;
 }
 
 const hasWindow = (value: Value): boolean =>

@@ -18,6 +18,11 @@ const areMade = (sources: readonly IdSource[]): boolean => sources.every(source 
 export const areGiven = ({ sources }: GeneratedId): boolean =>
   sources.length > 0 && sources.every(source => source === 'given');
 
+/** Whether a supplied id may follow a generated one, which the last id then does not tell. */
+export const mayBeMixed = ({ sources }: GeneratedId): boolean =>
+  !areMade(sources.slice(sources.findIndex(source => source !== 'given') + 1)) &&
+  sources.some(source => source !== 'given');
+
 /**
  * The value of an expression or query is unknown. If it were NULL but counted as supplied, LAST_INSERT_ID()
  * would keep the id of an older row.

@@ -6,10 +6,12 @@
 import { ObError } from '../../../base/errors.ts';
 import { nullErrorFunction } from '../../../builtins/values/value-functions.ts';
 import type { Privilege, TableShape } from '../../plan.ts';
-import { bindQuery } from '../bind/queries.ts';
+import { bindQuery, resultValues } from '../bind/queries.ts';
 import { lower, type Scope } from '../bind/scope.ts';
 import { storedSource } from '../bind/tables.ts';
+import { isCall } from '../bind/typed-tree.ts';
 import { unknown } from '../bind/types.ts';
+import { notSupported } from '../lex/statement-text.ts';
 import type { Insert, Query, WrittenValue } from '../parse/tree.ts';
 import { omittedValue, typedColumns } from '../print/column-values.ts';
 import { called, type Fragment, joined, listed, quoteName, quoteText, sql } from '../print/fragment.ts';
@@ -19,7 +21,14 @@ import { raising } from '../print/type-checks.ts';
 import { countingReplaced, countsRows } from './affected-rows.ts';
 import { checkingRows } from '../differences/row-checks.ts';
 import { contextFor, refuseLateKeys } from './fired-triggers.ts';
-import { areGiven, firstUsedId, type GeneratedId, generatedId, markSuppliedId } from './generated-ids.ts';
+import {
+  areGiven,
+  firstUsedId,
+  type GeneratedId,
+  generatedId,
+  markSuppliedId,
+  mayBeMixed,
+} from './generated-ids.ts';
 import {
   convertedValue,
   defaultOf,
@@ -132,8 +141,18 @@ function zeroAsNull(target: Target, value: Fragment, destination: Destination): 
 
 const unknownDestination: Destination = { name: '', column: undefined, typed: undefined, zero: undefined };
 
+/** SQLite would call the column unknown. Throws OBS_SQL_NOT_SUPPORTED. */
+function refuseOwnColumns(shape: TableShape, value: WrittenValue): void {
+  if (value.kind === 'call' && !/^(default|values)$/.test(value.name))
+    for (const arg of value.args) refuseOwnColumns(shape, arg);
+  const [name, other] = value.kind === 'name' ? value.path : [];
+  if (name !== undefined && other === undefined && typedColumns(shape).has(lower(name)))
+    throw notSupported(`reading the column '${name.text}' in a value of INSERT; repeat its value instead`);
+}
+
 function rowValue(target: Target, written: WrittenValue, destination: Destination, scope: Scope): Fragment {
   if (isZero(written) && generatesForZero(target, destination)) return ['NULL'];
+  if (target.shape !== null) refuseOwnColumns(target.shape, written);
   const value = writtenValue(target.printer, written, destination, scope);
   if (written.kind === 'string' || written.kind === 'number' || written.kind === 'bytes') return value;
   return notNull(
@@ -183,7 +202,12 @@ function queriedRows(
   const query = bindQuery(printer.binder, syntax, scope);
   const checksOperands = !printer.isPortable && destinations.some(({ typed }) => typed !== undefined);
   const rows = printer.with({ checksOperands }, () => printQuery(printer, query, 'expression'));
-  const columns = columnsOf(query.body.outputs);
+  // An average keeps its digits in a group too.
+  const items = query.body.kind === 'select' && !query.body.distinct ? resultValues(query.body.items) : [];
+  const columns = columnsOf(query.body.outputs).map((column, at) => {
+    const value = items[at]?.value;
+    return value !== undefined && isCall(value, 'avg') ? { ...column, type: value.type } : column;
+  });
   const values = destinations.map((destination, at) => {
     const value = convertedValue(
       printer,
@@ -230,7 +254,8 @@ export function translateInsert(printer: Printer, given: Insert, scope: Scope, r
     needs.push('UPDATE');
   const head = `${resolution === 'REPLACE' ? 'REPLACE' : resolution === null ? 'INSERT' : `INSERT OR ${resolution}`} INTO ${tableSql(insert.table)}`;
   const isOneRow = origin.kind === 'rows' && origin.rows.length === 1;
-  const maySkipIds = ignores && !isOneRow && id !== undefined && !areGiven(id) && reportsIds && !hasTail;
+  const maySkipIds =
+    !isOneRow && id !== undefined && (ignores ? !areGiven(id) : mayBeMixed(id)) && reportsIds && !hasTail;
   const reported = maySkipIds || id?.isReported === true ? id : undefined;
   const tail = checkingRows(printer, shape, {
     ignores,

@@ -148,9 +148,14 @@ export function convertedValue(printer: Printer, value: Value, { typed, column }
 /** A text is left to the store function, which says what is wrong with it. */
 function forType(printer: Printer, value: Value, { kind }: ValueType): Fragment {
   const { type } = value;
+  const isText = kind === 'chars' || kind === 'text' || kind === 'blob';
+  if (isText && type.unrounded === true && printer.binder.options.triggerTable === undefined)
+    printer.binder.statement.differs(
+      'a quotient or an average is stored in a text column with fewer digits than in MySQL',
+      'ROUND it to the digits that you want',
+    );
   // MySQL stores a FLOAT in a text with the digits of a DOUBLE.
-  if (kind === 'chars' || kind === 'text' || kind === 'blob')
-    return asText(printer, type.name === 'float' ? { ...value, type: double } : value);
+  if (isText) return asText(printer, type.name === 'float' ? { ...value, type: double } : value);
   const rounded = kind === 'integer' ? roundedBound(printer, value, ['0']) : null;
   if (rounded !== null) return rounded;
   if (kind === 'json') return asDocument(printer, value);

@@ -5,13 +5,14 @@ import type { Scope } from '../bind/scope.ts';
 import { bindTables, storedSource } from '../bind/tables.ts';
 import type { Source } from '../bind/typed-tree.ts';
 import type { Delete, TableName, Update } from '../parse/tree.ts';
-import { type Fragment, quoteName, sql } from '../print/fragment.ts';
+import { type Fragment, infix, quoteName, rank, sql } from '../print/fragment.ts';
 import { sortKeys } from '../print/keys.ts';
 import type { Printer } from '../print/printer.ts';
 import { clause, printFrom, printLimit } from '../print/queries.ts';
 import { updateList } from './affected-rows.ts';
 import { checkingRelatives } from '../differences/foreign-keys.ts';
 import { checkingRows } from '../differences/row-checks.ts';
+import { checkingOrder, firesTriggers } from '../differences/row-order.ts';
 import { contextFor, refuseLateKeys } from './fired-triggers.ts';
 import {
   assignedColumns,
@@ -24,33 +25,47 @@ import { returningClause, tableSql, type Write } from './write.ts';
 import { printCondition } from '../print/filters.ts';
 import { mustBeSafe } from './safe-updates.ts';
 
-/** The clauses from WHERE on. `finish` completes RETURNING. SQLite takes an ORDER BY only with a LIMIT. */
+interface Selection {
+  /** The columns that an UPDATE assigns. */
+  readonly assigned?: readonly string[];
+  /** Completes RETURNING. */
+  readonly finish?: (clauses: Fragment) => Fragment;
+  /** The clauses belong to a query, which keeps its order. */
+  readonly isQuery?: boolean;
+}
+
+/** The clauses from WHERE on. SQLite takes an ORDER BY only with a LIMIT. */
 function selection(
   printer: Printer,
-  { where, returning, order, limit }: Update | Delete,
+  { kind, where, returning, order: keys, limit: count }: Update | Delete,
+  table: TableName,
   target: Source,
   scope: Scope,
-  assigned?: readonly string[],
-  finish = (clauses: Fragment): Fragment => clauses,
+  { assigned, finish = clauses => clauses, isQuery = false }: Selection = {},
 ): Fragment {
   const { binder } = printer;
-  if (where !== null || order.length > 0) binder.reads = true;
+  if (where !== null || keys.length > 0) binder.reads = true;
   const condition = binder.optional(where, scope);
-  if (limit === null) mustBeSafe(binder, condition);
+  if (count === null) mustBeSafe(binder, condition);
+  const [filter, order] = [printCondition(printer, condition), binder.sortKeys(keys, scope)];
+  const limit =
+    keys.length > 0 && count === null ? [' LIMIT -1'] : printLimit(printer, bindLimit(binder, count, scope));
+  const from = [tableSql(table), clause('WHERE', filter)];
+  const event = kind === 'update' ? 'UPDATE' : 'DELETE';
+  const inOrder =
+    isQuery || scope.sources.length > 1
+      ? null
+      : checkingOrder(printer, target.shape, { event, condition, order, from, limit });
+  const checked =
+    filter !== null && inOrder !== null ? infix(filter, 'AND', inOrder, rank.and) : (filter ?? inOrder);
   return [
     clause(
       'WHERE',
-      checkingRelatives(
-        printer,
-        target.shape,
-        quoteName(target.name?.text ?? ''),
-        printCondition(printer, condition),
-        assigned,
-      ),
+      checkingRelatives(printer, target.shape, quoteName(target.name?.text ?? ''), checked, assigned),
     ),
     finish(returningClause(printer, returning, target, scope)),
-    clause('ORDER BY', sortKeys(printer, binder.sortKeys(order, scope))),
-    order.length > 0 && limit === null ? ' LIMIT -1' : printLimit(printer, bindLimit(binder, limit, scope)),
+    clause('ORDER BY', sortKeys(printer, order)),
+    limit,
   ];
 }
 
@@ -58,7 +73,7 @@ export function translateDelete(printer: Printer, statement: Delete, table: Tabl
   const target = storedSource(printer.binder, table);
   return {
     steps: [
-      sql`DELETE FROM ${tableSql(table)}${selection(printer, statement, target, { outer, sources: [target] })}${contextFor(printer, target.shape)}`,
+      sql`DELETE FROM ${tableSql(table)}${selection(printer, statement, table, target, { outer, sources: [target] })}${contextFor(printer, target.shape)}`,
     ],
     needs: [],
   };
@@ -90,7 +105,7 @@ export function translateUpdate(printer: Printer, update: Update, table: TableNa
     // SQLite updates rows in its own order but inserts in query order. Each row here conflicts with itself.
     const columns = shape.columns.flatMap(({ name, generated }) => (generated ? [] : quoteName(name)));
     const names = (shape.primaryKey.length === 0 ? ['_rowid_', ...columns] : columns).join(', ');
-    const rows = sql`SELECT ${names} FROM ${tableSql(table)}${selection(printer, { ...update, where: update.where ?? { kind: 'true' } }, target, scope, assigned)}`;
+    const rows = sql`SELECT ${names} FROM ${tableSql(table)}${selection(printer, { ...update, where: update.where ?? { kind: 'true' } }, table, target, scope, { assigned, isQuery: true })}`;
     return {
       steps: [
         sql`INSERT INTO ${tableSql({ ...table, hint: '' })} (${names}) ${rows} ON CONFLICT DO UPDATE SET ${list}${checked([])}${context}`,
@@ -102,15 +117,15 @@ export function translateUpdate(printer: Printer, update: Update, table: TableNa
   const head = `UPDATE${resolution === null ? '' : ` OR ${resolution}`} ${tableSql(table)}`;
   return {
     steps: [
-      sql`${head} SET ${list}${from}${selection(printer, update, target, scope, assigned, checked)}${context}`,
+      sql`${head} SET ${list}${from}${selection(printer, update, table, target, scope, { assigned, finish: checked })}${context}`,
     ],
     needs: resolution === 'REPLACE' ? ['DELETE'] : [],
   };
 }
 
 /**
- * Whether a unique key is shifted, as in `SET position = position + 1`, and inserting each row would have no
- * side effect.
+ * Whether a unique key is shifted, as in `SET position = position + 1`, or triggers see the order, and
+ * inserting each row would have no side effect.
  */
 function dependsOnOrder(shape: TableShape, assignments: readonly StoredAssignment[]): boolean {
   const unique = shape.keys.flatMap(key => (key.unique ? key.columns.map(({ name }) => name ?? '') : []));
@@ -129,6 +144,7 @@ function dependsOnOrder(shape: TableShape, assignments: readonly StoredAssignmen
   return (
     isIdentified &&
     !firesOnInsert &&
-    assignments.some(({ columns, readsItself }) => readsItself && keyed.has(columns.join().toLowerCase()))
+    (firesTriggers(shape, 'UPDATE') ||
+      assignments.some(({ columns, readsItself }) => readsItself && keyed.has(columns.join().toLowerCase())))
   );
 }

@@ -1,0 +1,98 @@
+/** Writes that are refused over their order or their digits, and the differences that the manual lists. */
+import type { Connection } from 'mysql2/promise';
+import { beforeEach, expect, test } from 'vitest';
+import { DialectSession } from '../../support/dialect-session.ts';
+import { answered, answeringClient } from '../../support/mysql-answers/steps.ts';
+import { rowsOf, useSqlClients } from '../../support/sql-clients.ts';
+
+const { connect } = useSqlClients();
+let client: Connection;
+
+beforeEach(async () => {
+  client = await connect({ ...answeringClient, flags: [] });
+  await answered(client, [
+    'CREATE TABLE t (id INT AUTO_INCREMENT PRIMARY KEY, n INT UNIQUE, s VARCHAR(20))',
+    'CREATE TABLE tr (id INT PRIMARY KEY, p INT, FOREIGN KEY (p) REFERENCES tr (id))',
+    'CREATE TABLE l (n INT)',
+    'CREATE TRIGGER tu AFTER UPDATE ON t FOR EACH ROW INSERT INTO l VALUES (OLD.id)',
+    'CREATE TRIGGER td AFTER DELETE ON t FOR EACH ROW INSERT INTO l VALUES (OLD.id)',
+    'INSERT INTO t (n) VALUES (2), (1)',
+    'INSERT INTO tr VALUES (1, NULL), (2, 1), (3, 3)',
+  ]);
+});
+
+test.each([
+  ['DELETE FROM t ORDER BY n', 'LIMIT 1'],
+  ["UPDATE IGNORE t SET s = 'a' ORDER BY n", 'LIMIT 1'],
+  ['DELETE FROM tr', 'children first'],
+  ['DELETE FROM tr WHERE id IN (2, 1)', 'children first'],
+  ['DELETE FROM tr WHERE id = 3', 'children first'],
+  ['INSERT INTO t (s) VALUES (1 / 3)', 'ROUND'],
+  ['INSERT INTO t (s) SELECT AVG(id) FROM tr GROUP BY p', 'ROUND'],
+])('%s is refused with the way round, unless the setting is off', async (sql, remedy) => {
+  await expect(client.query(sql)).rejects.toThrow(remedy);
+  expect(await rowsOf(client, 'SELECT (SELECT COUNT(*) FROM l), COUNT(*) FROM tr')).toEqual([['0', '3']]);
+  await client.query(`SET ob_refuse_differences = OFF; ${sql}`);
+});
+
+test.each([
+  ['ALTER VIEW v AS SELECT 1', 'CREATE OR REPLACE VIEW'],
+  ['ALTER ALGORITHM = MERGE VIEW v AS SELECT 1', 'CREATE OR REPLACE VIEW'],
+  ['INSERT INTO t SET n = 3, s = n + 7', 'repeat its value'],
+])('%s is refused with the way round', async (sql, remedy) => {
+  await expect(client.query(sql)).rejects.toThrow(remedy);
+});
+
+test('bound ids report the first generated one, or else the last', async () => {
+  const sql = 'INSERT INTO t (id) VALUES (?), (?), (?)';
+  expect((await client.execute(sql, [null, 100, null]))[0]).toMatchObject({ insertId: 3 });
+  expect((await client.execute(sql, [200, 201, 202]))[0]).toMatchObject({ insertId: 202 });
+  expect(await rowsOf(client, 'SELECT LAST_INSERT_ID()')).toEqual([['3']]);
+});
+
+test.each([
+  ["= 'ann'", [1, 2]],
+  ["= 'ann ' OR id = 9", [1, 2]],
+  ["IN ('ann  ', 'b')", [1, 2]],
+  ["BETWEEN 'ann ' AND 'ann'", [1, 2]],
+  ["<= 'ann'", [1, 2, 3]],
+  [">= 'ann '", [1, 2]],
+])("d->>'$.n' %s ignores trailing spaces and uses its index", async (condition, ids) => {
+  const session = new DialectSession();
+  session.variables.set('collation_connection', 'utf8mb4_0900_ai_ci');
+  await session.run("CREATE TABLE j (id INT PRIMARY KEY, d JSON, KEY named ((d->>'$.n')))");
+  await session.run(`INSERT INTO j VALUES (1, '{"n": "ann"}'), (2, '{"n": "ann "}'), (3, '{"n": "Ann"}')`);
+  const sql = `SELECT id FROM j WHERE d->>'$.n' ${condition}`;
+  expect(new Set((await session.run(sql)).rows.flat())).toEqual(new Set(ids));
+  const plan = session.database.prepare(`EXPLAIN QUERY PLAN ${(await session.translated(sql)).join()}`).all();
+  expect(JSON.stringify(plan)).toMatch(/SEARCH j USING (COVERING )?INDEX/);
+});
+
+test('difference: an id that was rolled back is generated again', async () => {
+  await client.query('BEGIN; INSERT INTO t (n) VALUES (3); ROLLBACK');
+  expect((await client.query('INSERT INTO t (n) VALUES (4)'))[0]).toMatchObject({ insertId: 3 });
+});
+
+test('difference: an upsert that changes nothing reports the id of its row', async () => {
+  const [result] = await client.query('INSERT INTO t (n) VALUES (1) ON DUPLICATE KEY UPDATE n = 1');
+  expect(result).toMatchObject({ insertId: 2 });
+});
+
+test('difference: UPDATE IGNORE does not count a skipped row as matched', async () => {
+  expect((await client.query('UPDATE IGNORE t SET n = 1 WHERE id = 1'))[0]).toMatchObject({
+    affectedRows: 0,
+  });
+});
+
+test('difference: a key to its own table is checked when the statement ends', async () => {
+  expect((await client.query('INSERT INTO tr VALUES (12, 11), (11, NULL)'))[0]).toMatchObject({
+    affectedRows: 2,
+  });
+  expect((await client.query('DELETE FROM tr WHERE id > 10 OR p > 10'))[0]).toMatchObject({
+    affectedRows: 2,
+  });
+});
+
+test('difference: IN does not round a quotient', async () => {
+  expect(await rowsOf(client, 'SELECT n FROM t WHERE n IN (SELECT n / 3 * 3 FROM t)')).toEqual([]);
+});
