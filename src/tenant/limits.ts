@@ -23,8 +23,8 @@ export const writeLockWaitMsMax = 5_000;
 // --- page checksums ---
 /** The checksum file is compacted when it exceeds twice its minimal size by this much. */
 export const checksumFileSlackBytes = 4_194_304;
-/** Rate of the pass that verifies a database after it opens, or after SQLite reported corruption. */
-export const openingCheckBytesPerSecond = 268_435_456;
+/** Rate of the pass that verifies a database before it leads, or after SQLite reported corruption. */
+export const urgentCheckBytesPerSecond = 268_435_456;
 /** Bytes searched for a damaged page, blocking the worker, when SQLite cannot open a database. */
 export const failedOpenCheckBytesMax = 67_108_864;
 /** How long a promotion waits for that pass. It adds to the time of a leader change. */

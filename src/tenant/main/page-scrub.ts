@@ -1,7 +1,7 @@
 /**
- * Decides when all pages of a database are verified: right after it opens, before it leads, periodically in
- * the background, and on request. SQLite's own reads cannot be checked, so these passes are what finds damage
- * in pages that are only read.
+ * Decides when all pages of an open database are verified again: before it leads, periodically in the
+ * background, and on request. SQLite's own reads cannot be checked, so these passes are what finds damage in
+ * pages that are only read.
  *
  * A pass asks the worker for one slice at a time, so statements and replay run in between. The databases
  * of a server take turns in one rotation, in which a suspended one is due much more rarely.
@@ -12,11 +12,11 @@ import type { PageCheckOptions } from '../engine.ts';
 import {
   leadCheckBytesMax,
   leadCheckWaitMs,
-  openingCheckBytesPerSecond,
   scrubBytesPerSecond,
   scrubPauseMs,
   scrubTurnMs,
   suspendedScrubMs,
+  urgentCheckBytesPerSecond,
 } from '../limits.ts';
 import type { SuspendableChannel } from './suspendable-channel.ts';
 import type { WorkerPool } from './worker-pool.ts';
@@ -119,11 +119,16 @@ export class PageScrub {
     return this.#options.channel.isSuspended;
   }
 
-  start(): void {
-    void this.checkSoon().then(() => this.#awaitTurn());
+  awaitTurn(): void {
+    if (!this.#isStopped) this.#server.add(this);
   }
 
-  /** Runs the next background pass now, unless one is running. Also call it after a reopening. */
+  /** Call after a reopening, which has verified all pages. */
+  waitAnew(): void {
+    if (this.#server.remove(this)) this.awaitTurn();
+  }
+
+  /** Runs the next background pass now, unless one is running. */
   resume(): void {
     if (!this.#server.remove(this)) return;
     void this.#pass(this.#server.pace)
@@ -132,7 +137,7 @@ export class PageScrub {
         if (!isObError(error, 'OBS_TENANT_FILE_IN_USE') && !isObError(error, 'OBS_SERVER_EXHAUSTED'))
           throw error;
       })
-      .then(() => this.#awaitTurn())
+      .then(() => this.awaitTurn())
       .catch((error: unknown) => this.#failed(error));
   }
 
@@ -144,7 +149,7 @@ export class PageScrub {
 
   /** Starts a fast pass unless one is running. Resolves when it has ended, whatever it found. */
   checkSoon(): Promise<void> {
-    this.#urgent ??= this.#pass(new Pace(openingCheckBytesPerSecond))
+    this.#urgent ??= this.#pass(new Pace(urgentCheckBytesPerSecond))
       .catch((error: unknown) => this.#failed(error))
       .then(() => {
         this.#urgent = undefined;
@@ -152,22 +157,16 @@ export class PageScrub {
     return this.#urgent;
   }
 
-  /**
-   * Waits a bounded time for the pass that follows opening. A small database is verified again, and a
-   * suspended one is verified when it reopens.
-   */
+  /** Verifies a small database again, and waits a bounded time. A suspended one is verified as it reopens. */
   async beforeLeading(databaseBytes: number): Promise<void> {
-    if (this.isSuspended) return;
+    const { isSuspended, verification } = this.#options.channel;
+    if (isSuspended || verification !== undefined) return verification;
     const pass = databaseBytes <= leadCheckBytesMax ? this.checkSoon() : this.#urgent;
     if (pass !== undefined) await this.#wait(leadCheckWaitMs, pass);
   }
 
   check({ bytesPerSecond, signal }: PageCheckOptions): Promise<{ readonly pages: number }> {
     return this.#pass(new Pace(bytesPerSecond), signal);
-  }
-
-  #awaitTurn(): void {
-    if (!this.#isStopped) this.#server.add(this);
   }
 
   async #pass(pace: Pace, signal?: AbortSignal): Promise<{ readonly pages: number }> {

@@ -134,8 +134,9 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
         // A scrub is no use, or it would keep many idle databases open.
         if (this.#scrub.isRunning) this.#ticker.wake();
         else this.#ticker.busy();
-        this.#scrub.resume();
+        this.#scrub.waitAnew();
       },
+      onUnverified: error => this.#backgroundFailure(error, 'page check'),
     });
     this.writers = new WriterQueue(tenant, clock, () => this.pipeline.hasRoom);
     const { end } = log.state();
@@ -206,8 +207,9 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
       this.channel.release();
       throw error;
     }
+    this.channel.verifyFirst();
     this.#ticker.start();
-    this.#scrub.start();
+    this.#scrub.awaitTurn();
     this.#noteOutcomes();
     this.#options.budget?.opened(this.#ticker);
     return this;

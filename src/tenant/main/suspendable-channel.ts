@@ -3,6 +3,9 @@
  * has no connection, no open file and no worker. The next request reopens it, on the worker that the pool
  * chooses then; senders notice only the delay. Role changes and requests that need no data are answered
  * without reopening, so that a leader change of thousands of idle tenants opens none of them.
+ *
+ * SQLite's own reads cannot be checked, so requests also wait until the pages of an opened database have been
+ * verified.
  */
 import { must } from '../../base/assert.ts';
 import { isObError, ObError } from '../../base/errors.ts';
@@ -27,6 +30,8 @@ export interface SuspendableChannelOptions {
   readonly onRewound: () => void;
   readonly movable: Movable;
   readonly onReopened: () => void;
+  /** The pages could not be verified, or one is damaged. */
+  readonly onUnverified: (error: unknown) => void;
 }
 
 interface Waiting {
@@ -39,12 +44,13 @@ export class SuspendableChannel implements WorkerChannel {
   /** Exactly one of these two is set, except during a reopen. */
   #worker: WorkerChannel | undefined;
   #suspended: SuspendedDatabase | undefined;
-  /** Requests that arrived while the database was closing or reopening. Their senders bound their number. */
+  /** Requests that arrived while the database was closing or opening. Their senders bound their number. */
   #waiting: Waiting[] | undefined;
   /** `close` was sent, so the worker may be gone and the file may belong to another engine. */
   #isClosed = false;
   /** Set while the requests that waited in vain for room are being answered. */
   #refusal: ObError | undefined;
+  #verification: Promise<void> | undefined;
 
   constructor(options: SuspendableChannelOptions) {
     this.#options = options;
@@ -58,6 +64,11 @@ export class SuspendableChannel implements WorkerChannel {
   /** False only while the database is suspended, and known to have no column families. */
   get mayHaveFamilies(): boolean {
     return !this.isSuspended || this.#suspended?.mayHaveFamilies !== false;
+  }
+
+  /** Set while requests wait for the pages to be verified. Never rejects. */
+  get verification(): Promise<void> | undefined {
+    return this.#verification;
   }
 
   /** The databases that are open in this process. */
@@ -104,6 +115,25 @@ export class SuspendableChannel implements WorkerChannel {
 
   stalledMs(): number {
     return this.#worker?.stalledMs?.() ?? 0;
+  }
+
+  /** Holds requests until all pages are verified. After damage, the worker itself refuses statements. */
+  verifyFirst(): void {
+    const worker = must(this.#worker, 'a database that is verified is open');
+    this.#waiting ??= [];
+    const verify = async (): Promise<void> => {
+      for (let first = 1, isLast = false; !isLast; ) {
+        const slice = await worker.ask('verifyPages', { first });
+        first += slice.pages;
+        ({ isLast } = slice);
+      }
+    };
+    this.#verification = verify()
+      .catch(this.#options.onUnverified)
+      .then(() => {
+        this.#verification = undefined;
+        this.#sendWaiting();
+      });
   }
 
   /** Closes the database, unless it is in use or has changes that no checkpoint holds. */
@@ -155,7 +185,7 @@ export class SuspendableChannel implements WorkerChannel {
       }
       this.#suspended = undefined;
       this.#options.onReopened();
-      this.#sendWaiting();
+      this.verifyFirst();
     };
     worker.send('reopen', { database }, { settle });
   }

@@ -1,6 +1,15 @@
 /** Idle tenants: keep-alives stop, the database closes, and it reopens on demand. */
 import { execFileSync } from 'node:child_process';
-import { closeSync, mkdtempSync, openSync, readdirSync, readlinkSync, rmSync, writeSync } from 'node:fs';
+import {
+  closeSync,
+  mkdtempSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  readlinkSync,
+  rmSync,
+  writeSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
@@ -215,6 +224,27 @@ test('a change to the file of a suspended database is damage, and is not served'
   expect(await outcomeOf(runOnce(leader, 'SELECT a FROM late'))).toBe('OBS_TENANT_PAGE_DAMAGED');
   expect(damage).toEqual(['OBS_TENANT_PAGE_DAMAGED']);
 });
+
+test.for(['suspended', 'stopped'])(
+  'a page that decays while the database is %s gives no value',
+  async state => {
+    await runOnce(leader, 'CREATE TABLE filler AS SELECT zeroblob(20000000) AS a');
+    await runOnce(leader, "CREATE TABLE account AS SELECT 'BALANCE=1000' AS a");
+    await runOnce(leader, 'CREATE TABLE last(a)');
+    await suspended(leader);
+    if (state === 'stopped') await open.pop().close();
+    // A disk changes no timestamp.
+    const path = databasePath(leader.directory);
+    execFileSync('touch', ['-r', path, join(directory, 'times')]);
+    const fd = openSync(path, 'r+');
+    writeSync(fd, 'BALANCE=9', readFileSync(path).indexOf('BALANCE=1'));
+    closeSync(fd);
+    execFileSync('touch', ['-r', join(directory, 'times'), path]);
+    if (state === 'stopped') leader = await site('leader', 'leader');
+    expect(await outcomeOf(runOnce(leader, 'SELECT a FROM account'))).toBe('OBS_TENANT_PAGE_DAMAGED');
+    expect(damage).toEqual(['OBS_TENANT_PAGE_DAMAGED']);
+  },
+);
 
 test('the scrub finds damage in a suspended database that nobody uses', async () => {
   await suspended(leader);
