@@ -7,6 +7,7 @@ import type { ReplicaSpec } from '../../replica/lifecycle/local-replicas.ts';
 import {
   type CopyRequest,
   type FinishOrder,
+  type ProtectOrder,
   type SmallUpload,
   takenUploadSchema,
 } from '../../replica/creation/provisioner.ts';
@@ -53,6 +54,23 @@ export async function createPrimary(
     options.leaders.ask(tenantId, `tenant '${name}'`, 'tenant.finish', body, call),
   );
   return { incarnation, pageBytes };
+}
+
+/** Call before the tenant is published, so that no client's commit is acknowledged in a weaker mode (P5). */
+export async function protectNew(
+  { options }: RootContext,
+  { id: tenantId, name }: StoredTenant,
+  setting: ProtectOrder['setting'],
+): Promise<void> {
+  const call = { findMs: tenantOpenMs, timeoutMs: tenantOpenMs, repeatable: true };
+  try {
+    await acrossLeaderChanges(() =>
+      options.leaders.ask(tenantId, `tenant '${name}'`, 'tenant.protect', { tenantId, setting }, call),
+    );
+  } catch (error) {
+    // Until 0.9: a leader of the previous release does not know this request, and raises the mode later.
+    if (!isObError(error, 'OBS_NODE_BAD_REQUEST')) throw error;
+  }
 }
 
 /**

@@ -12,7 +12,12 @@ import { must } from '../../base/assert.ts';
 import { isObError, isSurvivable, ObError } from '../../base/errors.ts';
 import { rootCallMs, rootOrderMs, routedFindMs, routedVerbMs } from '../../base/limits.ts';
 import type { NodeId, TenantId } from '../../base/scalars.ts';
-import { type CopyRequest, copyResultSchema, type TenantPlace } from '../../replica/creation/provisioner.ts';
+import {
+  type CopyRequest,
+  copyResultSchema,
+  type ProtectOrder,
+  type TenantPlace,
+} from '../../replica/creation/provisioner.ts';
 import type { ReinstateResponse, RewindResponse } from '../../replica/rejoin/reinstater.ts';
 import { holdsWrites, type TenantRole } from '../../role/row.ts';
 import { isOtherServer } from '../../rpc/leader-calls.ts';
@@ -37,6 +42,7 @@ import {
   leadFromBest,
   type Made,
   type Place,
+  protectNew,
   takeSmallUpload,
 } from './new-primary.ts';
 import { placeable, placeReplicas, reachable } from './placement.ts';
@@ -50,6 +56,8 @@ export interface NewTenant extends TenantPlace {
   readonly supersedes?: readonly string[];
   /** Runs just before the tenant is published. If it throws, the tenant is removed. */
   readonly confirm?: () => Promise<void>;
+  /** The protection mode with which a primary is published, if any. */
+  readonly protection?: () => ProtectOrder['setting'] | null;
 }
 
 export class RootTenants {
@@ -284,6 +292,8 @@ export class RootTenants {
       await options.store.alterLocality(record, locality, options.clock.wall());
       if (place.arbitration === true) await this.#arbitration.note(record);
       if (place.supersedes?.length) await options.store.setSuccession(record.id, place.supersedes);
+      const setting = place.protection?.() ?? null;
+      if (setting !== null) await protectNew(this.#context, record, setting);
       await place.confirm?.();
       await options.tenants.updateTenant(record.id, { ...made, status: 'NORMAL' });
       await rootState.refreshTenant(record.id);

@@ -5,7 +5,7 @@
 import { readFile } from 'node:fs/promises';
 import type { Progress } from '../../api/tenant-types.ts';
 import { isSurvivable, ObError } from '../../base/errors.ts';
-import { lsn, scn } from '../../base/scalars.ts';
+import { lsn, scn, type TenantId } from '../../base/scalars.ts';
 import { newPrimaryRow, newStandbyRow } from '../../role/row.ts';
 import type { StoredRestoreSource, StoredTenant } from '../../sys/sys-store.ts';
 import { turnOnAutoVacuum } from '../../tenant/auto-vacuum.ts';
@@ -15,13 +15,13 @@ import { untilReadable } from './initial-replay.ts';
 import { storedSource } from '../leader/restore-source-text.ts';
 import { smallUploadBytesMax } from '../limits.ts';
 import type { ReplicaSpec } from '../lifecycle/local-replicas.ts';
-import type { CopyRequest, FinishOrder, Provisioner, SmallUpload } from './provisioner.ts';
+import type { CopyRequest, FinishOrder, ProtectOrder, Provisioner, SmallUpload } from './provisioner.ts';
 import { mustNotBeFull, whileSpaceLasts } from './restore-space.ts';
 import { type CopyBound, createFromArchive, createFromNetwork } from './standby-creation.ts';
 import type { TenantRegistry } from '../lifecycle/tenant-registry.ts';
 import { createFromUpload, geometryOf, loadPages } from '../transfer/adoption.ts';
 import type { Staging } from '../transfer/staging.ts';
-import { untilWritable } from '../user-tenant.ts';
+import { untilWritable, type UserTenant } from '../user-tenant.ts';
 
 export interface LocalProvisionerOptions {
   readonly host: TenantHost;
@@ -64,6 +64,20 @@ export class LocalProvisioner implements Provisioner {
     await this.#initialize(order, database === undefined ? { collation } : { isAdopted: true, foreignKeys });
   }
 
+  async protect({ tenantId, setting }: ProtectOrder): Promise<void> {
+    const { role } = (await this.#writable(tenantId)).lead();
+    const change = { kind: 'set', setting: { ...setting, origin: 'policy' } } as const;
+    await role.command({ kind: 'protection', change });
+  }
+
+  async #writable(id: TenantId): Promise<UserTenant> {
+    const { host, registry } = this.#options;
+    const userTenant = registry.replica(id)?.userTenant;
+    if (userTenant === undefined) throw new ObError('OBS_SERVER_NO_SUCH_TENANT', { tenant: id });
+    await untilWritable(host, userTenant);
+    return userTenant;
+  }
+
   async takeSmallUpload(id: string): Promise<SmallUpload | null> {
     const { staging } = this.#options;
     if (staging.bytesOf(id) > smallUploadBytesMax) return null;
@@ -75,10 +89,8 @@ export class LocalProvisioner implements Provisioner {
     { tenantId: id, rootPassword, autoVacuum, database }: FinishOrder,
     defaults: TenantDefaults,
   ): Promise<void> {
-    const { host, registry, createUsers } = this.#options;
-    const userTenant = registry.replica(id)?.userTenant;
-    if (userTenant === undefined) throw new ObError('OBS_SERVER_NO_SUCH_TENANT', { tenant: id });
-    await untilWritable(host, userTenant);
+    const { host, createUsers } = this.#options;
+    const userTenant = await this.#writable(id);
     const { proposalId } = userTenant.log.state();
     try {
       if (database !== undefined) {

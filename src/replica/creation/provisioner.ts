@@ -2,6 +2,7 @@
 import { z } from 'zod';
 import type { Progress } from '../../api/tenant-types.ts';
 import { wallMicros } from '../../base/scalars.ts';
+import { modesByStrength } from '../../role/protection/record.ts';
 import { tenantShape } from '../../rpc/node-body.ts';
 import type { StoredTenant } from '../../sys/sys-store.ts';
 
@@ -64,6 +65,18 @@ export const finishOrderSchema = z.object({
 });
 export type FinishOrder = Omit<z.output<typeof finishOrderSchema>, 'sealed'> & { rootPassword: string };
 
+export const protectOrderSchema = z.object({
+  tenantId: tenantShape,
+  setting: z.object({
+    mode: z.enum(modesByStrength),
+    maxLagMs: z.int().nullable(),
+    timeoutMs: z.int(),
+    provisionalReads: z.boolean(),
+    standby: z.object({ site: z.string(), tenant: z.string() }),
+  }),
+});
+export type ProtectOrder = z.output<typeof protectOrderSchema>;
+
 /** `database` is the whole file, as base64. */
 const smallUploadSchema = z.object({ database: z.string(), pageBytes: z.int() });
 export type SmallUpload = z.output<typeof smallUploadSchema>;
@@ -72,6 +85,8 @@ export const takenUploadSchema = z.object({ upload: smallUploadSchema.nullable()
 export interface Provisioner {
   /** Resolves when the tenant, which this server leads, accepts writes and has its users. Idempotent. */
   finish(order: FinishOrder): Promise<void>;
+  /** Gives a finished tenant, which this server leads, the mode of its site's policy. Idempotent. */
+  protect(order: ProtectOrder): Promise<void>;
   /** Consumes an upload that fits one request. Returns null for a larger one, which stays. */
   takeSmallUpload(id: string): Promise<SmallUpload | null>;
   /** Makes the one replica of a tenant from a copy, with its rows in the sys tenant. */

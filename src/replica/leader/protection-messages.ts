@@ -6,11 +6,11 @@ import { z } from 'zod';
 import { controlTextLengthMax } from '../../base/limits.ts';
 import { roleEpoch } from '../../base/scalars.ts';
 import { groupDefinition } from '../../codec/peer-message.ts';
+import { modesByStrength } from '../../role/protection/record.ts';
 
 export const protectionOp = 'protection';
 
 const whole = z.int().min(0);
-const modes = ['maximum-performance', 'maximum-availability', 'maximum-protection', 'bounded-rpo'] as const;
 /** Identifies a reply: the leadership that sent it, and its number there. */
 const stamp = z.object({ leader: z.string().max(64), serial: whole });
 
@@ -26,7 +26,7 @@ export type ProtectionRequest = z.output<typeof protectionRequest>;
 
 const standby = z.object({ site: z.string().max(64), tenant: z.string().max(128) });
 const epoch = whole.transform(roleEpoch);
-const goal = z.object({ mode: z.enum(modes), maxLagMs: whole.min(1).nullable() });
+const goal = z.object({ mode: z.enum(modesByStrength), maxLagMs: whole.min(1).nullable() });
 const setting = goal.extend({
   timeoutMs: whole.min(1),
   pending: goal.optional(),
@@ -39,7 +39,7 @@ export const protectionReply = stamp.extend({
   ...setting.shape,
   /** An opaque value. The source replies at once if its own differs. */
   state: z.string().max(256),
-  level: z.enum([...modes, 'resynchronization', 'pre-maximum-performance']),
+  level: z.enum([...modesByStrength, 'resynchronization', 'pre-maximum-performance']),
   epoch,
   /** Commits wait for this standby rather than another. */
   isChosen: z.boolean(),

@@ -12,11 +12,14 @@ import { call, type Procedure, type RoleContext } from '../procedure.ts';
 import { holdsWrites, isFailingOver, isUnfinished, type RoleRow } from '../row.ts';
 import { change, rowChanged } from '../transition.ts';
 
-export type ProtectionMode =
-  | 'maximum-performance'
-  | 'maximum-availability'
-  | 'maximum-protection'
-  | 'bounded-rpo';
+/** The weakest first. */
+export const modesByStrength = [
+  'maximum-performance',
+  'bounded-rpo',
+  'maximum-availability',
+  'maximum-protection',
+] as const;
+export type ProtectionMode = (typeof modesByStrength)[number];
 
 /** The level in force, which is a mode or a transition. */
 export type ProtectionLevel = ProtectionMode | 'resynchronization' | 'pre-maximum-performance';
@@ -109,8 +112,7 @@ export function protectionOf({ protection = initialProtection, opening }: RoleRo
   return { ...protection, mode: 'maximum-performance', maxLagMs: null, degraded };
 }
 
-export const strengthOf = ({ mode }: Pick<ProtectionGoal, 'mode'>): number =>
-  ['maximum-performance', 'bounded-rpo', 'maximum-availability', 'maximum-protection'].indexOf(mode);
+export const strengthOf = ({ mode }: Pick<ProtectionGoal, 'mode'>): number => modesByStrength.indexOf(mode);
 
 /** A stored record may have the raised mode and still `pending`. */
 export const pendingOf = (setting: ProtectionSetting): ProtectionGoal | undefined =>

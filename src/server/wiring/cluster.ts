@@ -32,6 +32,7 @@ import {
   copyRequestSchema,
   finishOrderSchema,
   type Provisioner,
+  protectOrderSchema,
 } from '../../replica/creation/provisioner.ts';
 import { SiteOpening } from '../../ops/opening/site-opening.ts';
 import type { WitnessProbes } from '../../ops/opening/witness-probes.ts';
@@ -248,6 +249,11 @@ export class ClusterComponents implements Service {
       const { sealed, ...order } = parseBody(finishOrderSchema, body);
       mustLead(order.tenantId);
       await works.finish({ ...order, ...parseBody(password, this.#open(sealed)) });
+    });
+    calls.onRequest('tenant.protect', async body => {
+      const order = parseBody(protectOrderSchema, body);
+      mustLead(order.tenantId);
+      await works.protect(order);
     });
     calls.onRequest('upload.take', async body => ({
       upload: await works.takeSmallUpload(parseBody(ofUpload, body).id),
