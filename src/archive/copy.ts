@@ -9,6 +9,7 @@ import { ObError } from '../base/errors.ts';
 import type { ObjectStore } from '../platform/object-store.ts';
 import { archiveIdKey } from './identity/id-object.ts';
 import { createArchiveId, readableId } from './identity/set-up.ts';
+import { leasesPrefix } from './layout.ts';
 import { copiedObjectsAtOnce } from './limits.ts';
 import { listPages } from './store/listing.ts';
 import { archivePlace } from './store/location.ts';
@@ -63,8 +64,11 @@ export async function copyObjects(
   return copied;
 }
 
-/** Leaves out the id, test writes, and keys that no archive has, such as the placeholders of folders. */
+/** A copy of the leases would go on granting one that was revoked in the original. */
+const uncopiedPrefixes = [archiveIdKey, 'probe/', leasesPrefix];
+
+/** Also leaves out the keys that no archive has, such as the placeholders of folders. */
 async function* keysOf(store: ObjectStore): AsyncGenerator<string> {
   for await (const page of listPages(store, ''))
-    yield* page.filter(key => isKey(key) && !key.startsWith(archiveIdKey) && !key.startsWith('probe/'));
+    yield* page.filter(key => isKey(key) && !uncopiedPrefixes.some(prefix => key.startsWith(prefix)));
 }

@@ -4,6 +4,7 @@
  *
  *     archive-id, archive-id.<id>                      see `identity/id-object.ts`
  *     stamps/<site>.<paired site>                      see `identity/stamps.ts`
+ *     leases/<enrolment>/<10 digits>, alive-<site>     see `role/observer/archive-core.ts`
  *     standbys/<site>                                  see `site-reports.ts`
  *     inline-log, prune-manifests                      unused flags, which some locations have
  *     tenants/<name>/<incarnation>                     pointer for lookup by name
@@ -119,6 +120,25 @@ export class WriterLayout {
   ticketOfNotice(key: string): number | null {
     const [, ticket] = /^notice-(\d+)$/.exec(key.slice(this.prefix.length)) ?? [];
     return ticket === undefined ? null : Number(ticket);
+  }
+}
+
+export const leasesPrefix = 'leases/';
+
+export class LeaseLayout {
+  readonly #directory: string;
+
+  constructor(enrolment: string) {
+    this.#directory = `${leasesPrefix}${keyPart(enrolment)}/`;
+  }
+
+  entry(number: number): string {
+    return `${this.#directory}${digits(number, 10)}`;
+  }
+
+  /** A site overwrites this to show that it is alive. */
+  sign(site: string): string {
+    return `${this.#directory}alive-${keyPart(site)}`;
   }
 }
 

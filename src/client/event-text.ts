@@ -85,7 +85,7 @@ function autoFailoverText(event: string, field: (key: string) => string): [strin
   const settings = `observer ${field('observer')}, threshold ${time(field('thresholdMs'))}, others: ${field('others')}`;
   switch (event) {
     case 'AUTO_FAILOVER_ENABLED': {
-      const mode = field('mode') === 'observe-only' ? ' in observe-only mode' : '';
+      const mode = ['observe-only', 'manual'].includes(field('mode')) ? ` in ${field('mode')} mode` : '';
       return [`Automatic failover with ${site} enabled${mode}`, settings];
     }
     case 'AUTO_FAILOVER_DISABLED':

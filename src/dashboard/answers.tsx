@@ -47,6 +47,7 @@ function AnswerCard(props: {
 
 const failoverTones: Readonly<Record<AutoFailoverState, string>> = {
   ready: 'ok',
+  manual: 'unknown',
   'observe-only': 'unknown',
   'not-possible': 'warning',
   'failed-over': 'warning',

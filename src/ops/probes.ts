@@ -27,6 +27,7 @@ export interface ProbeBackend {
   readonly tenantsNotOpen: () => number;
   /** Returns null if the tenant is not served here. Absent until the server is serving. */
   readonly servingRole?: (tenant: string) => ServingRole | null;
+  readonly isDiskStuck?: () => boolean;
 }
 
 export function addProbes(app: FastifyInstance, backend: () => ProbeBackend, clock: Clock): void {
@@ -35,8 +36,8 @@ export function addProbes(app: FastifyInstance, backend: () => ProbeBackend, clo
     return { ok: true, state, tenantsNotOpen: tenantsNotOpen() };
   });
   app.get('/ready', (_request, reply) => {
-    const { state } = backend();
-    const ok = state === 'SERVING';
+    const { state, isDiskStuck } = backend();
+    const ok = state === 'SERVING' && isDiskStuck?.() !== true;
     return reply.code(ok ? 200 : 503).send({ ok, state });
   });
   let survey: Promise<number | null> = Promise.resolve(null);
@@ -66,7 +67,7 @@ export function addProbes(app: FastifyInstance, backend: () => ProbeBackend, clo
     });
 }
 
-/** Null while the replica is dormant, closed, fenced or being rebuilt. */
+/** Null while the replica is dormant, closed, fenced or being rebuilt, and while its disk is stuck. */
 export function servingRole(registry: TenantRegistry, name: string, cold?: ColdReports): ServingRole | null {
   const id = registry.replica(name)?.id;
   const coldState = id === undefined ? undefined : cold?.state(id, true);
@@ -86,6 +87,8 @@ export function servingRole(registry: TenantRegistry, name: string, cold?: ColdR
   // A fenced old primary may hold transactions that the new primary lacks, so it must not get readers either.
   // Only the tenant's leader knows that it is fenced.
   if ((tenant.leadership?.role.view().row.fenced ?? null) !== null) return null;
+  const { isActive, isStuck } = tenant.log.state();
+  if (isStuck) return null;
   // A leader that has lost its lease is not active.
-  return tenant.leadership?.serves === true && tenant.log.state().isActive ? 'primary' : 'replica';
+  return tenant.leadership?.serves === true && isActive ? 'primary' : 'replica';
 }

@@ -41,6 +41,7 @@ import type { GroupControl } from './group/group-control.ts';
 import type { Scheduler } from './jobs/scheduler.ts';
 import { copyPollMs } from './limits.ts';
 import type { SiteOpening } from './opening/site-opening.ts';
+import { firstProtection } from './site/protection-policy.ts';
 import type { SiteControl } from './site/site-control.ts';
 
 export interface RootHandlersOptions {
@@ -102,6 +103,7 @@ export class RootHandlers
       autoVacuum: options.autoVacuum === true,
       collation: options.collation ?? this.#options.collation,
       rootPassword,
+      protection: this.#protectionOf(name),
       ...placeOf(options),
     });
   }
@@ -113,7 +115,8 @@ export class RootHandlers
     const { name, rootPassword, upload, origin, foreignKeys } = options;
     checkTenantName(name);
     await this.#root.tenants.clearName(name);
-    const place = { ...placeOf(options), supersedes: (await this.#claim(name)) ?? [] };
+    const supersedes = (await this.#claim(name)) ?? [];
+    const place = { ...placeOf(options), supersedes, protection: this.#protectionOf(name) };
     await this.#copy(name, place, { kind: 'adopt', ...upload, rootPassword, foreignKeys }, progress, origin);
   }
 
@@ -158,13 +161,12 @@ export class RootHandlers
       rootPassword: credentials.rootPassword,
     });
     const incarnation = withOrigin(random.uuid(), origin);
-    await tenants
-      .copyTenant(name, incarnation, pageBytes, { ...placeOf({}), supersedes, confirm }, stage, progress)
-      .catch((error: unknown) => {
-        // A concurrent call has taken the name. A retry shows whether it had the same secret.
-        if (!isObError(error, 'OBS_SERVER_TENANT_EXISTS')) throw error;
-        throw new ObError('OBS_SERVER_TENANT_BUSY', { tenant: name }, error);
-      });
+    const place = { ...placeOf({}), supersedes, confirm, protection: this.#protectionOf(name) };
+    await tenants.copyTenant(name, incarnation, pageBytes, place, stage, progress).catch((error: unknown) => {
+      // A concurrent call has taken the name. A retry shows whether it had the same secret.
+      if (!isObError(error, 'OBS_SERVER_TENANT_EXISTS')) throw error;
+      throw new ObError('OBS_SERVER_TENANT_BUSY', { tenant: name }, error);
+    });
     // `catchUp` exchanges catalogue changes with the paired sites. They learn of the new tenant that way, so
     // that a failover there can name it.
     await names.catchUp();
@@ -223,6 +225,13 @@ export class RootHandlers
       });
     if (outcome.saved !== null) await this.#untilReplicated(name, progress);
     return outcome;
+  }
+
+  #protectionOf(name: string): NonNullable<NewTenant['protection']> {
+    return () => {
+      const { pairings, catalogue } = this.#options.site();
+      return firstProtection(name, pairings, catalogue.sites.handovers);
+    };
   }
 
   async #copy(
@@ -420,13 +429,17 @@ export class RootHandlers
     this.#options.site().revokeInvitation(id);
   readonly restoreSite: SiteOperations['restoreSite'] = (...all) => this.#options.site().restoreSite(...all);
   readonly changeRoles: SiteOperations['changeRoles'] = (...all) => this.#options.site().changeRoles(...all);
-  readonly enableAutoFailover: AutoFailoverOperations['enableAutoFailover'] = request => {
-    const invited = request.observer === undefined ? this.#options.site().invitedObserver : null;
+  readonly enableAutoFailover: AutoFailoverOperations['enableAutoFailover'] = async request => {
+    const site = this.#options.site();
+    const invited = request.observer === undefined ? site.invitedObserver : null;
     const route = invited && { observer: invited.address, secret: invited.secret };
+    if (!request.planOnly) await site.cancelInvitedEnrolment();
     return this.#options.autoFailover().enableAutoFailover({ ...request, ...route });
   };
-  readonly disableAutoFailover: AutoFailoverOperations['disableAutoFailover'] = request =>
-    this.#options.autoFailover().disableAutoFailover(request);
+  readonly disableAutoFailover: AutoFailoverOperations['disableAutoFailover'] = async request => {
+    if (!request.planOnly) await this.#options.site().cancelInvitedEnrolment();
+    return this.#options.autoFailover().disableAutoFailover(request);
+  };
 
   /**
    * Asks the catalogue whether the name is free; see `Names.claim` for the result. If a tenant of this site

@@ -572,6 +572,7 @@ async function createHttpBackend(
     configServer,
     transfers: parts.transfers,
     servingRole: name => servingRole(registry, name, parts.cold.local),
+    isDiskStuck: () => parts.isDiskStuck,
     state: 'SERVING',
     tokens: parts.tokens,
     pairedSites: (...request) => parts.site.pairedSites(...request),
@@ -585,6 +586,7 @@ async function createHttpBackend(
     serverInfo: async () => ({
       ...addresses,
       sysPasswordSet: await sysPassword.isSet(),
+      isDiskStuck: parts.isDiskStuck,
       clusterName: config.clusterName,
       siteId: directory.siteId,
       siteNames: siteNames.all(),

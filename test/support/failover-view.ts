@@ -45,6 +45,7 @@ export const failoverInfo = (options = {}, plan = failoverPlan()) =>
 /** One report for each state. */
 export const failoverInfos = {
   ready: failoverInfo(),
+  manual: failoverInfo({ settings: { manual: true } }),
   'observe-only': failoverInfo({ settings: { observeOnly: true } }),
   'not-possible': failoverInfo({ observer: down }),
   'failed-over': failoverInfo({ peer: down, state: { revocation: 'promoting', failedOverAt: justNow } }),

@@ -3,28 +3,35 @@ import { z } from 'zod';
 import { operation } from '../operation-row.ts';
 import type { SiteFinding } from './site-types.ts';
 
-export const autoFailoverThresholdMs = { min: 2_000, default: 30_000, max: 3_600_000 } as const;
+/** With the archive as the observer, a failover begins only after two thresholds. */
+export const autoFailoverThresholdMs = {
+  min: 2_000,
+  default: 30_000,
+  defaultWithArchive: 10_000,
+  max: 3_600_000,
+} as const;
+/** In place of an observer's address. */
+export const archiveAsObserver = 'archive';
 const autoFailoverIntervalDefaultMs = 600_000;
 
-const enableInput = z.strictObject({
+export const enableAutoFailoverInput = z.strictObject({
   /** The paired site; null if there is only one. */
   site: z.string().min(1).max(128).nullable().default(null),
   /**
-   * The observer's host:port, as both sites reach it. If this and `secret` are omitted, the observer that
-   * this site invited is used.
+   * The observer's host:port, as both sites reach it, or `archive` for the archive that they share. If this
+   * and `secret` are omitted, the observer that this site invited is used.
    */
   observer: z.string().min(1).max(300).optional(),
   /** The content of the observer's `observer.secret`. */
   secret: z.string().min(1).max(256).optional(),
   others: z.enum(['block', 'leave', 'promote']),
-  thresholdMs: z
-    .int()
-    .min(autoFailoverThresholdMs.min)
-    .max(autoFailoverThresholdMs.max)
-    .default(autoFailoverThresholdMs.default),
+  /** The default is 30 s, or 10 s with the archive. */
+  thresholdMs: z.int().min(autoFailoverThresholdMs.min).max(autoFailoverThresholdMs.max).optional(),
   intervalMs: z.int().min(0).default(autoFailoverIntervalDefaultMs),
   reinstates: z.boolean().default(false),
   observeOnly: z.boolean().default(false),
+  /** The sites hold their leases, but only an operator begins a failover. */
+  manual: z.boolean().optional(),
   planOnly: z.boolean().default(false),
 });
 const disableInput = z.strictObject({
@@ -33,7 +40,7 @@ const disableInput = z.strictObject({
   planOnly: z.boolean().default(false),
 });
 
-export type EnableAutoFailover = z.output<typeof enableInput>;
+export type EnableAutoFailover = z.output<typeof enableAutoFailoverInput>;
 export type DisableAutoFailover = z.output<typeof disableInput>;
 
 /** What would happen to the primaries of one site if it were lost now. */
@@ -57,8 +64,11 @@ export type Takeover = z.output<typeof takeoverSchema>;
 export interface AutoFailoverInfo
   extends Pick<
     EnableAutoFailover,
-    'observer' | 'others' | 'thresholdMs' | 'intervalMs' | 'reinstates' | 'observeOnly'
+    'observer' | 'others' | 'intervalMs' | 'reinstates' | 'observeOnly' | 'manual'
   > {
+  readonly thresholdMs: number;
+  /** `observer` is the location of the shared archive. */
+  readonly usesArchive?: true;
   /** The other site's name. */
   readonly site: string;
   /** `starting`: a server has yet to learn of it. `ending`: it is being disabled. */
@@ -99,7 +109,7 @@ export interface AutoFailoverOperations {
 export const autoFailoverOperations = {
   'auto-failover-enable': operation({
     summary: 'Enable automatic failover between this site and a paired one, or change its settings.',
-    input: enableInput,
+    input: enableAutoFailoverInput,
     changes: true,
     method: 'enableAutoFailover',
     parameters: request => [request],

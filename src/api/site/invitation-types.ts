@@ -10,6 +10,8 @@ export const invitationInputs = {
     /** The name of the site, proxy or observer, or the zone of the server. */
     invitee: z.string().regex(/^\w[\w.-]{0,63}$/, 'must be 1 to 64 letters, digits, "_", "." or "-"'),
     validMs: z.int().min(1).max(604_800_000, 'must be at most 7 days').default(3_600_000),
+    /** For a site: once it has joined, the pair gets maximum availability and automatic failover. */
+    autoFailover: z.boolean().optional(),
   }),
   revoke: z.strictObject({
     id: z.string().regex(/^[0-9a-f]{16}$/, 'must be an id from obstandby invite list'),
@@ -31,6 +33,8 @@ interface CreatedInvitation extends InvitationInfo {
   /** The text to hand over. It is not stored and cannot be shown again. */
   readonly invitation: string;
   readonly warnings: readonly string[];
+  /** With `autoFailover`: the observer's address, or the location of the archive that stands in for one. */
+  readonly observer?: string;
 }
 
 export interface InvitationOperations {

@@ -13,6 +13,7 @@ import type { TenantInfo } from '../tenant-types.ts';
  */
 export const autoFailoverStates = [
   'ready',
+  'manual',
   'observe-only',
   'not-possible',
   'failed-over',
@@ -37,6 +38,7 @@ export function autoFailoverState(info: AutoFailoverInfo): AutoFailoverState {
   if (info.observeOnly) return 'observe-only';
   if (info.replaced !== null) return info.replaced === 'this' ? 'replaced' : 'failed-over';
   if (!info.holdsLease) return 'no-lease';
+  if (info.manual === true) return 'manual';
   return isAutoFailoverReady(info) ? 'ready' : 'not-possible';
 }
 
@@ -56,6 +58,7 @@ export function summarizeAutoFailover(info: AutoFailoverInfo): AutoFailoverSumma
   const directions = possible.map(({ from, to }) => `from ${from} to ${to}`).join(' or ');
   const headline = {
     ready: 'An automatic failover could happen now.',
+    manual: 'Each site needs its lease, but only an operator begins a failover.',
     'observe-only': 'Failovers are only recorded: no standby is promoted automatically.',
     'not-possible':
       possible.length === 0
@@ -63,7 +66,7 @@ export function summarizeAutoFailover(info: AutoFailoverInfo): AutoFailoverSumma
         : uncovered === undefined
           ? `An automatic failover could happen only ${directions}.`
           : 'An automatic failover could not help every tenant now.',
-    'failed-over': `This site has taken over from ${site} by an automatic failover.`,
+    'failed-over': `This site has taken over from ${site}${info.manual === true ? '' : ' by an automatic failover'}.`,
     'no-lease': 'This site has no lease: its primaries acknowledge no writes.',
     replaced: `This site was replaced by ${site}: its primaries acknowledge no writes.`,
   }[state];

@@ -472,7 +472,9 @@ function observer({ site, tenants, autoFailover }: OutageFacts): Outage[] {
       cause: 'observer',
       problem: `The observer at ${info.observer} does not renew this site's lease`,
       nextStep:
-        'Start it, or repair the network to it. If it has lost its journal, run obstandby auto-failover enable again.',
+        info.usesArchive === true
+          ? 'Repair the archive, or the network to it. If it was emptied, run obstandby auto-failover enable --observer archive again.'
+          : 'Start it, or repair the network to it. If it has lost its journal, run obstandby auto-failover enable again.',
       tenants: [],
       risks: [`No automatic failover to this site could happen.${info.observeOnly ? '' : stop}`],
       explains: ({ area }) => area === 'failover',

@@ -42,6 +42,11 @@ export const failoverErrors = {
     message: 'the observer at {address} does not respond: {why}',
     hint: 'Start it with obstandby observer, and check that both sites can reach its port.',
   },
+  OBS_FAILOVER_ARCHIVE_UNUSABLE: {
+    kind: 'unavailable',
+    message: 'the archive {dest} cannot act as the observer: {why}',
+    hint: 'Repair the archive, or the network to it. If its folder leases is damaged or in cold storage, run obstandby auto-failover enable --observer archive again.',
+  },
   OBS_FAILOVER_OBSERVER_REFUSED: {
     message: 'the observer at {address} refused the request: {why}',
     hint: 'Check the address, and run obstandby auto-failover enable with the observer.secret that is now in its data directory.',

@@ -1,5 +1,6 @@
 /** `obstandby auto-failover`: shows, enables and disables automatic failover between two paired sites. */
 import {
+  archiveAsObserver,
   type AutoFailoverInfo,
   type AutoFailoverOperations,
   autoFailoverThresholdMs,
@@ -16,10 +17,11 @@ interface EnableOptions extends CommonOptions {
   readonly observer?: string;
   readonly secretFile?: string;
   readonly others?: string;
-  readonly threshold: string;
+  readonly threshold?: string;
   readonly minInterval: string;
   readonly reinstate?: boolean;
   readonly observeOnly?: boolean;
+  readonly manual?: boolean;
   readonly site?: string;
   readonly plan?: boolean;
 }
@@ -53,22 +55,30 @@ export function addAutoFailover(program: CliCommand): void {
   withTarget(parent.command('enable'))
     .option(
       '--observer <host:port>',
-      'address of the observer, as both sites reach it (default: the one that this site invited)',
+      'address of the observer, as both sites reach it, or archive for the shared archive (default: the observer that this site invited)',
     )
     .option(
       '--secret-file <file>',
       "copy of the observer's observer.secret, or - for standard input (default: $OBSTANDBY_OBSERVER_SECRET)",
     )
-    .option('--others <setting>', 'required; if some standby cannot be promoted: block, leave or promote')
-    .option('--threshold <duration>', 'silence after which a site is replaced, from 2s to 1h', '30s')
+    .option(
+      '--others <setting>',
+      'required unless --manual; if some standby cannot be promoted: block, leave or promote',
+    )
+    .option(
+      '--threshold <duration>',
+      'silence after which a site is replaced, from 2s to 1h (default: 30s; with the archive 10s, which passes twice)',
+    )
     .option('--min-interval <duration>', 'least time between two automatic failovers', '10m')
     .option('--reinstate', 'make the old primary a standby when it returns, without a command')
+    .option('--manual', 'the sites hold their leases, but only an operator begins a failover')
     .option('--observe-only', 'only record what would have happened; no primary stops')
     .option('--site <name>', 'the paired site, if there are several')
     .option('--plan', 'run the checks and show what would fail over, without changing anything')
     .description('Enable automatic failover in both directions, or change its settings')
     .examples(
-      'auto-failover enable --others leave --plan',
+      'auto-failover enable --observer archive --others leave --plan',
+      'auto-failover enable --observer archive --manual',
       'auto-failover enable --observer obs1:2889 --secret-file observer.secret --others block --threshold 10s --reinstate',
     )
     .runOnServer(async ({ api, output }, options: EnableOptions) => {
@@ -80,6 +90,7 @@ export function addAutoFailover(program: CliCommand): void {
         intervalMs: durationMs(options.minInterval),
         reinstates: options.reinstate === true,
         observeOnly: options.observeOnly === true,
+        manual: options.manual,
         site: options.site ?? null,
         secret: await secretOf(options),
         planOnly,
@@ -130,7 +141,8 @@ function disableText(
   return lines.join('\n');
 }
 
-function othersOf({ others }: EnableOptions): AutoFailoverInfo['others'] {
+function othersOf({ others, manual }: EnableOptions): AutoFailoverInfo['others'] {
+  if (others === undefined && manual === true) return 'leave';
   if (others !== undefined && Object.hasOwn(othersMeanings, others))
     return others as AutoFailoverInfo['others'];
   const settings = Object.entries(othersMeanings).map(
@@ -141,15 +153,19 @@ function othersOf({ others }: EnableOptions): AutoFailoverInfo['others'] {
   );
 }
 
-function thresholdOf({ threshold }: EnableOptions): number {
+function thresholdOf({ threshold }: EnableOptions): number | undefined {
+  if (threshold === undefined) return undefined;
   const ms = durationMs(threshold);
   if (ms >= autoFailoverThresholdMs.min && ms <= autoFailoverThresholdMs.max) return ms;
   throw usageError('--threshold must be from 2s to 1h');
 }
 
 async function secretOf({ observer, secretFile }: EnableOptions): Promise<string | undefined> {
-  if (observer === undefined && secretFile !== undefined) throw usageError('--secret-file needs --observer');
-  if (observer === undefined) return undefined;
+  if (observer === undefined || observer === archiveAsObserver) {
+    if (secretFile !== undefined)
+      throw usageError("--secret-file needs --observer with an observer's address");
+    return undefined;
+  }
   const text =
     secretFile === undefined
       ? secretVariable('OBSTANDBY_OBSERVER_SECRET')

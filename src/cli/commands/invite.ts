@@ -5,6 +5,12 @@ import { withTarget } from '../command.ts';
 import { table } from '../output.ts';
 import { durationMs } from '../options/times.ts';
 import { makeOutputPrivate } from '../private-output.ts';
+import { independenceText } from '../text/auto-failover-text.ts';
+
+interface InviteOptions {
+  readonly valid: string;
+  readonly autoFailover?: boolean;
+}
 
 const kinds = [
   ['site', '<name>', 'name of the new site', 'a standby site of all tenants', 'oslo'],
@@ -18,23 +24,35 @@ export function addInvite(program: CliCommand): void {
     .command('invite')
     .description('Invite a standby site, a server, a proxy or an observer');
 
-  for (const [kind, argument, meaning, what, example] of kinds)
-    withTarget(invite.command(kind))
+  for (const [kind, argument, meaning, what, example] of kinds) {
+    const command = withTarget(invite.command(kind))
       .argument(argument, meaning)
-      .option('--valid <time>', 'how long it can be used, up to 7d', '1h')
+      .option('--valid <time>', 'how long it can be used, up to 7d', '1h');
+    if (kind === 'site')
+      command.option(
+        '--auto-failover',
+        'once it has joined, give all tenants maximum availability, and enable automatic failover with the observer, or else with the archive',
+      );
+    command
       .description(`Print an invitation with which one machine becomes ${what}`)
       .examples(`invite ${kind} ${example} > ${example}.invitation`)
-      .runOnServer(async ({ api, output }, invitee: string, options: { valid: string }) => {
-        const validMs = durationMs(options.valid);
+      .runOnServer(async ({ api, output }, invitee: string, { valid, autoFailover }: InviteOptions) => {
+        const validMs = durationMs(valid);
         makeOutputPrivate();
-        const created = await api.call('invitation-create', { kind, invitee, validMs });
+        const created = await api.call('invitation-create', { kind, invitee, validMs, autoFailover });
         output.note(
           `This invitation is a secret. It works once, until ${timeText(created.expireTime)}.\n` +
             'On the other machine, run obstandby join and paste it, or: obstandby join --invitation-file FILE',
         );
+        if (created.observer !== undefined)
+          output.note(
+            `Once ${invitee} has joined, commits wait for it, and either site takes over from the other by itself.\n` +
+              independenceText(created.observer),
+          );
         for (const warning of created.warnings) output.note(warning);
         output.result({ ok: true, ...created }, created.invitation);
       });
+  }
 
   withTarget(invite.command('list'))
     .description('List the invitations, and whether each is open, used or expired')

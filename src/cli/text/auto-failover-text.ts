@@ -56,6 +56,7 @@ function takeoverLines({
 function headline(info: AutoFailoverInfo): string {
   if (info.phase === 'ending') return 'being disabled';
   if (info.observeOnly) return 'enabled in observe-only mode, so NO tenant fails over';
+  if (info.manual === true) return 'enabled in manual mode, so only an operator begins a failover';
   return `enabled, ${isAutoFailoverReady(info) ? 'and ready' : 'but NOT ready'}`;
 }
 
@@ -73,27 +74,35 @@ function stateLines({
   ];
 }
 
-const costText = ({ observeOnly, thresholdMs }: AutoFailoverInfo): string =>
+/** What an operator must arrange, because no server can check it. */
+export const independenceText = (observer: string): string =>
+  `The observer, ${observer}, must fail independently of both sites.\nIf it runs on a site's machine, or is lost with ` +
+  "that site's power or network, the loss of that site stops the other one too.";
+
+const costText = ({ observer = '', observeOnly, thresholdMs }: AutoFailoverInfo): string =>
   observeOnly
     ? 'Observe-only: no tenant fails over and no primary stops. The events record what would have happened.'
     : `The cost: a site that loses both the observer and the other site stops within ${secondsText(thresholdMs / 1_000)}.\n` +
-      'All its primaries then acknowledge nothing, including tenants without a standby.';
+      `All its primaries then acknowledge nothing, including tenants without a standby.\n${independenceText(observer)}`;
 
 /** `plan`: nothing is enabled yet. `enabled`: the result of the command. Both state the cost. */
 export function autoFailoverText(info: AutoFailoverInfo, view: 'plan' | 'enabled' | 'status'): string {
   const { site, observer, thresholdMs, intervalMs, others, reinstates, takeovers, findings } = info;
+  const [usesArchive, isManual] = [info.usesArchive === true, info.manual === true];
+  const wait = usesArchive ? ', and as long again for the lease to end' : '';
+  const interval = `; at least ${secondsText(intervalMs / 1_000)} between two failovers`;
   const head = [
     view === 'plan'
       ? `Plan: enable automatic failover with ${site}. Nothing was changed.`
       : `Automatic failover with ${site} is ${headline(info)}.`,
     ...findings.flatMap(findingLines),
-    `  Observer:   ${observer}`,
-    `  Threshold:  ${secondsText(thresholdMs / 1_000)} of silence; at least ${secondsText(intervalMs / 1_000)} between two failovers`,
-    `  Others:     ${others}: ${othersMeanings[others]}`,
+    `  Observer:   ${usesArchive ? 'the archive ' : ''}${observer}`,
+    `  Threshold:  ${secondsText(thresholdMs / 1_000)} of silence${wait}${isManual ? '' : interval}`,
+    ...(isManual ? [] : [`  Others:     ${others}: ${othersMeanings[others]}`]),
     `  Afterwards: the old primary is fenced when it returns, and ${reinstates ? 'becomes a standby by itself' : 'waits for obstandby reinstate if its log has diverged'}`,
     ...(view === 'plan' ? [] : stateLines(info)),
   ];
-  const nothing = view === 'plan' && takeovers.length === 0;
+  const nothing = view === 'plan' && takeovers.length === 0 && !isManual;
   return [
     head,
     ...(info.observeOnly && takeovers.length > 0

@@ -25,6 +25,8 @@ import {
 import {
   type Answer,
   answerSchema,
+  elapsedMs,
+  type Instant,
   type PeerLease,
   type Renewal,
   type RevokeRequest,
@@ -36,6 +38,7 @@ import { parseBody } from '../../rpc/node-body.ts';
 import type { NewEvent } from '../events/event-log.ts';
 import type { Routes, StoredFailover } from './failover-store.ts';
 import {
+  apartAfterMs,
   assuranceReviewMs,
   consentPollMs,
   consentWaitMs,
@@ -45,6 +48,7 @@ import {
   retryMsMax,
   retryMsPerUnfenced,
 } from './limits.ts';
+import { archiveDoubt, linkTo, observerName } from './observer-choice.ts';
 import type { ObserverLink } from './observer-link.ts';
 import type { FailoverPorts, PeerLink } from './ports.ts';
 import { promoteTenants, reinstateTenants, summaryOf, termsOf, unfencedTenants } from './promotions.ts';
@@ -66,6 +70,8 @@ export class EnrolledSite {
   #deliveredVersion: number | undefined;
   /** The last answer of each grantor, or the error in its place. */
   readonly #heard: Record<Grantor, Answer | ObError | null> = { observer: null, peer: null };
+  /** When the last renewal that the other site granted was sent. */
+  #peerGrantAt: Instant | null = null;
   /** What the last pass over the servers or tenants left undone. */
   #undone: SiteFinding | null = null;
   #workPauseMs = retryMs;
@@ -83,7 +89,7 @@ export class EnrolledSite {
     this.routes = routes;
     this.core = new SiteCore(ports.site.id, state, waivers, clock.now());
     this.peer = ports.connectPeer(routes.user);
-    this.#observer = ports.connectObserver(routes.observer);
+    this.#observer = linkTo(ports, routes, state.enrolment);
     this.#owesReinstatement = state.enrolment.reinstates && state.failedOverAt !== null;
     this.#renewals = (['observer', 'peer'] as const).map(
       to => new Periodic(clock, null, () => this.#renew(to), onFatal),
@@ -105,8 +111,23 @@ export class EnrolledSite {
   get view(): SiteView {
     const { core } = this;
     const { site, clock } = this.#ports;
-    const { address } = this.routes.observer;
-    return { core, name: site.name, address, heard: this.#heard, undone: this.#undone, now: momentOf(clock) };
+    return {
+      core,
+      name: site.name,
+      address: observerName(this.routes.observer),
+      ...(this.#usesArchive && { archive: { doubt: this.#archiveDoubt } }),
+      heard: this.#heard,
+      undone: this.#undone,
+      now: momentOf(clock),
+    };
+  }
+
+  get #usesArchive(): boolean {
+    return 'archive' in this.routes.observer;
+  }
+
+  get #archiveDoubt(): string | null {
+    return this.#usesArchive ? archiveDoubt(this.#ports, this.routes.user) : null;
   }
 
   async plan(): Promise<FailoverPlan> {
@@ -115,7 +136,9 @@ export class EnrolledSite {
   }
 
   grantToServer(): Promise<ServerGrant | null> {
-    return this.#settled(this.core.grantToServer(momentOf(this.#ports.clock), this.observed));
+    const { core } = this;
+    const waitMs = this.#usesArchive ? core.state.enrolment.thresholdMs : 0;
+    return this.#settled(core.grantToServer(momentOf(this.#ports.clock), this.observed, waitMs));
   }
 
   confirms(revocation: Revocation): Promise<boolean> {
@@ -143,7 +166,9 @@ export class EnrolledSite {
     };
     if (!isTold()) this.#renewNow();
     await this.until(isTold);
-    return this.#settled(core[planOnly ? 'plannedLeaseOf' : 'leaseOf'](site, this.observed, clock.now()));
+    const lease = core[planOnly ? 'plannedLeaseOf' : 'leaseOf'](site, this.observed, clock.now());
+    const doubt = core.state.revocation === null ? this.#archiveDoubt : null;
+    return this.#settled(lease && { ...lease, obstacle: lease.obstacle ?? doubt });
   }
 
   serve(renewal: Renewal): Promise<Answer> {
@@ -232,14 +257,19 @@ export class EnrolledSite {
     const { thresholdMs } = core.state.enrolment;
     const timeoutMs = renewalTimeoutMs(thresholdMs);
     try {
+      if (to === 'observer') this.#proveCommits();
       const sent = momentOf(clock);
       const renewal = await this.#settled(core.renewal(to));
       if (renewal === null) return null;
+      const isApart = this.#isApart;
+      if (to === 'observer' && !isApart && this.#observer.mayRest?.(renewal) === true)
+        return siteLeaseRenewMs(thresholdMs);
       const answer =
         to === 'observer'
-          ? await this.#observer.renew(renewal, timeoutMs)
+          ? await this.#observer.renew(renewal, timeoutMs, isApart)
           : parseBody(answerSchema, await this.peer.ask({ kind: 'renew', renewal }, timeoutMs));
       this.#heard[to] = answer;
+      if (to === 'peer' && answer.outcome === 'granted') this.#peerGrantAt = sent;
       if (to === 'observer') this.#deliveredVersion = renewal.assurance?.version;
       if (to === 'observer' && renewal.ends) core.assure(false);
       const { failedOverAt } = core.state;
@@ -263,6 +293,24 @@ export class EnrolledSite {
     return core.state.phase === 'off' ? assuranceReviewMs : siteLeaseRenewMs(thresholdMs);
   }
 
+  /**
+   * A site that cannot commit must not keep its lease (X8). While a log write is stuck, renewals therefore
+   * wait for a commit of the sys tenant. In a cluster, that commit moves its leader to a working disk.
+   */
+  #proveCommits(): void {
+    const { isDiskStuck, store } = this.#ports;
+    const { state } = this.core;
+    if (needsLease(state) && isDiskStuck()) store.save({ ...this.routes, state }, []);
+  }
+
+  /** Either site may need the observer soon. */
+  get #isApart(): boolean {
+    const now = momentOf(this.#ports.clock);
+    const grantedMs = this.#peerGrantAt === null ? Infinity : elapsedMs(this.#peerGrantAt, now);
+    const quietMs = Math.max(grantedMs, this.core.peerSilentMs(now.at));
+    return quietMs >= apartAfterMs(this.core.state.enrolment.thresholdMs);
+  }
+
   async #keepAssurance(): Promise<number | null> {
     if (this.core.state.phase === 'on')
       await this.#failures.attempt('review the assurance', this.#reviewAssurance());
@@ -277,7 +325,8 @@ export class EnrolledSite {
   async #reviewAssurance(): Promise<void> {
     const { core } = this;
     const { canAssure, store, clock } = this.#ports;
-    if (!needsLease(core.state) || core.state.revocation !== null) return;
+    // The archive passes on no assurance. A restarted primary asks it for the other site's claims instead.
+    if (!needsLease(core.state) || core.state.revocation !== null || this.#usesArchive) return;
     if (!(await canAssure(core.peer.id))) return core.assure(false);
     if (core.state.assurance?.isGiven === true) return;
     const readAt = clock.now();
@@ -287,7 +336,7 @@ export class EnrolledSite {
 
   async #noteUnobserved({ code, message }: ObError): Promise<void> {
     const plan = await this.#failures.attempt('assess the tenants', this.plan());
-    if (plan !== undefined && plan.promote.length > 0)
+    if (plan !== undefined && plan.promote.length > 0 && this.core.state.enrolment.manual !== true)
       this.#note('refusal', 'REFUSED', { why: message }, code);
   }
 
@@ -303,8 +352,10 @@ export class EnrolledSite {
     const { clock } = this.#ports;
     const plan = this.#isPeerSilent || core.isManuallyRevoked ? await this.plan() : null;
     const rows = plan !== null && needsLease(core.state) ? await this.#ports.store.recentRows() : [];
-    const hasManual = rows.some(row => replacesManually(row, core.peer.id));
-    const hasPlan = plan?.isPossible === true && !(hasManual && clock.now() - this.#manualAt < manualQuietMs);
+    const isTrusted = core.state.revocation !== null || this.#archiveDoubt === null;
+    const hasManual = isTrusted && rows.some(row => replacesManually(row, core.peer.id));
+    const isOperatorBusy = hasManual && clock.now() - this.#manualAt < manualQuietMs;
+    const hasPlan = isTrusted && plan?.isPossible === true && !isOperatorBusy;
     const silentMs = core.peerSilentMs(clock.now());
     const decision = await this.#settled(core.consider(hasPlan, momentOf(clock), hasManual));
     if (plan === null || decision === 'ask') return decision === 'ask';

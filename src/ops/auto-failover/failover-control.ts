@@ -6,8 +6,10 @@
 import { hash } from 'node:crypto';
 import { z } from 'zod';
 import {
+  archiveAsObserver,
   type AutoFailoverInfo,
   type AutoFailoverOperations,
+  autoFailoverThresholdMs,
   type DisableAutoFailover,
   type EnableAutoFailover,
   takeoverSchema,
@@ -35,7 +37,8 @@ import { userOf } from '../site/credential.ts';
 import { EnrolledSite } from './enrolled-site.ts';
 import type { Routes } from './failover-store.ts';
 import { controlCallMs, peerCommandMs, reportCallMs, reportValidMs } from './limits.ts';
-import type { ObserverLink, ObserverRoute } from './observer-link.ts';
+import { archiveRoute, cannotEnable, linkTo, observerName, probeObserver } from './observer-choice.ts';
+import type { ObserverRoute } from './observer-link.ts';
 import type { FailoverPorts, PeerLink } from './ports.ts';
 import { incomingTakeover, infoOf, settingsOf, takeoverOf } from './report.ts';
 
@@ -49,6 +52,7 @@ const peerRequest = z.discriminatedUnion('kind', [
     from: siteSchema,
     others: enrolmentSchema.shape.others,
     observer: z.string(),
+    needsThisRelease: z.boolean().optional(),
   }),
   z.object({ kind: z.literal('disable') }),
   z.object({
@@ -59,15 +63,33 @@ const peerRequest = z.discriminatedUnion('kind', [
   }),
 ]);
 const report = z.object({ takeover: takeoverSchema.nullable() });
+/** Until 0.9: the previous release knows neither the archive as an observer, nor a manual enrolment. */
+const releaseReport = z.object({ isThisRelease: z.boolean().optional() });
 const checked = report.extend({ site: siteSchema, last: z.string().nullable() });
-const observerRoute = z.object({ address: z.string(), secret: z.string() });
+/** Each site has its own location of the archive. */
+const observerChoice = z.union([
+  z.object({ address: z.string(), secret: z.string() }),
+  z.literal(archiveAsObserver),
+]);
+type ObserverChoice = z.output<typeof observerChoice>;
 
 type Site = z.output<typeof siteSchema>;
 
 const refused = (what: string, why: string, next: string): ObError =>
   new ObError('OBS_FAILOVER_REFUSED', { what, why, next });
-export const cannotEnable = (why: string, next: string): ObError =>
-  refused('enable automatic failover', why, next);
+const previousRelease = (site: string): ObError =>
+  cannotEnable(`a server of ${site} runs a release without these settings`, 'finish the upgrade');
+
+function choiceOf({ observer: address, secret }: EnableAutoFailover): ObserverChoice {
+  if (address === archiveAsObserver) return address;
+  if (address === undefined || secret === undefined)
+    throw new ObError('OBS_CLI_USAGE', {
+      what: 'specify --observer archive, or --observer with its secret, or first let one join this site with obstandby invite observer',
+    });
+  if (parseAddress(address) === undefined)
+    throw cannotEnable("the observer's address is malformed", 'give it as HOST:PORT, or as archive');
+  return { address, secret };
+}
 
 function cannotDisable(site: EnrolledSite, note: string): ObError {
   const what = `disable automatic failover${note}`;
@@ -141,6 +163,17 @@ export class FailoverControl implements AutoFailoverOperations {
     throw refused('end the pairing', 'automatic failover uses it', 'run obstandby auto-failover disable');
   }
 
+  /** Throws if the archive is the observer, and `isAffected` holds for its location, which has no keys. */
+  mustKeepArchive(what: string, isAffected: (observer: string) => boolean): void {
+    const observer = this.#enabled?.routes.observer;
+    if (observer === undefined || !('archive' in observer) || !isAffected(observerName(observer))) return;
+    throw refused(
+      what,
+      'it is the observer of automatic failover, and a copy would grant leases too',
+      'run obstandby auto-failover disable, and enable it again afterwards',
+    );
+  }
+
   async info(): Promise<AutoFailoverInfo | undefined> {
     const site = this.#enabled;
     if (site === null) return undefined;
@@ -174,40 +207,55 @@ export class FailoverControl implements AutoFailoverOperations {
 
   enableAutoFailover(request: EnableAutoFailover): Promise<AutoFailoverInfo> {
     return this.#commands.run(async () => {
-      const { observer: address, secret, site: name } = request;
-      if (address === undefined || secret === undefined)
-        throw new ObError('OBS_CLI_USAGE', {
-          what: 'specify --observer with its secret, or first let one join this site with obstandby invite observer',
-        });
-      if (parseAddress(address) === undefined)
-        throw cannotEnable("the observer's address is malformed", 'give it as HOST:PORT');
-      const routes = { observer: { address, secret }, user: this.#userOf(name) };
+      if (request.manual === true && request.observeOnly)
+        throw cannotEnable('it cannot be both manual and observe-only', 'choose one of them');
+      const choice = choiceOf(request);
+      const routes = this.#routesOf(choice, this.#userOf(request.site));
       const peer = this.#ports.connectPeer(routes.user);
       try {
-        return await this.#enable(request, routes, peer);
+        return await this.#enable(request, choice, routes, peer);
       } finally {
         peer.close();
       }
     });
   }
 
-  async #enable(request: EnableAutoFailover, routes: Routes, peer: PeerLink): Promise<AutoFailoverInfo> {
+  async #enable(
+    request: EnableAutoFailover,
+    choice: ObserverChoice,
+    routes: Routes,
+    peer: PeerLink,
+  ): Promise<AutoFailoverInfo> {
     const { site: own, random } = this.#ports;
     const { others, planOnly } = request;
-    const observer = encryptJson(this.#boxOf(routes.user), 'observer', routes.observer);
-    await this.#check(routes);
+    const observer = encryptJson(this.#boxOf(routes.user), 'observer', choice);
+    const usesArchive = choice === archiveAsObserver;
+    const needsThisRelease = usesArchive || request.manual === true;
+    await this.#check(routes, needsThisRelease);
+    if (needsThisRelease) {
+      const { isThisRelease } = parseBody(releaseReport, await peer.ask({ kind: 'report' }, peerCommandMs));
+      if (isThisRelease !== true) throw previousRelease('the other site');
+    }
     const there = parseBody(
       checked,
-      await peer.ask({ kind: 'check', from: own, others, observer }, peerCommandMs),
+      await peer.ask({ kind: 'check', from: own, others, observer, needsThisRelease }, peerCommandMs),
     );
-    const enrolment = enrolmentSchema.parse({ ...request, id: random.uuid(), sites: [own, there.site] });
-    const takeovers = [await this.#preview(there.site, others), there.takeover].flatMap(each => each ?? []);
+    const enrolment = enrolmentSchema.parse({
+      ...request,
+      thresholdMs:
+        request.thresholdMs ?? autoFailoverThresholdMs[usesArchive ? 'defaultWithArchive' : 'default'],
+      id: random.uuid(),
+      sites: [own, there.site],
+    });
+    const previews = request.manual === true ? [] : [await this.#preview(there.site, others), there.takeover];
+    const takeovers = previews.flatMap(each => each ?? []);
     const reached = { holdsLease: true, reachesObserver: true, reachesSite: true };
     const planned: AutoFailoverInfo = {
       ...settingsOf(enrolment),
       ...reached,
       site: there.site.name,
-      observer: request.observer,
+      observer: observerName(routes.observer),
+      ...(usesArchive && { usesArchive }),
       phase: 'starting',
       replaced: null,
       failedOverAt: null,
@@ -218,7 +266,8 @@ export class FailoverControl implements AutoFailoverOperations {
     const last = this.#site?.core.state.enrolment.id ?? null;
     await this.#disable(false);
     await peer.ask({ kind: 'disable' }, peerCommandMs);
-    await this.#withObserver(routes.observer, link => link.register(enrolment, controlCallMs));
+    const link = linkTo(this.#ports, routes, enrolment);
+    await link.register(enrolment, controlCallMs).finally(() => link.close());
     await peer.ask({ kind: 'enrol', enrolment, after: there.last, observer }, peerCommandMs);
     await this.#enrol(enrolment, last, routes);
     // The primaries promise their standbys only after the enrolment has begun. The command waits, for a
@@ -269,18 +318,16 @@ export class FailoverControl implements AutoFailoverOperations {
       throw new ObError('OBS_PEER_BAD_REQUEST', { what: 'malformed request of automatic failover' });
     const request = parsed.data;
     const box = (): SecretBox => this.#boxOf(user);
-    const routesOf = (sealed: string): Routes => ({
-      user,
-      observer: parseBody(observerRoute, decryptJson(box(), 'observer', sealed)),
-    });
+    const routesOf = (sealed: string): Routes =>
+      this.#routesOf(parseBody(observerChoice, decryptJson(box(), 'observer', sealed)), user);
     const site = this.#site?.routes.user === user ? this.#site : null;
     switch (request.kind) {
       case 'renew':
         return (await site?.serve(request.renewal)) ?? { outcome: 'unknown' };
       case 'report':
-        return { takeover: site === null ? null : incomingTakeover(site.view, await site.plan()) };
+        return { takeover: site && incomingTakeover(site.view, await site.plan()), isThisRelease: true };
       case 'check': {
-        await this.#check(routesOf(request.observer));
+        await this.#check(routesOf(request.observer), request.needsThisRelease === true);
         const last = this.#site?.core.state.enrolment.id ?? null;
         return { site: this.#ports.site, last, takeover: await this.#preview(request.from, request.others) };
       }
@@ -295,15 +342,20 @@ export class FailoverControl implements AutoFailoverOperations {
 
   // --- this site's part of a command ---
 
-  async #check({ user, observer }: Routes): Promise<void> {
+  #routesOf(choice: ObserverChoice, user: string): Routes {
+    const observer: ObserverRoute = choice === archiveAsObserver ? archiveRoute(this.#ports, user) : choice;
+    return { observer, user };
+  }
+
+  async #check({ user, observer }: Routes, needsThisRelease: boolean): Promise<void> {
     const { site, askServers } = this.#ports;
     const enabled = this.#enabled;
     if (enabled !== null && enabled.routes.user !== user) {
       const why = `${site.name} has it enabled with ${enabled.core.peer.name}`;
       throw cannotEnable(why, 'run obstandby auto-failover disable there');
     }
-    await askServers(false);
-    await this.#withObserver(observer, link => link.probe(controlCallMs));
+    if (!(await askServers(false)) && needsThisRelease) throw previousRelease(site.name);
+    await probeObserver(this.#ports, observer);
   }
 
   /**
@@ -330,15 +382,11 @@ export class FailoverControl implements AutoFailoverOperations {
     store.replace(stored);
     this.#site = new EnrolledSite(this.#ports, stored, []);
     await store.saved;
-    const { others, thresholdMs, observeOnly } = enrolment;
-    const pair = { site: this.#site.core.peer.name, observer: routes.observer.address };
-    const detail = { ...pair, mode: observeOnly ? 'observe-only' : 'enforced', others, thresholdMs };
+    const { others, thresholdMs, observeOnly, manual } = enrolment;
+    const pair = { site: this.#site.core.peer.name, observer: observerName(routes.observer) };
+    const enforced = manual === true ? 'manual' : 'enforced';
+    const detail = { ...pair, mode: observeOnly ? 'observe-only' : enforced, others, thresholdMs };
     record({ module: 'ROLE', event: 'AUTO_FAILOVER_ENABLED', tenant: null, detail });
-  }
-
-  async #withObserver(route: ObserverRoute, work: (link: ObserverLink) => Promise<void>): Promise<void> {
-    const link = this.#ports.connectObserver(route);
-    await work(link).finally(() => link.close());
   }
 
   #userOf(name: string | null): string {

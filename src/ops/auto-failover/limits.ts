@@ -16,6 +16,16 @@ export const retryMs = 500;
 export const retryMsMax = 30_000;
 /** A pass lists the tenants of both sites, which must leave them time for fencing. */
 export const retryMsPerUnfenced = 0.5;
+/** The sites are apart when either has not renewed its lease with the other for this long. */
+export const apartAfterMs = (thresholdMs: number): number => thresholdMs / 5;
+/** While they are, each shows in the archive at this interval that it is alive. */
+export const signOfLifeMs = (thresholdMs: number): number => Math.min(5_000, thresholdMs / 4);
+/** While they are not, each only checks at this interval that the archive would grant its lease. */
+export const archiveRestMs = 150_000;
+/** The entries that a new root service reads from the archive at once. */
+export const leaseEntriesAtOnce = 32;
+/** The time limits of the archive's requests. The next renewal replaces a failed one. */
+export const archiveTiming = { requestMs: 2_500, operationMs: 5_000 } as const;
 /** How often a site checks whether it can give its assurance. */
 export const assuranceReviewMs = 5_000;
 /**

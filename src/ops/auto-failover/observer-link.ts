@@ -1,18 +1,34 @@
-/** A site's connection to its observer. */
+/** A site's connection to its observer, which is a process or the shared archive. */
 import type { Answer, Enrolment, Renewal } from '../../role/observer/protocol.ts';
 
-export interface ObserverRoute {
+export interface ProcessRoute {
   /** The address as host:port. */
   readonly address: string;
   readonly secret: string;
 }
 
-/** Calls end within `timeoutMs`. Throws OBS_FAILOVER_OBSERVER_UNREACHABLE, OBS_FAILOVER_OBSERVER_REFUSED. */
+export interface ArchiveRoute {
+  /** This site's location of the shared archive, with its keys. */
+  readonly archive: string;
+}
+
+export type ObserverRoute = ProcessRoute | ArchiveRoute;
+
+/**
+ * Calls end within `timeoutMs`. Throws OBS_FAILOVER_OBSERVER_UNREACHABLE, OBS_FAILOVER_OBSERVER_REFUSED,
+ * OBS_FAILOVER_ARCHIVE_UNUSABLE.
+ */
 export interface ObserverLink {
-  /** Checks that an observer with this secret responds. */
-  probe(timeoutMs: number): Promise<void>;
   /** Resolves once the enrolment is durable there. A repeat changes nothing. */
   register(enrolment: Enrolment, timeoutMs: number): Promise<void>;
-  renew(renewal: Renewal, timeoutMs: number): Promise<Answer>;
+  /** `isApart`: the sites have not renewed their leases with each other lately. */
+  renew(renewal: Renewal, timeoutMs: number, isApart: boolean): Promise<Answer>;
+  /** Whether the renewal may be left out unless the sites are apart, because requests cost money. */
+  mayRest?(renewal: Renewal): boolean;
   close(): void;
+}
+
+export interface ProcessLink extends ObserverLink {
+  /** Checks that an observer with this secret responds. */
+  probe(timeoutMs: number): Promise<void>;
 }

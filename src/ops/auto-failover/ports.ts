@@ -1,7 +1,6 @@
 /** What automatic failover needs from the rest of the server. */
 import type { ServerOperations } from '../../api/operations.ts';
 import type { TenantId } from '../../base/scalars.ts';
-import type { Random } from '../../platform/random.ts';
 import type { ServicePorts } from '../../platform/service-ports.ts';
 import type { SiteSightings } from '../../replica/sites/site-sightings.ts';
 import type { NewEvent } from '../events/event-log.ts';
@@ -9,9 +8,11 @@ import type { GroupControl } from '../group/group-control.ts';
 import type { ColdRoles } from '../role-change/cold-roles.ts';
 import type { PromotionQueue } from '../role-change/promotion-queue.ts';
 import type { Router } from '../router.ts';
+import type { SharedArchive } from '../site/promise-keeper.ts';
 import type { Pairing } from '../site/site-store.ts';
+import type { ArchiveObserverPorts } from './archive-observer.ts';
 import type { FailoverStore } from './failover-store.ts';
-import type { ObserverLink, ObserverRoute } from './observer-link.ts';
+import type { ProcessLink, ProcessRoute } from './observer-link.ts';
 
 /** A connection to a paired site's root service. It logs in when it is first used, and after a failure. */
 export interface PeerLink {
@@ -19,7 +20,7 @@ export interface PeerLink {
   close(): void;
 }
 
-export interface FailoverPorts extends ServicePorts {
+export interface FailoverPorts extends ServicePorts, ArchiveObserverPorts {
   readonly site: { readonly id: string; readonly name: string };
   readonly store: FailoverStore;
   readonly operations: ServerOperations & Pick<Router, 'tenantsExcept'>;
@@ -32,19 +33,22 @@ export interface FailoverPorts extends ServicePorts {
   /** Whether this leadership of the sys tenant is inside its lease. */
   readonly leads: () => boolean;
   readonly pairings: () => readonly Pairing[];
-  readonly connectObserver: (route: ObserverRoute) => ObserverLink;
+  /** Whether a log write of this server has been pending for long. */
+  readonly isDiskStuck: () => boolean;
+  readonly connectObserver: (route: ProcessRoute) => ProcessLink;
+  /** `user` names the pairing. Null until the whole root service has started. */
+  readonly sharedArchive: (user: string) => SharedArchive | null;
   /** `user` names the pairing. */
   readonly connectPeer: (user: string) => PeerLink;
   /** The incarnations of the paired site's tenants. */
   readonly listPeer: (user: string) => Promise<readonly string[]>;
   /**
    * Checks that every server honours the lease. With `reset`, each drops its lease and needs a new one.
-   * Throws OBS_FAILOVER_REFUSED.
+   * Throws OBS_FAILOVER_REFUSED. Until 0.9: resolves with false if one runs the previous release.
    */
-  readonly askServers: (reset: boolean) => Promise<void>;
+  readonly askServers: (reset: boolean) => Promise<boolean>;
   readonly sightings?: SiteSightings;
   /** Whether every server's release reports manual failovers, and no site except `peer` follows this one. */
   readonly canAssure: (peer: string) => Promise<boolean>;
   readonly record: (event: NewEvent) => void;
-  readonly random: Random;
 }

@@ -12,7 +12,10 @@ import { namesMax } from './limits.ts';
 export interface SiteView {
   readonly core: SiteCore;
   readonly name: string;
+  /** The observer's address, or the archive's location. */
   readonly address: string;
+  /** Set if the archive is the observer. `doubt`: why it must revoke no lease now. */
+  readonly archive?: { readonly doubt: string | null };
   readonly heard: Readonly<Record<Grantor, Answer | ObError | null>>;
   readonly undone: SiteFinding | null;
   readonly now: Instant;
@@ -73,15 +76,26 @@ export function takeoverOf(
   return { from, to, ...countsOf(plan), staying, obstacles: own === null ? obstacles : [...obstacles, own] };
 }
 
-function observerObstacle({ heard: { observer }, name, address }: SiteView): SiteFinding | null {
+function observerObstacle({ heard: { observer }, name, address, archive }: SiteView): SiteFinding | null {
   if (observer instanceof ObError) return finding(`at ${name}, ${observer.message}`, observer.hint);
   if (observer === null)
     return finding(`${name} has not reached the observer yet`, 'Look again in a moment.');
-  if (observer.outcome !== 'unknown') return null;
-  return finding(
-    `the observer at ${address} does not know these sites; it may have lost its journal`,
-    enableAgain,
-  );
+  if (observer.outcome === 'unknown')
+    return finding(
+      archive === undefined
+        ? `the observer at ${address} does not know these sites; it may have lost its journal`
+        : `the archive ${address} has lost the leases of these sites; it may have been emptied or replaced`,
+      enableAgain,
+    );
+  if (observer.cannotStore !== undefined)
+    return finding(
+      `${name} cannot write to the archive, so commits would go on waiting for a lost standby: ${observer.cannotStore}`,
+      'Make the archive accept writes again.',
+    );
+  const doubt = archive?.doubt ?? null;
+  return doubt === null
+    ? null
+    : finding(`the archive must revoke no lease: ${doubt}`, 'See obstandby status.');
 }
 
 /** What prevents this site from taking over, whatever its tenants. */
@@ -106,9 +120,10 @@ function siteObstacles(view: SiteView): SiteFinding[] {
   ].flatMap(each => each || []);
 }
 
-/** What would happen if the other site were lost. Null also once it has been replaced. */
+/** What would happen by itself if the other site were lost. Null also once it has been replaced. */
 export function incomingTakeover(view: SiteView, plan: FailoverPlan): Takeover | null {
-  if (view.core.state.revocation !== null) return null;
+  const { revocation, enrolment } = view.core.state;
+  if (revocation !== null || enrolment.manual === true) return null;
   const takeover = takeoverOf(plan, { from: view.core.peer.name, to: view.name }, siteObstacles(view));
   return takeover === null || isReached(view.heard.observer)
     ? takeover
@@ -119,10 +134,13 @@ export function incomingTakeover(view: SiteView, plan: FailoverPlan): Takeover |
  * Why this site does not take over from an unreachable one, or null if it is about to. The text changes only
  * when the cause does.
  */
-export function refusalOf({ core, name, heard, now }: SiteView, plan: FailoverPlan): string | null {
-  const other = heard.observer instanceof ObError ? undefined : heard.observer?.other;
-  const { thresholdMs } = core.state.enrolment;
+export function refusalOf({ core, name, heard, archive, now }: SiteView, plan: FailoverPlan): string | null {
+  const { other, cannotStore } = (heard.observer instanceof ObError ? null : heard.observer) ?? {};
+  const { thresholdMs, manual } = core.state.enrolment;
+  if (manual === true) return 'only an operator begins a failover';
   if (other === undefined) return 'the observer does not grant this site a lease';
+  if (cannotStore !== undefined) return 'the archive accepts no writes';
+  if (archive !== undefined && archive.doubt !== null) return archive.doubt;
   if (other.silentMs < thresholdMs / 2) return 'the observer still hears from the other site';
   if (!other.isEnforced) return 'not every server of the other site has confirmed the lease';
   if (core.cooldownMs(now) > 0) return 'the last automatic failover is too recent';
@@ -132,13 +150,11 @@ export function refusalOf({ core, name, heard, now }: SiteView, plan: FailoverPl
 const isReached = (heard: Answer | ObError | null): boolean =>
   heard !== null && !(heard instanceof ObError) && heard.outcome !== 'unknown';
 
-export const settingsOf = ({ others, thresholdMs, intervalMs, reinstates, observeOnly }: Enrolment) => ({
-  others,
-  thresholdMs,
-  intervalMs,
-  reinstates,
-  observeOnly,
-});
+export const settingsOf = ({
+  id: _id,
+  sites: _sites,
+  ...settings
+}: Enrolment): Omit<Enrolment, 'id' | 'sites'> => settings;
 
 /** `outgoing`: the other site's report, or undefined if it gave none. */
 export function infoOf(
@@ -155,7 +171,7 @@ export function infoOf(
   const findings = [siteFinding(view, plan, outgoing !== undefined), view.undone].flatMap(each => each ?? []);
   const unobserved = incoming === null ? observerObstacle(view) : null;
   if (unobserved !== null) findings.push(unobserved);
-  if (findings.length + takeovers.length === 0)
+  if (findings.length + takeovers.length === 0 && enrolment.manual !== true)
     findings.push(
       finding('no tenant has a standby at the other site', 'See obstandby status for the pairing.'),
     );
@@ -163,6 +179,7 @@ export function infoOf(
     ...settingsOf(enrolment),
     site,
     observer: view.address,
+    ...(view.archive && { usesArchive: true }),
     phase: phase === 'off' ? 'ending' : phase,
     holdsLease,
     reachesObserver: isReached(heard.observer),

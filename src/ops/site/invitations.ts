@@ -24,6 +24,7 @@ import type {
   InvitationRequest,
 } from '../../api/site/invitation-types.ts';
 import type { ServerOperations } from '../../api/operations.ts';
+import { publicLocation } from '../../archive/store/location.ts';
 import { isLocalHost, parseAddress } from '../../base/address.ts';
 import { ObError } from '../../base/errors.ts';
 import { deriveScramKeys, scramIterationsMin, scramVerifierOf } from '../../codec/scram.ts';
@@ -33,6 +34,7 @@ import type { Random } from '../../platform/random.ts';
 import { type AuditOptions, auditedCall } from '../events/audit.ts';
 import { newCredential } from './credential.ts';
 import { expiredError, hexDigits, invitationText, refusedError } from './invitation-text.ts';
+import { withAutoFailover } from './invited-enrolment.ts';
 import { invitationKeepMs, invitationsMax } from './limits.ts';
 import { ProxyAdmission, type ProxyAdmissionPorts } from './proxy-admission.ts';
 import {
@@ -92,12 +94,14 @@ export class Invitations implements InvitationOperations {
     });
   }
 
-  async invite({ kind, invitee, validMs }: InvitationRequest): ReturnType<InvitationOperations['invite']> {
+  async invite(request: InvitationRequest): ReturnType<InvitationOperations['invite']> {
+    const { kind, invitee, validMs } = request;
     const { store, ports, random, clock } = this.#options;
     const addresses = ports.advertise();
     if (addresses === null) throw new ObError('OBS_SERVER_STARTING');
     if (kind === 'server' && ports.cluster === null) throw new ObError('OBS_CLUSTER_OF_ONE');
     if (kind === 'site') this.#mustBeNewSite(store.state, invitee);
+    const observer = request.autoFailover === true ? { observer: this.#observerFor(kind) } : null;
     const id = Buffer.from(random.bytes(8)).toString('hex');
     const secret = Buffer.from(random.bytes(32)).toString('base64url');
     const keys = scramVerifierOf(await deriveScramKeys(secret, Buffer.from(id), scramIterationsMin));
@@ -110,7 +114,8 @@ export class Invitations implements InvitationOperations {
       if (kept.length >= invitationsMax && spare === undefined)
         throw refusedError(`${invitationsMax} are open`, 'run obstandby invite revoke for one of them');
       const others = kept.length < invitationsMax ? kept : kept.filter(each => each !== spare);
-      return { invitations: [...others, { ...info, storedKey, serverKey, claim: null }] };
+      const stored = { ...info, storedKey, serverKey, claim: null };
+      return { invitations: [...others, observer === null ? stored : { ...stored, autoFailover: true }] };
     });
     const isLocal = addresses.split(';').every(each => isLocalHost(parseAddress(each)?.host ?? ''));
     const warnings = isLocal
@@ -119,7 +124,24 @@ export class Invitations implements InvitationOperations {
         ]
       : [];
     const invitation = invitationText({ ...info, secret, pin: ports.pin, site: ports.name, addresses });
-    return { ...info, state: 'open', invitation, warnings };
+    return { ...info, state: 'open', invitation, warnings, ...observer };
+  }
+
+  #observerFor(kind: InvitationRequest['kind']): string {
+    const { observer, defaultArchive, pairings } = this.#options.store.state;
+    if (kind !== 'site') throw refusedError('only a site can fail over', 'leave out automatic failover');
+    const paired = pairings.find(({ secret }) => secret !== null);
+    if (paired !== undefined)
+      throw refusedError(
+        `automatic failover binds two sites, and this one is already paired with ${paired.site}`,
+        'invite the site without it, and then run obstandby auto-failover enable --site NAME',
+      );
+    if (observer !== null) return observer.address;
+    if (defaultArchive !== null) return publicLocation(defaultArchive);
+    throw refusedError(
+      'automatic failover needs a third party, and this site has neither an archive nor an observer',
+      'set archive.location, or first let an observer join with obstandby invite observer',
+    );
   }
 
   invitations(): Promise<readonly InvitationInfo[]> {
@@ -167,7 +189,7 @@ export class Invitations implements InvitationOperations {
   }
 
   async #grant(user: string, request: Exclude<Redemption, { kind: 'check' }>): Promise<object> {
-    const { store, ports, operations, random } = this.#options;
+    const { store, ports, operations, random, clock } = this.#options;
     const { id, kind, invitee } = this.#get(user);
     if (request.kind !== kind)
       throw new ObError('OBS_INVITATION_WRONG_KIND', { kind, why: `it was given to a ${request.kind}` });
@@ -186,7 +208,8 @@ export class Invitations implements InvitationOperations {
       if (request.kind !== 'site') return { invitations };
       this.#mustBeNewSite(state, invitee);
       const secret = newCredential(random, { id, pins: [ports.pin, request.pin] });
-      const pairing = { ...issuedPairing(invitee, secret), isMutual: true };
+      const failover = stored.autoFailover && withAutoFailover(clock.wall());
+      const pairing = { ...issuedPairing(invitee, secret), isMutual: true, ...failover };
       return { invitations, pairings: withPairing(state.pairings, pairing) };
     });
     if (request.kind === 'proxy') return { sites: await this.#sitesFor(`proxy-${id.slice(0, 8)}`) };

@@ -58,6 +58,12 @@ export interface PairedResponse {
   readonly archive: string | null;
 }
 
+/** Where this site archives the tenants of a pairing, and whether the paired site's stamp was there. */
+export interface SharedArchive {
+  readonly location: string | null;
+  readonly stamp: 'found' | 'missed' | 'unknown';
+}
+
 /** What the last review of one paired site was based on. */
 interface Review {
   readonly inputs: string;
@@ -120,6 +126,13 @@ export class PromiseKeeper {
       ...(given !== null && { failoverArchive: given.location }),
       ...(isCopySuspected && request !== null && { unsharedArchive: request.location }),
     };
+  }
+
+  /** `missed` if either site has missed the other's. */
+  stampOf(site: string): SharedArchive['stamp'] {
+    const { look, isCopySuspected } = this.#with(site);
+    if (isCopySuspected === true) return 'missed';
+    return look?.isFound === true ? 'found' : 'unknown';
   }
 
   messageFor(site: string): PromiseMessage {

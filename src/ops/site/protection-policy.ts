@@ -3,13 +3,14 @@ import { z } from 'zod';
 import type { ServerOperations } from '../../api/operations.ts';
 import { protectionInput } from '../../api/site/protection-types.ts';
 import type { PolicyOutcome, PolicyRequest, SiteFinding } from '../../api/site/site-types.ts';
-import { runBatch } from '../../api/tenant-batch.ts';
+import { matchesGlob, runBatch } from '../../api/tenant-batch.ts';
 import type { TenantInfo } from '../../api/tenant-types.ts';
 import { ObError } from '../../base/errors.ts';
 import { type TenantId, tenantId } from '../../base/scalars.ts';
 import { BackgroundWork } from '../../platform/background-work.ts';
 import type { Clock } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/logger.ts';
+import type { ProtectOrder } from '../../replica/creation/provisioner.ts';
 import { protectionTimeoutDefaultMs } from '../../role/limits.ts';
 import { type Inheritance, inherited } from '../../role/protection/policy.ts';
 import { originOf, type ProtectionSetting, strengthOf } from '../../role/protection/record.ts';
@@ -17,7 +18,7 @@ import { stuckFindings } from '../stuck-findings.ts';
 import { goalOf } from '../tenant-protection.ts';
 import type { ColdRoles } from '../role-change/cold-roles.ts';
 import { policyMoveLagBytesMax, policyParallel } from './limits.ts';
-import type { Observation } from './reconcile-core.ts';
+import type { Handovers, Observation } from './reconcile-core.ts';
 import type { Pairing, SiteStore } from './site-store.ts';
 
 /** Both sites store the policy and send it with each listing. The higher revision wins. */
@@ -85,6 +86,25 @@ export function policyTasks(
       ? { id: tenantId(info.tenantId), name: info.name, ...plan }
       : [];
   });
+}
+
+/**
+ * Pure. The strongest policy among the paired sites that will create a standby of a new primary here. Null if
+ * none asks its commits to wait.
+ */
+export function firstProtection(
+  tenant: string,
+  pairings: readonly Pairing[],
+  { tenantsFrom, tenantsTo }: Handovers,
+): ProtectOrder['setting'] | null {
+  const settings = pairings.flatMap(({ id, site, secret, pattern, isFollower, isMutual, protection }) => {
+    const isFollowed = !isFollower || isMutual === true || tenantsFrom.has(site) || tenantsTo.has(site);
+    if (id === undefined || secret === null || protection === undefined) return [];
+    const { revision: _, ...policy } = protection;
+    const applies = isFollowed && matchesGlob(pattern, tenant) && strengthOf(policy) > 0;
+    return applies ? { ...policy, standby: { site: id, tenant } } : [];
+  });
+  return settings.sort((one, other) => strengthOf(other) - strengthOf(one))[0] ?? null;
 }
 
 interface PolicyKeeperOptions {

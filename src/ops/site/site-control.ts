@@ -1,5 +1,5 @@
 /** Site-wide operations and requests from paired sites. Runs while this server leads the root service. */
-import type { AutoFailoverInfo } from '../../api/site/auto-failover-types.ts';
+import type { AutoFailoverInfo, AutoFailoverOperations } from '../../api/site/auto-failover-types.ts';
 import type { ServerOperations } from '../../api/operations.ts';
 import { wakeTenant } from '../../api/status/awake-status.ts';
 import { type UnreadyTenant, withReadiness } from '../../api/status/readiness.ts';
@@ -20,7 +20,9 @@ import { batchParallelDefault, runBatch, selectTenants } from '../../api/tenant-
 import type { Progress, TenantInfo } from '../../api/tenant-types.ts';
 import { publicLocation } from '../../archive/store/location.ts';
 import { splitAddresses } from '../../base/address.ts';
+import { must } from '../../base/assert.ts';
 import { isSurvivable, ObError } from '../../base/errors.ts';
+import { placeOf } from '../../base/location.ts';
 import { standbyReturnMs } from '../../cluster/limits.ts';
 import type { NodeId } from '../../base/scalars.ts';
 import { sleep } from '../../platform/clock.ts';
@@ -34,15 +36,16 @@ import type { ArchiveKeeper } from './archive-keeper.ts';
 import { isCredential, isPinned, newCredential, userOf } from './credential.ts';
 import { type Invitation, isInvitation, parseInvitation, refusedError } from './invitation-text.ts';
 import { type InvitationPorts, Invitations } from './invitations.ts';
-import { listingMax, listingPageMax, standbyPollMs } from './limits.ts';
-import type { PromiseKeeper } from './promise-keeper.ts';
+import { cancelInvitedEnrolment, InvitedEnrolment } from './invited-enrolment.ts';
+import { listingPageMax, standbyPollMs } from './limits.ts';
+import type { PromiseKeeper, SharedArchive } from './promise-keeper.ts';
 import { PolicyKeeper } from './protection-policy.ts';
 import { listed } from './listed-tenants.ts';
 import type { RemoteTenant } from './reconcile-core.ts';
 import { type ListedTenants, Reconciler, type SiteListing } from './reconciler.ts';
 import { RoleBatch, type RoleBatchOptions } from '../role-change/role-batch.ts';
 import { type KeyState, keyStateOf, rotateKey } from './site-keys.ts';
-import { addresses, type Listing, listing, listingRequest, tenantName } from './site-listing.ts';
+import { addresses, type Listing, listingRequest, readListing, tenantName } from './site-listing.ts';
 import { type OpenArchive, SiteRestore } from './site-restore.ts';
 import {
   issuedPairing,
@@ -79,9 +82,10 @@ export interface SitePorts extends InvitationPorts {
   /** Tells the servers where the paired sites are. */
   readonly publishMoves: () => void;
   readonly reports: Pick<StandbyReportsOptions, 'openArchive' | 'publishNames'>;
-  readonly autoFailover?: () => {
+  readonly autoFailover?: () => Pick<AutoFailoverOperations, 'enableAutoFailover'> & {
     info(): Promise<AutoFailoverInfo | undefined>;
     mustNotUse(user: string): void;
+    mustKeepArchive(what: string, isAffected: (observer: string) => boolean): void;
   };
 }
 
@@ -102,6 +106,7 @@ export class SiteControl extends Invitations implements Omit<SiteOperations, 'si
   readonly #options: SiteControlOptions;
   readonly #reconciler: Reconciler;
   readonly #policies: PolicyKeeper;
+  readonly #enrolment: InvitedEnrolment;
   readonly #batch: RoleBatch;
   readonly #reports: StandbyReports;
   /** Listings cached by user while a paired site pages through them, as collecting tenants is expensive. */
@@ -116,6 +121,10 @@ export class SiteControl extends Invitations implements Omit<SiteOperations, 'si
     const { sourceOf, changeGroup, promotions, coldRoles, tenants } = options.ports;
     this.#batch = new RoleBatch({ ...options, sourceOf, changeGroup, promotions, coldRoles, tenants });
     this.#policies = new PolicyKeeper(options);
+    this.#enrolment = new InvitedEnrolment({
+      ...options,
+      enable: request => must(options.ports.autoFailover, 'automatic failover')().enableAutoFailover(request),
+    });
     this.#reports = new StandbyReports({
       ...options,
       ...options.ports.reports,
@@ -134,6 +143,7 @@ export class SiteControl extends Invitations implements Omit<SiteOperations, 'si
         this.#reports.observe(observation);
         await this.catalogue.observe(observation);
         await this.#policies.apply(observation);
+        this.#enrolment.pursue();
       },
     });
     this.#reconciler.restart();
@@ -151,6 +161,7 @@ export class SiteControl extends Invitations implements Omit<SiteOperations, 'si
     return [
       ...this.#reconciler.findings,
       ...this.#policies.findings,
+      ...this.#enrolment.findings,
       ...this.catalogue.findings,
       ...stuckFindings(this.#options.archives.setUps),
     ];
@@ -164,6 +175,16 @@ export class SiteControl extends Invitations implements Omit<SiteOperations, 'si
   archiveAfter(peer: string | null): string | null {
     const pairing = this.pairings.find(({ id }) => id === peer);
     return this.#options.store.state.defaultArchive ?? pairing?.archive ?? pairing?.reportedArchive ?? null;
+  }
+
+  sharedArchive(user: string): SharedArchive {
+    const id = this.#pairingOf(user)?.id ?? '';
+    return { location: this.archiveAfter(id), stamp: this.#options.promises.stampOf(id) };
+  }
+
+  /** An operator's own choice replaces that of the invitation. */
+  cancelInvitedEnrolment(): Promise<void> {
+    return cancelInvitedEnrolment(this.#options.store);
   }
 
   get promotions(): SitePorts['promotions'] {
@@ -369,6 +390,7 @@ export class SiteControl extends Invitations implements Omit<SiteOperations, 'si
   async setDefaultArchive({ dest }: { dest: string | null }): Promise<void> {
     const { store, ports } = this.#options;
     const location = dest === null ? null : (parseArchiveDest(`LOCATION=${dest}`)?.location ?? null);
+    ports.autoFailover?.().mustKeepArchive('move the archive', used => used !== withoutKeys(location));
     if (location !== null) await ports.checkArchive(location);
     await store.update(() => ({ defaultArchive: location, keptArchive: undefined }));
     this.#reconciler.restart();
@@ -377,7 +399,9 @@ export class SiteControl extends Invitations implements Omit<SiteOperations, 'si
   async acceptArchive({ dest }: { dest: string }): Promise<AcceptedArchive> {
     const location = parseArchiveDest(`LOCATION=${dest}`)?.location ?? dest;
     const withKeys = location.includes('access_key=') ? location : this.catalogue.archives.withKeys(location);
-    const accepted = await this.#options.ports.acceptArchive(withKeys);
+    const { autoFailover, acceptArchive } = this.#options.ports;
+    autoFailover?.().mustKeepArchive('accept the archive', used => placeOf(used) === placeOf(location));
+    const accepted = await acceptArchive(withKeys);
     this.#reconciler.restart();
     const strangers = await this.catalogue.strangers.at(withKeys);
     await this.#options.store.acceptSites(strangers.map(({ site }) => site));
@@ -547,28 +571,14 @@ export class SiteControl extends Invitations implements Omit<SiteOperations, 'si
       const tenants = found.filter(({ name }) => tenantName.safeParse(name).success);
       return { site: publicLocation(archive ?? ''), archive: null, tenants };
     }
-    const tenants: RemoteTenant[] = [];
-    // Later pages are cut from the list that was made for the first.
-    let revision: string | undefined;
-    for (;;) {
-      const request = {
-        from: ownAddresses,
-        pattern,
-        protection,
-        omitsTenants: wanted === 'none',
-        mayPutOff: wanted === 'unless recovering',
-        after: tenants.at(-1)?.name ?? '',
-      };
-      const page = listing.safeParse(await ports.requestListing(from, secret, request));
-      if (!page.success || tenants.length >= listingMax)
-        throw new ObError('OBS_PEER_PROTOCOL', {
-          address: from,
-          what: 'its list of tenants is malformed or too long',
-        });
-      revision ??= page.data.revision;
-      tenants.push(...page.data.tenants);
-      if (page.data.tenants.length < listingPageMax) return { ...page.data, revision, tenants };
-    }
+    const request = {
+      from: ownAddresses,
+      pattern,
+      protection,
+      omitsTenants: wanted === 'none',
+      mayPutOff: wanted === 'unless recovering',
+    };
+    return readListing(from, after => ports.requestListing(from, secret, { ...request, after }));
   }
 }
 

@@ -2,8 +2,10 @@
 import { z } from 'zod';
 import { pinSchema } from '../../api/proxy/proxy-access.ts';
 import { parseAddress } from '../../base/address.ts';
+import { ObError } from '../../base/errors.ts';
 import { promiseMessage } from '../../role/fencing/archive-promise.ts';
 import { sharedArchiveIds } from './archive-keeper.ts';
+import { listingMax, listingPageMax } from './limits.ts';
 import { listedObstacle } from './listed-tenants.ts';
 import { sharedPolicy } from './protection-policy.ts';
 
@@ -49,3 +51,24 @@ export const listing = z.object({
   ),
 });
 export type Listing = z.output<typeof listing>;
+
+/** Reads all pages. `pageAfter` requests the one that follows a tenant's name. Throws OBS_PEER_PROTOCOL. */
+export async function readListing(
+  address: string,
+  pageAfter: (name: string) => Promise<unknown>,
+): Promise<Listing> {
+  const tenants: Listing['tenants'] = [];
+  // Later pages are cut from the list that was made for the first.
+  let revision: string | undefined;
+  for (;;) {
+    const page = listing.safeParse(await pageAfter(tenants.at(-1)?.name ?? ''));
+    if (!page.success || tenants.length >= listingMax)
+      throw new ObError('OBS_PEER_PROTOCOL', {
+        address,
+        what: 'its list of tenants is malformed or too long',
+      });
+    revision ??= page.data.revision;
+    tenants.push(...page.data.tenants);
+    if (page.data.tenants.length < listingPageMax) return { ...page.data, revision, tenants };
+  }
+}

@@ -45,6 +45,8 @@ export interface Pairing {
   readonly id?: string | undefined;
   /** The site made this pairing with an archive by itself, and follows only the site with this id there. */
   readonly followedSite?: string;
+  /** The site was invited with automatic failover, which is not enabled yet. */
+  readonly awaitsEnrolment?: true;
   readonly protection?: (ProtectionPolicy & { readonly revision: number }) | undefined;
 }
 
@@ -93,6 +95,7 @@ export interface StoredInvitation extends Omit<InvitationInfo, 'state'> {
   readonly serverKey: string;
   /** The hash of the claim that used the invitation. */
   readonly claim: string | null;
+  readonly autoFailover?: true;
 }
 
 export interface BatchJournal {

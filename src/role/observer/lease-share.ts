@@ -17,6 +17,8 @@ export const serverGrantSchema = z.object({
   isRevoked: z.boolean(),
   /** The observer has passed on the other site's assurance. */
   isAssured: z.boolean().optional(),
+  /** The time from the loss of a site until its automatic failover begins. */
+  failoverMs: z.number().optional(),
 });
 export type ServerGrant = z.output<typeof serverGrantSchema>;
 

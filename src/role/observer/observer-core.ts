@@ -5,28 +5,31 @@
  * Must never revoke a lease that may still be held, revoke both, or grant a revoked one until the revoking
  * site has moved to a later generation (X1).
  */
+import { z } from 'zod';
 import type { MonoMs } from '../../base/scalars.ts';
 import {
   type Answer,
   type Assurance,
   type Changes,
   type Enrolment,
+  enrolmentSchema,
   otherSite,
   type Renewal,
   type Waiver,
 } from './protocol.ts';
 import { Waivers } from './waivers.ts';
 
-export interface ObserverState {
-  readonly enrolment: Enrolment;
+export const observerStateSchema = z.object({
+  enrolment: enrolmentSchema,
   /** The sites whose servers all honour the lease. */
-  readonly enforcing: readonly string[];
+  enforcing: z.array(z.string()).readonly(),
   /** The site that had the other one's lease revoked. */
-  readonly revocation: { readonly by: string; readonly generation: number } | null;
-  readonly isEnded: boolean;
+  revocation: z.object({ by: z.string(), generation: z.int() }).nullable(),
+  isEnded: z.boolean(),
   /** The latest automatic failover that a site has reported. */
-  readonly failedOverAt?: number;
-}
+  failedOverAt: z.int().optional(),
+});
+export type ObserverState = Readonly<z.output<typeof observerStateSchema>>;
 
 export const newObserverState = (enrolment: Enrolment): ObserverState => ({
   enrolment,

@@ -26,6 +26,8 @@ export const enrolmentSchema = z.object({
   others: z.enum(othersSettings),
   reinstates: z.boolean(),
   observeOnly: z.boolean(),
+  /** The sites hold their leases, but only an operator begins a failover. */
+  manual: z.boolean().optional(),
 });
 export type Enrolment = z.output<typeof enrolmentSchema>;
 
@@ -65,6 +67,8 @@ export const answerSchema = z.object({
   outcome: z.enum(['granted', 'revoked', 'ended', 'unknown']),
   /** The renewal's waivers are durable. */
   isWaived: z.boolean().optional(),
+  /** From the archive: why it stores no waiver or revocation now. */
+  cannotStore: z.string().optional(),
   /** From the observer: what it knows of the other site. */
   other: z
     .object({
@@ -74,7 +78,9 @@ export const answerSchema = z.object({
       assures: z.boolean().optional(),
       /** The sender's generation for which that site's lease is revoked. */
       revokedIn: whole.nullable(),
-      /** All waivers, in response to `revokes` once the lease is revoked. */
+      /** From the archive: the time until a revocation would take effect. */
+      waitMs: whole.optional(),
+      /** All waivers, in response to `revokes` once the revocation has taken effect. */
       waivers: z.array(waiverSchema).max(waiversMax).readonly().optional(),
     })
     .optional(),

@@ -179,10 +179,13 @@ export class SiteCore {
     return this.#leasedAt === null ? 0 : Math.max(0, leaseMs - elapsedMs(this.#leasedAt, now));
   }
 
-  /** Null if the servers need no lease. `other` is from the observer's answer to the last renewal. */
-  grantToServer(now: Instant, other?: Answer['other']): ServerGrant | null {
+  /**
+   * Null if the servers need no lease. `other` is from the observer's answer to the last renewal. `waitMs` is
+   * how long a revocation needs to take effect there.
+   */
+  grantToServer(now: Instant, other?: Answer['other'], waitMs = 0): ServerGrant | null {
     if (!needsLease(this.#state)) return null;
-    const { id: enrolment, thresholdMs } = this.#state.enrolment;
+    const { id: enrolment, thresholdMs, manual } = this.#state.enrolment;
     const ms = Math.floor(this.remainingMs(now));
     const isAssured = other?.assures === true && this.#state.phase === 'on';
     return {
@@ -192,6 +195,7 @@ export class SiteCore {
       ms,
       isRevoked: this.#isRevoked,
       ...(isAssured && { isAssured }),
+      ...(manual !== true && { failoverMs: thresholdMs + waitMs }),
     };
   }
 
@@ -264,7 +268,7 @@ export class SiteCore {
     const silentMs = Math.min(this.peerSilentMs(now), other?.silentMs ?? thresholdMs);
     const isBlocked = other === undefined && revocation === null;
     const obstacle = isBlocked ? 'the observer does not respond, or does not know these sites' : null;
-    return { leftMs: Math.max(0, thresholdMs - silentMs), thresholdMs, obstacle };
+    return { leftMs: Math.max(0, thresholdMs - silentMs) + (other?.waitMs ?? 0), thresholdMs, obstacle };
   }
 
   /** As `leaseOf`, but distinguishes a lease that has ended from one that does not bind that site. */
@@ -290,7 +294,7 @@ export class SiteCore {
    * primary of the other site.
    */
   consider(hasPlan: boolean, now: Instant, hasManual = false): 'revoked' | 'abandoned' | 'ask' | 'wait' {
-    const isAutomatic = hasPlan && this.cooldownMs(now) === 0;
+    const isAutomatic = hasPlan && this.#state.enrolment.manual !== true && this.cooldownMs(now) === 0;
     if (isAutomatic && this.isManuallyRevoked && !this.#isPeerBack) {
       this.#change({ isManual: false, failedOverAt: now.wall });
       return 'revoked';

@@ -74,6 +74,7 @@ export function gradeSurvival(answer: SiteAnswer | undefined, accident: string):
 export function gradeAutoFailover(info: AutoFailoverInfo): Verdict {
   const { state, headline, steps } = summarizeAutoFailover(info);
   if (state === 'ready') return ok('an automatic failover could happen now');
+  if (state === 'manual' && steps.length === 0) return ok('the sites hold leases for a manual failover');
   const fix = steps[0] ?? 'Run obstandby auto-failover enable without --observe-only.';
   return (isSiteStopped(state) ? failed : warning)(headline, fix);
 }

@@ -8,7 +8,7 @@ import { isObError, ObError } from '../../base/errors.ts';
 import { codeOf } from '../../platform/disk.ts';
 import { derivePinnedKey } from '../../platform/pinned-key.ts';
 import { hasPin } from '../../platform/pinned-tls.ts';
-import type { ObserverLink, ObserverRoute } from '../../ops/auto-failover/observer-link.ts';
+import type { ProcessLink, ProcessRoute } from '../../ops/auto-failover/observer-link.ts';
 import { answerSchema } from '../../role/observer/protocol.ts';
 
 /** An answer may have every waiver. */
@@ -18,7 +18,7 @@ const notTheObserver = 'it is not an observer with this secret';
 export const observerToken = (secret: string): string =>
   createHmac('sha256', secret).update('obstandby observer token').digest('hex');
 
-export function connectObserver({ address, secret }: ObserverRoute): ObserverLink {
+export function connectObserver({ address, secret }: ProcessRoute): ProcessLink {
   const { pin } = derivePinnedKey(secret, 'observer');
   // The observer is known by its key, not by a CA. A resumed session would not show the key.
   const agent = new Agent({

@@ -5,14 +5,16 @@ import { isSurvivable } from '../../base/errors.ts';
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
 import { notRootLeader } from '../../cluster/not-leader.ts';
 import type { NewEvent } from '../../ops/events/event-log.ts';
-import { cannotEnable, FailoverControl } from '../../ops/auto-failover/failover-control.ts';
+import { FailoverControl } from '../../ops/auto-failover/failover-control.ts';
 import { FailoverStore } from '../../ops/auto-failover/failover-store.ts';
-import { controlCallMs } from '../../ops/auto-failover/limits.ts';
-import type { ObserverLink, ObserverRoute } from '../../ops/auto-failover/observer-link.ts';
+import { archiveTiming, controlCallMs } from '../../ops/auto-failover/limits.ts';
+import { cannotEnable } from '../../ops/auto-failover/observer-choice.ts';
+import type { ProcessLink, ProcessRoute } from '../../ops/auto-failover/observer-link.ts';
 import type { FailoverPorts, PeerLink } from '../../ops/auto-failover/ports.ts';
 import type { SiteControl } from '../../ops/site/site-control.ts';
 import type { TenantHost } from '../../replica/host.ts';
 import type { ReplicaSet } from '../../replica/lifecycle/replica-set.ts';
+import { openHostStore } from '../../replica/sites/host-store.ts';
 import { siteLeaseOps } from '../../replica/sites/site-lease.ts';
 import { sightingsOp } from '../../replica/sites/site-sightings.ts';
 import type { RootTerm } from '../../replica/sys-tenant.ts';
@@ -30,11 +32,14 @@ import { failoverRootOp } from './site.ts';
 export interface FailoverComponentsOptions {
   readonly host: TenantHost;
   readonly replicas: Pick<ReplicaSet, 'sys'>;
+  readonly isDiskStuck: () => boolean;
   readonly node: ClusterNode;
   readonly operations: FailoverPorts['operations'];
   readonly calls: NodeCalls;
   readonly box: SecretBox;
   readonly site: () => SiteControl;
+  /** As `site`, but null until that service has started. */
+  readonly startedSite: () => SiteControl | null;
   readonly changeGroup: FailoverPorts['changeGroup'];
   readonly coldRoles: NonNullable<FailoverPorts['coldRoles']>;
   readonly record: (event: NewEvent) => void;
@@ -43,12 +48,14 @@ export interface FailoverComponentsOptions {
 const waiversBody = z.object({ waivers: z.array(waiverSchema).max(waiversPerRenewalMax) });
 const revocationBody = z.object({ enrolment: z.string(), generation: z.int() });
 const enforceBody = z.object({ reset: z.boolean() });
+/** Until 0.9: the previous release answers with nothing. */
+const enforced = z.object({ isThisRelease: z.literal(true) });
 const siteBody = z.object({ site: z.string() });
 const relayed = z.object({ user: z.string(), request: z.unknown() });
 
 export class FailoverComponents implements Service {
   /** The simulator replaces this. */
-  static connectObserver: (route: ObserverRoute, host: TenantHost) => ObserverLink = connectObserver;
+  static connectObserver: (route: ProcessRoute, host: TenantHost) => ProcessLink = connectObserver;
   readonly #options: FailoverComponentsOptions;
   #control: FailoverControl | null = null;
 
@@ -70,6 +77,7 @@ export class FailoverComponents implements Service {
     }));
     calls.onRequest(siteLeaseOps.enforce, async body => {
       if (parseBody(enforceBody, body).reset) host.siteLease.reset();
+      return { isThisRelease: true };
     });
     calls.onRequest(sightingsOp, async body => host.sightings.report(parseBody(siteBody, body).site));
     calls.onRequest(failoverRootOp, async body => {
@@ -111,6 +119,9 @@ export class FailoverComponents implements Service {
       },
       record,
       pairings: () => site().pairings,
+      isDiskStuck: this.#options.isDiskStuck,
+      openArchive: (location, access) => openHostStore(host, location, access, archiveTiming),
+      sharedArchive: user => this.#options.startedSite()?.sharedArchive(user) ?? null,
       connectObserver: route => FailoverComponents.connectObserver(route, this.#options.host),
       connectPeer: user => this.#connectPeer(user),
       listPeer: user => site().incarnationsAt(user),
@@ -140,12 +151,12 @@ export class FailoverComponents implements Service {
     throw notRootLeader(this.#options.host.self, this.#options.node.leaders);
   }
 
-  async #askServers(reset: boolean): Promise<void> {
+  async #askServers(reset: boolean): Promise<boolean> {
     const { calls, node, host } = this.#options;
-    await Promise.all(
+    const replies = await Promise.all(
       node.root().rootState.topology.servers.map(async ({ nodeId, address }) => {
         try {
-          await calls.request(nodeId, siteLeaseOps.enforce, { reset }, { timeoutMs: controlCallMs });
+          return await calls.request(nodeId, siteLeaseOps.enforce, { reset }, { timeoutMs: controlCallMs });
         } catch (error) {
           if (!isSurvivable(error)) throw error;
           const server = `server ${address} of ${host.clusterName}`;
@@ -156,6 +167,7 @@ export class FailoverComponents implements Service {
         }
       }),
     );
+    return replies.every(reply => enforced.safeParse(reply).success);
   }
 
   /** Leases have a connection of their own, so that no listing of tenants delays a renewal. */

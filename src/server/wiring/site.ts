@@ -219,6 +219,10 @@ export class SiteComponents implements Service {
     };
   }
 
+  get started(): SiteControl | null {
+    return this.#control;
+  }
+
   findings(): readonly SiteFinding[] {
     return this.control().findings;
   }

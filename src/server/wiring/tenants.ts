@@ -201,6 +201,8 @@ export class TenantComponents {
       ...shared,
       replicas: this.replicas,
       site: () => this.site.control(),
+      isDiskStuck: () => this.isDiskStuck,
+      startedSite: () => this.site.started,
     });
     this.cold = new ColdComponents({
       ...shared,
@@ -227,6 +229,12 @@ export class TenantComponents {
       watchForReplacement(cluster.links, directory, host.onFatal);
       checkpointInMinority(cluster.links, registry, host.onFatal);
     }
+  }
+
+  /** Whether a log write has been pending for a whole leader lease. */
+  get isDiskStuck(): boolean {
+    const logs = [this.replicas.sys?.replica.log, ...this.registry.userTenants.map(({ log }) => log)];
+    return logs.some(log => log?.state().isStuck === true);
   }
 
   /** Opens the local sys replica, then the others. On a standalone server all are open when this resolves. */

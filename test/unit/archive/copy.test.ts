@@ -32,6 +32,10 @@ test('a copy continues an interrupted one, and fails if there is nothing to copy
   expect(await copy({}, {})).toEqual(['OBS_ARCHIVE_NO_TENANT', {}]);
 });
 
+test('a copy leaves out the leases, which it would go on granting', async () => {
+  expect(await copy({ ...source, 'leases/pair/1': 'enrol' }, {})).toEqual([{ objects: 2, bytes: 6 }, source]);
+});
+
 test.each<[Objects, string?]>([
   [{ b: 'other' }],
   [{ c: 'more' }],

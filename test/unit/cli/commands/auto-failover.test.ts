@@ -66,7 +66,6 @@ test('enable sends its options, with the secret from standard input or the envir
     {
       ...common,
       others: 'block',
-      thresholdMs: 30_000,
       intervalMs: 600_000,
       reinstates: false,
       observeOnly: true,

@@ -27,7 +27,7 @@ test('a ready site says what a failover would promote, and what it would leave',
 test.each(autoFailoverStates)('state %s', state => {
   const summary = summarizeAutoFailover(failoverInfos[state]);
   expect(summary.state).toBe(state);
-  expect(summary.steps.length === 0).toBe(['ready', 'observe-only'].includes(state));
+  expect(summary.steps.length === 0).toBe(['ready', 'observe-only', 'manual'].includes(state));
   expect(/is lost, oslo promotes/.test(autoFailoverLines(summary).join())).toBe(state === 'ready');
   expect(leaseAlarm(summary, [])).toEqual(
     ['no-lease', 'replaced'].includes(state)

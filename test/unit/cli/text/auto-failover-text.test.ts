@@ -52,7 +52,9 @@ test('a plan has both directions, the tenants that stay, the meaning of --others
       2 tenants would fail over with the last commits lost, without a bound
 
     The cost: a site that loses both the observer and the other site stops within 30.0 s.
-    All its primaries then acknowledge nothing, including tenants without a standby."
+    All its primaries then acknowledge nothing, including tenants without a standby.
+    The observer, obs1:2889, must fail independently of both sites.
+    If it runs on a site's machine, or is lost with that site's power or network, the loss of that site stops the other one too."
   `);
 });
 

@@ -49,6 +49,7 @@ async function oslo({ state = {}, settings = {}, answers = {}, rows = [] }) {
     operations: { activateStandby: vi.fn(async () => {}), reinstate: vi.fn(async () => {}) },
     promotions: { run: (_failover, work) => work() },
     leads: () => true,
+    isDiskStuck: () => false,
     canAssure: async () => false,
     connectObserver: () => ({ renew: answerOf('observer'), close: () => {} }),
     connectPeer: () => ({ ask: answerOf('peer'), close: () => {} }),
