@@ -18,6 +18,7 @@ import { replicationMutants } from './group/mutants/replication.ts';
 import { idleArchiveMutants } from './idle-archives/mutants.ts';
 import { leaseMutants } from './leases/mutants.ts';
 import { type Mutant, tryMutant } from './mutation.ts';
+import { archiveObserverMutants } from './observer/archive-mutants.ts';
 import { manualMutants, observerMutants, rearmingMutants } from './observer/mutants.ts';
 import { overloadMutants } from './overload/mutants.ts';
 import { pruningMutants } from './pruning/mutants.ts';
@@ -44,6 +45,7 @@ export const allMutants = [
   ...inSwarm('absent', absentMutants),
   ...inSwarm('mistaken', mistakenMutants),
   ...inSwarm('observer', observerMutants),
+  ...inSwarm('archive-observer', archiveObserverMutants),
   ...inSwarm('manual', manualMutants),
   ...inSwarm('rearming', rearmingMutants),
   ...inSwarm('tenant-groups', tenantGroupMutants),

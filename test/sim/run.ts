@@ -27,7 +27,7 @@
  * `absent` is a role change that a standby or a member of a group missed (`role/absent.ts`).
  * `mistaken` is messages that seem to come from another site, or to name a rival (`role/mistaken.ts`).
  * `observer` is automatic failover between two sites (`observer/world.ts`), and `manual` an operator's
- * failovers beside it.
+ * failovers beside it. In `archive-observer`, the shared archive is the observer.
  * `sessions` is histories of SQL sessions at both ports (`sessions/world.ts`).
  * `overload` is hundreds of real streams on processors that take time (`overload/world.ts`).
  *

@@ -20,6 +20,7 @@ export const seedCounts = {
   overrides: { quick: 100, long: 1_000 },
   protection: { quick: 30, long: 300 },
   observer: { quick: 200, long: 2_000 },
+  'archive-observer': { quick: 56, long: 1_000 },
   manual: { quick: 20, long: 200 },
   rearming: { quick: 20, long: 0 },
   'tenant-groups': { quick: 20, long: 300 },

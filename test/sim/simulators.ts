@@ -65,6 +65,8 @@ export const simulators = {
   protection: async (seed, { trace } = {}) =>
     (await import('./role/protection-run.ts')).runProtection({ seed, trace }),
   observer: async (seed, { trace } = {}) => (await import('./observer/random-run.ts')).runRandom(seed, trace),
+  'archive-observer': async (seed, { trace } = {}) =>
+    (await import('./observer/archive-run.ts')).runWithArchive(seed, trace),
   manual: async (seed, { trace } = {}) => (await import('./observer/manual-run.ts')).runManual(seed, trace),
   rearming: async (seed, { trace } = {}) =>
     (await import('./observer/second-run.ts')).runSecondDisaster(seed, trace),

@@ -72,7 +72,7 @@ export class SiteRoles extends SimSites {
         await this.call(site, 'archive-default', { dest: this.archive.location });
     for (const name of this.names) {
       await this.call(first, 'tenant-create', { name, rootPassword: 'secret' });
-      await this.#execute(first, name, createTable);
+      await this.createList(first, name);
       await this.mustWrite(first, name);
     }
     if (!this.#isLone) {
@@ -183,6 +183,11 @@ export class SiteRoles extends SimSites {
     this.tell(`${site.name} acknowledges row ${id} of ${name}`);
     this.#written.set(name, [...(this.#written.get(name) ?? []), id]);
     return true;
+  }
+
+  /** Returns whether the site acknowledged the creation of the table. */
+  async createList(site: Site, name: string): Promise<boolean> {
+    return (await this.#execute(site, name, createTable)) !== null;
   }
 
   mustWrite(site: Site, name: string): Promise<void> {

@@ -15,6 +15,11 @@ test(`${seedCounts.observer.long} runs keep X1 to X4, and reach every outcome`, 
   expect(unreached('observer', counts)).toEqual([]);
 });
 
+test('runs with the archive as the observer keep X1 to X4, X8 and X9', { tags: 'shard3' }, async () => {
+  const counts = await runSeedRange('archive-observer', longSeeds('archive-observer'));
+  expect(unreached('archive-observer', counts)).toEqual([]);
+});
+
 test('manual failovers and restarts keep X1 and X5', async () => {
   const counts = await runSeedRange('manual', longSeeds('manual'));
   expect(unreached('manual', counts)).toEqual([]);

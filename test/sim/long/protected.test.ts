@@ -1,11 +1,14 @@
 /** Cold tenants under a protection policy. */
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
+import { LocalProvisioner } from '../../../src/replica/creation/local-provisioner.ts';
 import { openColdExport } from '../../../src/replica/transfer/cold-export.ts';
 import { Staging } from '../../../src/replica/transfer/staging.ts';
+import { Violation } from '../clusters/history.ts';
 import { SimObserver } from '../clusters/observer.ts';
 import { enable, protect, untilArmed } from '../clusters/protected-runs.ts';
 import { SiteRoles } from '../clusters/site-roles.ts';
 import { reversedSeeds } from '../direction.ts';
+import { applyPatches, wrap } from '../patch.ts';
 import { runSeeds } from '../simulators.ts';
 import { unreached } from '../situations.ts';
 
@@ -13,6 +16,38 @@ test('cold tenants fail over without loss, again and again', { tags: 'shard3' },
   const runs = await runSeeds('protected', [1, 2, 3, 4, ...reversedSeeds(1, 4)]);
   // Those seeds have only single servers, and never kill the site that was cut off.
   expect(unreached('protected', ...runs, ...(await runSeeds('protected', [25])))).toEqual([]);
+});
+
+/** A customer signs up while the link is cut. */
+const signUpsUnderPolicy = (sizes: [number, number]) =>
+  new SiteRoles({ tenants: 1, sizes }, async world => {
+    const { a, b, network } = world;
+    await protect(world, 'maximum-protection');
+    network.partition(a.hosts, b.hosts);
+    await world.call(a, 'tenant-create', { name: 'fresh', rootPassword: 'secret' });
+    const { protection } = await world.call(a, 'tenant-show', { name: 'fresh' });
+    const isAcknowledged = await world.createList(a, 'fresh');
+    if (isAcknowledged) throw new Violation('P5: a new tenant acknowledged a write without its standby');
+    expect(protection).toMatchObject({ mode: 'maximum-protection' });
+    network.heal();
+    await world.mustWrite(a, 'fresh');
+    world.kill(a);
+    await world.changeRoles(b, { kind: 'failover', overrides: ['primary'] });
+    expect(await world.missing(b, 'fresh')).toEqual([]);
+  }).run();
+
+test.for([1, 3])("a new tenant on %i servers has its policy's mode before its first commit", servers =>
+  signUpsUnderPolicy([servers, 1]),
+);
+
+test('P5 catches it if a new tenant gets its mode only in the background', async () => {
+  const forget = wrap(
+    LocalProvisioner.prototype,
+    it => it.protect,
+    () => Promise.resolve(),
+  );
+  onTestFinished(applyPatches([forget]));
+  await expect(signUpsUnderPolicy([1, 1])).rejects.toThrow(/P5/);
 });
 
 test('a root service that has led no tenant since its start makes the promises of cold ones', () =>

@@ -92,6 +92,7 @@ export class Machine {
   wallOffsetMs = 0;
   /** The time that the monotonic clock has missed in suspensions. */
   missedMs = 0;
+  isDiskHung = false;
 
   constructor(name: string, party: string) {
     this.name = name;
@@ -187,13 +188,15 @@ export class Journal {
       if (this.#isClosed) return reject(notLeader);
       this.#pending = apply;
       sim.onStep(process);
-      process.after(0.01 + sim.upTo(sim.stepMsMax), () => {
+      const finish = (): void => {
         if (this.#isClosed) return reject(notLeader);
+        if (process.machine.isDiskHung) return void process.after(sim.grainMs, finish);
         this.#pending = null;
         apply();
         sim.onStep(process);
         process.after(0.01, resolve);
-      });
+      };
+      process.after(0.01 + sim.upTo(sim.stepMsMax), finish);
     };
     this.#saved = this.#saved.then(() => new Promise(write));
     this.#saved.catch(() => {});

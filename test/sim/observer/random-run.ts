@@ -26,8 +26,11 @@ const rateMin = 0.9001;
 /** Starts something, and returns the function that ends it if it lasts. */
 type Action = () => (() => void) | void;
 
-export const runRandom = (seed: number, trace?: Trace): Promise<Record<string, number>> =>
-  simulate(trace, () => new RandomRun(seed, trace).run());
+export const runRandom = (
+  seed: number,
+  trace?: Trace,
+  usesArchive = false,
+): Promise<Record<string, number>> => simulate(trace, () => new RandomRun(seed, trace, usesArchive).run());
 
 class RandomRun {
   readonly #sim: Sim;
@@ -36,13 +39,13 @@ class RandomRun {
   /** A suspension hides no time from the wall clock, so a run has either these or jumps. */
   readonly #suspends: boolean;
 
-  constructor(seed: number, trace: Trace) {
+  constructor(seed: number, trace: Trace, usesArchive: boolean) {
     const sim = new Sim(seed, trace);
     const { random } = sim;
     this.#sim = sim;
     sim.grainMs = sim.chance(0.1) ? 150 : 300 + sim.upTo(100);
     const servers = [random.between(1, 2), random.between(1, 2), ...(sim.chance(0.25) ? [1] : [])];
-    this.#world = new ObserverWorld(sim, { servers, tenants: sim.chance(0.25) ? 2 : 1 });
+    this.#world = new ObserverWorld(sim, { servers, tenants: sim.chance(0.25) ? 2 : 1, usesArchive });
     for (const machine of this.#world.machines)
       machine.rate = random.pick([1, rateMin, 1 - sim.upTo(1 - rateMin)]);
     this.#suspends = sim.chance(0.5);
@@ -107,13 +110,15 @@ class RandomRun {
     const sim = this.#sim;
     const world = this.#world;
     const pausesLeader = sim.chance(0.08);
-    const lengthMs = thresholdMs * (isRelay || pausesLeader ? 6 : 2.5 + sim.upTo(1.5));
+    // A failover through the archive takes two thresholds.
+    const stretch = world.archive === undefined ? 1 : 2;
+    const lengthMs = stretch * thresholdMs * (isRelay || pausesLeader ? 6 : 2.5 + sim.upTo(1.5));
     world.isStormy = true;
     sim.stepMsMax = sim.random.pick([2, 2, 20, 100]);
     if (sim.chance(0.5)) world.network.weather = this.#weather(0.15);
     if (sim.chance(0.4)) world.orders = this.#weather(1);
     const outageAt = sim.upTo(thresholdMs * (isRelay ? 0.2 : 1));
-    const outageMs = thresholdMs * (isRelay ? 1.6 : 0.8 + sim.upTo(1.7));
+    const outageMs = stretch * thresholdMs * (isRelay ? 1.6 : 0.8 + sim.upTo(1.7));
     if (sim.chance(0.9)) this.#during(outageAt, outageMs, () => this.#outage(this.#primarySite()));
     if (pausesLeader) this.#during(outageAt - sim.upTo(600), outageMs + 4_000, () => this.#pauseLeader());
     if (world.sites.length > 2 && sim.chance(0.15)) this.#handOverUnseen(lengthMs);
@@ -185,6 +190,18 @@ class RandomRun {
       () => this.#openAnyway(),
       () => world.disable(this.#anySite()),
       () => world.enable(this.#anySite(), this.#settings()),
+      ...this.#archiveFaults(),
+    ];
+  }
+
+  #archiveFaults(): readonly Action[] {
+    const { archive } = this.#world;
+    if (archive === undefined) return [];
+    return [
+      () => archive.fill(),
+      () => archive.reset(this.#anySite().name),
+      () => archive.denyWrites(this.#anySite().name),
+      () => archive.slow(this.#anySite().name, this.#sim.upTo(thresholdMs / 2)),
     ];
   }
 
@@ -245,6 +262,7 @@ class RandomRun {
     const { observer } = this.#world;
     const start = this.#world.crash([observer.machine]);
     observer.stored.clear();
+    this.#world.archive?.medium.objects.clear();
     this.#sim.count('lost journals');
     this.#sim.trace?.('the observer loses its journal');
     return start;

@@ -67,7 +67,7 @@ function repair(world: ObserverWorld, round: number): void {
 function keepsWaivedPromise(world: ObserverWorld, { name, primary }: Tenant): boolean {
   const promise = primary?.row.protection?.promise;
   if (promise === undefined || promise.isEnding === true) return false;
-  const lists = [world.observer.stored.get(promise.enrolment), ...world.pair];
+  const lists = [world.observed(promise.enrolment), ...world.pair];
   return lists.some(list =>
     list?.waivers.some(waiver => waiver.incarnation === name && covers(waiver, promise)),
   );
@@ -104,8 +104,7 @@ export function dueToFailOver(world: ObserverWorld, lost: Site): readonly Tenant
   const [own, other] = [lost, world.peerOf(lost)].map(({ stored }) => stored?.state);
   if (own?.phase !== 'on' || other?.phase !== 'on') return [];
   const { id, others, observeOnly } = own.enrolment;
-  if (id !== other.enrolment.id || observeOnly || world.observer.stored.get(id)?.state.isEnded !== false)
-    return [];
+  if (id !== other.enrolment.id || observeOnly || world.observed(id)?.state.isEnded !== false) return [];
   const due = world.tenants.filter(tenant => isPromotable(world, tenant, lost));
   const stays = world.tenants.some(
     tenant => tenant.primary?.name !== world.peerOf(lost).name && !due.includes(tenant),

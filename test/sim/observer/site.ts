@@ -8,6 +8,7 @@ import { FailoverControl } from '../../../src/ops/auto-failover/failover-control
 import type { FailoverStore, StoredFailover } from '../../../src/ops/auto-failover/failover-store.ts';
 import { controlCallMs, rowsValidMs } from '../../../src/ops/auto-failover/limits.ts';
 import type { FailoverPorts } from '../../../src/ops/auto-failover/ports.ts';
+import type { SharedArchive } from '../../../src/ops/site/promise-keeper.ts';
 import type { Logger } from '../../../src/platform/logger.ts';
 import { SiteLease, siteLeaseOps } from '../../../src/replica/sites/site-lease.ts';
 import type { Answer, Renewal, RevokeRequest, Waiver } from '../../../src/role/observer/protocol.ts';
@@ -40,6 +41,8 @@ export class Site {
   root: Root | null = null;
   /** Otherwise the site is like one with a server of an earlier release. */
   canAssure = false;
+  /** What the site has found of the other site's stamp in the archive. */
+  stamp: SharedArchive['stamp'] = 'found';
   #deposed: Root | null = null;
   readonly #world: ObserverWorld;
 
@@ -52,6 +55,20 @@ export class Site {
 
   get running(): readonly Server[] {
     return this.servers.filter(({ process }) => process.runs);
+  }
+
+  get reportedStamp(): SharedArchive['stamp'] {
+    return this.stamp;
+  }
+
+  get isDiskStuck(): boolean {
+    return this.machines.some(({ isDiskHung }) => isDiskHung);
+  }
+
+  hangDisk(): () => void {
+    const set = (isHung: boolean): void => this.machines.forEach(each => (each.isDiskHung = isHung));
+    set(true);
+    return () => set(false);
   }
 
   start(machine: Machine): void {
@@ -133,6 +150,9 @@ export class Site {
       promotions: { run: (_failover, work) => work() },
       leads: () => this.root === root,
       pairings: () => [{ site: peer.name, from: peer.name, secret }] as never,
+      isDiskStuck: () => this.isDiskStuck,
+      openArchive: async () => must(world.archive, 'an archive').open(process),
+      sharedArchive: () => ({ location: 's3://bucket/archive', stamp: this.reportedStamp }),
       connectObserver: () => ({
         probe: ms => network.call(process, observer.process, ms, () => Promise.resolve()),
         register: (enrolment, ms) =>
@@ -163,6 +183,7 @@ export class Site {
             Promise.resolve(reset ? lease.reset() : undefined),
           );
         await Promise.all(this.servers.map(enforce));
+        return true;
       },
       record: ({ event, detail }) => {
         sim.count(event);

@@ -8,6 +8,7 @@ import { must } from '../../../src/base/assert.ts';
 import type { FailoverControl } from '../../../src/ops/auto-failover/failover-control.ts';
 import type { ProtectionMode } from '../../../src/role/protection/record.ts';
 import { idOf } from '../role/protection.ts';
+import { ModelArchive } from './archive.ts';
 import { Invariants } from './invariants.ts';
 import { calm, type Machine, Network, type Process, type Sim } from './machines.ts';
 import { ModelObserver } from './observer.ts';
@@ -17,18 +18,24 @@ import { Tenant } from './tenant.ts';
 export const thresholdMs = 2_000;
 const maxLagMs = 700;
 
-export type Settings = Pick<EnableAutoFailover, 'others' | 'intervalMs' | 'reinstates' | 'observeOnly'>;
+export type Settings = Pick<
+  EnableAutoFailover,
+  'others' | 'intervalMs' | 'reinstates' | 'observeOnly' | 'manual'
+>;
 
 export interface Layout {
   /** The number of servers of each site. */
   readonly servers: readonly number[];
   readonly tenants: number;
+  /** The shared archive is the observer. */
+  readonly usesArchive?: boolean;
 }
 
 export class ObserverWorld {
   readonly sim: Sim;
   readonly network: Network;
   readonly observer: ModelObserver;
+  readonly archive: ModelArchive | undefined;
   readonly sites: readonly Site[];
   readonly tenants: readonly Tenant[];
   readonly invariants: Invariants;
@@ -47,6 +54,7 @@ export class ObserverWorld {
     this.sim = sim;
     this.network = new Network(sim);
     this.observer = new ModelObserver(sim);
+    this.archive = layout.usesArchive === true ? new ModelArchive(this) : undefined;
     this.invariants = new Invariants(this);
     this.sites = layout.servers.map((servers, at) => new Site(this, 'ABC'.charAt(at), servers));
     this.tenants = ['shop', 'mail'].slice(0, layout.tenants).map(name => new Tenant(this, name));
@@ -64,6 +72,11 @@ export class ObserverWorld {
   /** An `enable` or a `disable` has not ended yet. */
   get hasCommand(): boolean {
     return [...this.#commands].some(({ process }) => process.isAlive);
+  }
+
+  /** What the observer or the archive has stored. */
+  observed(enrolment: string) {
+    return this.archive === undefined ? this.observer.stored.get(enrolment) : this.archive.stored(enrolment);
   }
 
   site(name: string): Site {
@@ -152,7 +165,7 @@ export class ObserverWorld {
     const request = {
       ...settings,
       site: null,
-      observer: 'observer:2889',
+      observer: this.archive === undefined ? 'observer:2889' : 'archive',
       secret: 'secret',
       thresholdMs,
       planOnly: false,
