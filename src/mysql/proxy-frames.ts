@@ -198,6 +198,8 @@ export const replicaReportSchema = z.object({
   isWaking: z.boolean().optional(),
   /** Until 0.9: without this limit, a proxy of 0.7.0 waits only five minutes for that wake. */
   wakeWaitMsMax: z.number().optional(),
+  /** The time from the loss of a site until its automatic failover begins. */
+  failoverMs: z.number().optional(),
   /** A primary's leader has every commit that was acknowledged in this role epoch and later. */
   intactSince: z.number().optional(),
 });

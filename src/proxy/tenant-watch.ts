@@ -293,14 +293,23 @@ export class TenantWatch {
 
   /**
    * A tenant that waits its turn to wake has not lost its leader, so `holdMs` counts from the end of its
-   * wake. An operator who has lowered `holdMs` wants a quick error, and keeps it.
+   * wake. Likewise it counts from the time at which an automatic failover would begin.
    */
   #extended(deadline: number): number {
     const { clock, settings } = this.#options;
-    if (settings.holdMs < proxyParameterDefaults.holdMs) return deadline;
+    if (this.#isImpatient) return deadline;
     const wakingAt = this.members.some(member => this.#isWaking(member)) ? clock.now() : this.#wakingAt;
     const latest = deadline + wakeWaitMsMax;
-    return Math.max(deadline, Math.min(wakingAt + settings.holdMs, latest));
+    return Math.max(deadline + this.#failoverMs, Math.min(wakingAt + settings.holdMs, latest));
+  }
+
+  /** An operator who has lowered `holdMs` wants a quick error, and keeps it. */
+  get #isImpatient(): boolean {
+    return this.#options.settings.holdMs < proxyParameterDefaults.holdMs;
+  }
+
+  get #failoverMs(): number {
+    return Math.max(0, ...[...this.#reports.values()].map(({ failoverMs = 0 }) => failoverMs));
   }
 
   /** The session has ended. What it was waiting with is never sent. */
@@ -479,12 +488,10 @@ export class TenantWatch {
     const { tenant, why } = hold;
     counters.holdTimeouts++;
     const failure = [...this.#observations.values()].some(each => typeof each === 'string');
+    const ms = settings.holdMs + (this.#isImpatient ? 0 : this.#failoverMs);
     const waking = this.waking(hold.target).length > 0 ? 'it is still waking' : undefined;
     const cause = why ?? waking ?? (failure ? this.#lastFailure : undefined) ?? 'no server leads its primary';
-    return (
-      this.#standbyOnly(hold) ??
-      new ObError('OBS_PROXY_NO_LEADER', { tenant, ms: settings.holdMs, why: cause })
-    );
+    return this.#standbyOnly(hold) ?? new ObError('OBS_PROXY_NO_LEADER', { tenant, ms, why: cause });
   }
 }
 

@@ -74,6 +74,7 @@ export function sqlDirectory(parts: Parts): TenantDirectory {
       await registry.whenAwake(name);
     },
     noteVisit: name => registry.find(name)?.noteVisit(),
+    failoverMs: () => host.siteLease.failoverMs,
     waking(name) {
       const replica = registry.replica(name);
       if (replica?.wake?.isUnderWay !== true) return undefined;

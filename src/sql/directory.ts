@@ -67,4 +67,6 @@ export interface TenantDirectory {
   noteVisit?(tenantName: string): void;
   /** Returns the tenant during its wake here, and the restart check that follows. It begins no wake. */
   waking?(tenantName: string): WakingTenant | undefined;
+  /** The time from the loss of a site until its automatic failover begins, if this site is enrolled. */
+  failoverMs?(): number | undefined;
 }

@@ -43,7 +43,7 @@ export async function serveProbes(
     }
   };
   const reportOf: Reporter = (name, interest) => {
-    const report = stateOf(name, interest);
+    const report = { ...stateOf(name, interest), failoverMs: directory.failoverMs?.() };
     const waking = directory.waking?.(name);
     const isShown = waking !== undefined && isKeyFor(waking.identity);
     return isShown ? { ...report, isWaking: true, wakeWaitMsMax: waking.waitMsMax } : report;

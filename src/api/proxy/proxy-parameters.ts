@@ -17,7 +17,7 @@ export const proxyParametersSchema = z.object({
     0,
     600_000,
     10_000,
-    'How long a statement or a login waits for a leader. Unless this is below the default, it waits longer while the tenant wakes, or recovers from a restart.',
+    'How long a statement or a login waits for a leader. Unless this is below the default, it waits longer while the tenant wakes or recovers from a restart, and until an automatic failover would have begun.',
   ),
   holdMax: whole(
     0,

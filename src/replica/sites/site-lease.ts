@@ -94,6 +94,10 @@ export class SiteLease {
     return this.isHeld ? this.#core.grant : null;
   }
 
+  get failoverMs(): number | undefined {
+    return this.#core.grant?.failoverMs;
+  }
+
   get interruptions(): number {
     return this.#core.interruptions;
   }
