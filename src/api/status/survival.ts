@@ -8,6 +8,7 @@ import type { ArchiveStandbyInfo } from '../site/site-types.ts';
 import { failureOf, serverOf } from '../cluster/cluster-lookup.ts';
 import type { ClusterInfo, ReplicaInfo } from '../cluster/cluster-types.ts';
 import type { JobInfo, JobList } from '../cluster/job-types.ts';
+import { autoFailoverState } from './auto-failover-summary.ts';
 import { atRiskWarningSeconds, lagsOf } from './lags.ts';
 import type { Lag } from './overview-types.ts';
 import { type Obstacle, obstacleOf, seeTenant, type UnreadyTenant } from './readiness.ts';
@@ -51,6 +52,7 @@ export function survivalIn(
   const obstacles = Map.groupBy(report?.unready ?? [], ({ tenant }) => tenant);
   const reported = reportedStandbys(report?.archiveStandbys ?? []);
   const lease = leaseAnswer(report?.autoFailover);
+  const failsOver = losslessFailover(report?.autoFailover);
   const replicas = Map.groupBy(cluster.replicas, ({ tenantId }) => tenantId);
   const problems = Map.groupBy(jobs?.jobs ?? [], ({ tenant }) => tenant);
   const quorumOf = (id: TenantId, name: string): Answer =>
@@ -71,8 +73,10 @@ export function survivalIn(
         ? siteAnswerAtPrimary(info, obstacles.get(name) ?? [], reported.get(info.incarnation))
         : siteAnswerAtStandby(info);
     const times = jobs?.restoreTestTimes;
+    const server = serverAnswer(info, quorumOf(tenantId, name), sys, site);
+    const isReplaced = server.reason.startsWith(oneReplica) && site.verdict === 'yes' && failsOver(info);
     return {
-      server: serverAnswer(info, quorumOf(tenantId, name), sys, site),
+      server: isReplaced ? yes('The other site goes on by itself, and no commit is lost.') : server,
       site: site.verdict === 'yes' ? { ...site, ...lease } : site,
       mistake: {
         ...mistakeAnswer(info, jobs === null ? null : (problems.get(name) ?? []), report),
@@ -90,6 +94,16 @@ function leaseAnswer(info: AutoFailoverInfo | undefined): Answer | null {
     'A site does not reach the observer, so it would serve nothing without the other site.',
     'Bring the observer back, and check with obstandby auto-failover.',
   );
+}
+
+/** Returns whether a tenant would now fail over by itself, and lose no commit. */
+function losslessFailover(info: AutoFailoverInfo | undefined): (tenant: TenantInfo) => boolean {
+  if (info === undefined || autoFailoverState(info) !== 'ready') return () => false;
+  const staying = info.takeovers.flatMap(each => each.staying);
+  if (staying.some(({ count, tenants }) => count > tenants.length)) return () => false;
+  const names = new Set(staying.flatMap(({ tenants }) => tenants));
+  // In maximum protection, the primary would stop without its standby's server.
+  return ({ name, protection }) => protection?.level === 'maximum-availability' && !names.has(name);
 }
 
 const oneReplica = 'There is only one replica';

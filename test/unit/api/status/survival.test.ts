@@ -3,6 +3,7 @@ import { siteSurvival, survivalIn } from '../../../../src/api/status/survival.ts
 import { figureTexts, reasonTexts } from '../../../../src/client/survival-text.ts';
 import { unknownLag } from '../../../../src/standby/sync-status.ts';
 import { clusterInfo } from '../../../support/cluster-info.ts';
+import { failoverInfo, failoverInfos, failoverPlan, staying } from '../../../support/failover-view.ts';
 import { tenantInfo } from '../../../support/tenant-info.ts';
 
 const { log, createTime } = tenantInfo();
@@ -49,6 +50,19 @@ test('the three questions are answered apart', () => {
     'yes',
   ]);
   expect(verdictsOf(standby(1), clusterInfo(1))).toEqual(['partly', 'yes', 'unknown']);
+});
+
+test('a single server is survived if its tenant would fail over by itself without loss', () => {
+  const verdict = (autoFailover, level = 'maximum-availability') => {
+    const tenant = tenantInfo({ ...safe, name: 'shop', protection: { level } });
+    return survivalIn(clusterInfo(1), noProblems, { autoFailover })(tenant).server.verdict;
+  };
+  const { ready, ...others } = failoverInfos;
+  expect(verdict(ready)).toBe('yes');
+  expect(verdict(failoverInfo({}, failoverPlan([0], [staying('mail')])))).toBe('yes');
+  expect(verdict(failoverInfo({}, failoverPlan([0], [staying('shop')])))).toBe('partly');
+  expect(verdict(ready, 'resynchronization')).toBe('partly');
+  for (const info of Object.values(others)) expect(verdict(info)).toBe('partly');
 });
 
 test.each([{ roleEpoch: 0 }, { dormant: 'unelected' }, { failure: { message: 'damaged' } }])(
