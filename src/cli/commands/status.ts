@@ -5,13 +5,7 @@ import type { CheckAges } from '../../api/cluster/job-types.ts';
 import { leaseAlarm } from '../../api/status/auto-failover-summary.ts';
 import { type Cause, causeText } from '../../api/status/cause.ts';
 import { diagnose } from '../../api/status/causes.ts';
-import {
-  assessSite,
-  type Finding,
-  needsAction,
-  newFinding,
-  replacedCopies,
-} from '../../api/status/findings.ts';
+import { assessSite, type Finding, needsAction, replacedCopies } from '../../api/status/findings.ts';
 import { problemText } from '../../api/status/problem.ts';
 import { isUnprotected, unprotectedText } from '../../api/status/site-attention.ts';
 import type { SiteInfo } from '../../api/site/site-types.ts';
@@ -43,6 +37,7 @@ import { lagText, stageText } from '../text/lag-text.ts';
 import { type Output, table } from '../output.ts';
 import { settledTenants } from '../settled-tenants.ts';
 import { survivalCell, survivalColumn, survivalLines } from '../text/survival-lines.ts';
+import { obstacleOf } from '../text/status-obstacle.ts';
 import { watchStatus } from '../text/status-watch.ts';
 import { withPairings } from '../options/site-option.ts';
 import { connectTarget } from '../options/target.ts';
@@ -73,11 +68,10 @@ export function addStatus(program: CliCommand): void {
         }
         const server = await api.about();
         output.nameSites(server);
-        if (server.state === 'WAITING') {
-          output.result(
-            { server, tenants: [], findings: [waitingFinding], nextSteps: [waitingStep] },
-            waitingText(server),
-          );
+        const obstacle = obstacleOf(server);
+        if (obstacle !== null) {
+          const { finding, text } = obstacle;
+          output.result({ server, tenants: [], findings: [finding], nextSteps: [finding.nextStep] }, text);
           return exitCodes.incomplete;
         }
         const waitMs = options.wait === undefined ? 0 : durationMs(options.wait);
@@ -339,17 +333,6 @@ const epochText = (info: JudgedTenant): string => (knowsRole(info) ? String(info
 
 const sysPasswordWarning =
   "Warning: root@sys has no password. As the owner of the data directory, log in and run ALTER USER root IDENTIFIED BY '...'";
-
-const waitingStep =
-  'To form a new cluster, run obstandby cluster bootstrap --servers HOST:PORT,… on one of its servers. To join an existing cluster, run obstandby cluster add-server HOST:PORT on one of its members.';
-
-const waitingFinding = newFinding('critical', 'cluster', {
-  problem: 'This server belongs to no cluster',
-  nextStep: waitingStep,
-});
-
-const waitingText = ({ clusterName, pid }: { clusterName: string; pid: number }): string =>
-  `${clusterName}: waiting to join a cluster, pid ${pid}\n${waitingStep}`;
 
 function detailText(info: JudgedTenant, cluster: ClusterInfo, findings: readonly Finding[]): string {
   const ofReplica: [string, string][] = [
