@@ -2,12 +2,12 @@
 import { Option } from 'commander';
 import type { ArbitratedShape } from '../../lab/arbitrated-cluster.ts';
 import type { CliCommand } from '../cli-command.ts';
-import type { TransportKind } from '../demo/transport.ts';
+import type { ArchiveKind } from '../demo/archive.ts';
 import { exitCodes } from '../exit-codes.ts';
 import type { Output } from '../output.ts';
 
 interface DemoCommandOptions {
-  readonly archive?: TransportKind;
+  readonly archive?: ArchiveKind;
   readonly shape?: ArbitratedShape;
   readonly small?: boolean;
   readonly database?: string;
@@ -36,7 +36,7 @@ export function addDemo(program: CliCommand): void {
     .addOption(
       new Option(
         '--archive <kind>',
-        'ship the log through an archive instead of TCP, and fail over by command',
+        'give the sites a shared archive, which is then the observer of the failover',
       ).choices(['file', 's3']),
     )
     .addOption(
@@ -70,7 +70,7 @@ export function addDemo(program: CliCommand): void {
       const { clientText, errorsText } = await import('../demo/verdict.ts');
       const result = await runDemo(
         {
-          transport: options.archive ?? 'tcp',
+          archive: options.archive,
           small: options.small === true,
           keep: options.keep === true,
           database: options.database,
@@ -80,16 +80,14 @@ export function addDemo(program: CliCommand): void {
       const { commits, lostCommits, leaderKill, switchover, failover, lag, sitesEqual, proxyClient } = result;
       const text = [
         `${commits} acknowledged commits, ${lostCommits} unaccounted for, ${failover.certifiedLost} lost and listed in the loss certificate`,
-        `Write downtime: leader killed ${leaderKill.gapMs} ms, switchover ${switchover.gapMs} ms, ${failover.automatic ? 'automatic ' : ''}failover ${failover.gapMs} ms; apply lag p50 ${lag.p50Ms} ms, p99 ${lag.p99Ms} ms`,
+        `Write downtime: leader killed ${leaderKill.gapMs} ms, switchover ${switchover.gapMs} ms, automatic failover ${failover.gapMs} ms; apply lag p50 ${lag.p50Ms} ms, p99 ${lag.p99Ms} ms`,
         `A client without retries, through the proxy: ${proxyClient.commits} commits; it ${proxyClient.connectionLost ? 'LOST' : 'kept'} its one connection`,
         `  leader killed:   ${clientText(proxyClient.leaderKill)}`,
         `  switchover:      ${clientText(proxyClient.switchover)}`,
         `  switchover back: ${clientText(proxyClient.switchoverBack)}`,
         `  failover:        ${clientText(proxyClient.failover)}`,
         `  between these:   ${errorsText(proxyClient.otherErrors)}`,
-        failover.automatic
-          ? '  Any error fails the demo.'
-          : '  Error 4012 is expected in this failover, which may lose commits. Any other error fails the demo.',
+        '  Any error fails the demo.',
         `Sites identical: ${sitesEqual}; certificate exact: ${failover.certificateExact}`,
         result.ok ? 'VERDICT: PASSED' : 'VERDICT: FAILED',
       ].join('\n');

@@ -1,5 +1,5 @@
 /** Enables automatic failover between the demo's sites, for a synchronous tenant. */
-import { isAutoFailoverReady } from '../../api/site/auto-failover-types.ts';
+import { archiveAsObserver, isAutoFailoverReady } from '../../api/site/auto-failover-types.ts';
 import type { LocalCluster } from '../../lab/local-cluster.ts';
 import type { LocalObserver } from '../../lab/local-observer.ts';
 import { waitFor } from '../../lab/wait.ts';
@@ -9,8 +9,9 @@ const readyMs = 30_000;
 export interface Failover {
   readonly primary: LocalCluster;
   readonly tenant: string;
-  readonly observer: LocalObserver;
-  readonly thresholdMs: number;
+  /** Null: the sites' shared archive. */
+  readonly observer: LocalObserver | null;
+  readonly thresholdMs?: number;
 }
 
 /** Resolves when a failover could happen. */
@@ -22,8 +23,9 @@ export async function enableAutoFailover({
 }: Failover): Promise<void> {
   await primary.call('tenant-protection', { name: tenant, mode: 'maximum-availability' });
   await primary.call('auto-failover-enable', {
-    observer: observer.address,
-    secret: observer.secret,
+    ...(observer === null
+      ? { observer: archiveAsObserver }
+      : { observer: observer.address, secret: observer.secret }),
     others: 'block',
     thresholdMs,
     intervalMs: 0,

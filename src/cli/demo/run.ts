@@ -1,13 +1,12 @@
 /**
  * The main demo. Runs two sites on loopback, each a cluster of three servers, with a sample database under
  * write load. Kills the leader, switches over and back, kills a whole site, then checks the loss certificate
- * against the clients' own ledger. Over TCP the failover is automatic; through an archive it takes a command.
+ * against the clients' own ledger. The failover is automatic, with a process or the archive as its observer.
  * One more client, which never retries, goes through the proxy. Takes about a minute.
  */
 import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { autoFailoverThresholdMs } from '../../api/site/auto-failover-types.ts';
 import type { LossCertificate } from '../../api/tenant-types.ts';
 import { must } from '../../base/assert.ts';
 import { certificateText } from '../../client/certificate-text.ts';
@@ -16,20 +15,21 @@ import { Ledger } from '../../lab/ledger.ts';
 import { LocalCluster } from '../../lab/local-cluster.ts';
 import { LocalObserver } from '../../lab/local-observer.ts';
 import { LocalProxy } from '../../lab/local-proxy.ts';
+import { untilFollowing } from '../../lab/paired-sites.ts';
 import { type ClientView, PlainClient, plainWriter } from '../../lab/plain-client.ts';
 import { holdsWithin } from '../../lab/wait.ts';
 import type { Output } from '../output.ts';
 import { ForeignKeyChoice } from '../options/foreign-keys.ts';
 import { adopt } from '../transfer.ts';
+import { type ArchiveKind, archiveLocation } from './archive.ts';
 import { enableAutoFailover } from './auto-failover.ts';
 import { loadChinook } from './chinook.ts';
 import { LagWatch } from './lag-watch.ts';
 import { onStage } from './stage.ts';
-import { createTransport, type TransportKind } from './transport.ts';
 import { type ClientReport, clientText, databaseDigest, isClientUnharmed, judge } from './verdict.ts';
 
 export interface DemoOptions {
-  readonly transport: TransportKind;
+  readonly archive: ArchiveKind | undefined;
   readonly small: boolean;
   readonly keep: boolean;
   /** The user's own SQLite file, instead of the sample. */
@@ -56,8 +56,6 @@ export interface DemoResult {
 const serversPerSite = 3;
 const writers = 8;
 const phaseMs = 3000;
-/** Half the default: an archive demo should not wait long for its archive. */
-const settings = { archive: { lagTargetMs: 500 } };
 const settleMs = 30_000;
 const pollMs = 50;
 /** Shorter than an election or a restart may take, so it is enabled only after the leader was killed. */
@@ -83,12 +81,11 @@ export function runDemo(options: DemoOptions, output: Output): Promise<DemoResul
   return onStage(async stage => {
     const { directory } = stage;
     const servers = options.small ? 1 : serversPerSite;
-    const make = (name: string): Promise<LocalCluster> =>
-      LocalCluster.make(name, directory, { servers, settings });
+    const make = (name: string): Promise<LocalCluster> => LocalCluster.make(name, directory, { servers });
     const sites: Sites = [await make('site-a'), await make('site-b')];
     for (const site of sites) stage.add(site.servers);
     const proxy = new LocalProxy(directory, proxySettings);
-    const observer = options.transport === 'tcp' ? new LocalObserver('observer', directory) : null;
+    const observer = options.archive === undefined ? new LocalObserver('observer', directory) : null;
     const others = observer === null ? [proxy] : [proxy, observer];
     stage.add(others);
     const result = await play(options, output, directory, sites, proxy, observer);
@@ -112,10 +109,10 @@ async function play(
   const password = randomBytes(12).toString('hex');
   const credentials = { user: `root@${tenant}`, password };
   const { progress } = output;
-  const transport = createTransport({ kind: options.transport, tenant, directory, progress });
+  const archive = archiveLocation(options.archive ?? 'file', directory);
 
   const size = options.small ? 'one server each' : `${a.servers.length} servers each`;
-  output.note(`Starting two sites of ${size} in ${directory}; transport: ${options.transport}`);
+  output.note(`Starting two sites of ${size} in ${directory}`);
   await Promise.all([a.start(), b.start(), observer?.start()]);
   const about = await Promise.all(
     [a, b].flatMap(({ servers }) => servers.slice(0, 1).map(({ api }) => api.about())),
@@ -139,11 +136,13 @@ async function play(
     const statements = await loadChinook((await a.leaderOf(tenant)).sqlPort, credentials);
     return `the Chinook sample database (${statements} statements)`;
   };
+  if (observer === null) await a.call('archive-default', { dest: archive });
   const loaded = await load();
   await proxy.start([a, b]);
   output.note(`Loaded ${loaded}; creating the standby`);
-  await transport.preparePrimary(a);
-  await transport.createStandby(b, a);
+  const { invitation } = await a.call('invitation-create', { kind: 'site', invitee: b.name });
+  await b.call('standby-follow', { secret: invitation });
+  await untilFollowing({ api: b }, 1);
 
   const lag = new LagWatch(tenant, text => {
     if (process.stderr.isTTY && !output.json) process.stderr.write(`\r${text}\u001b[K`);
@@ -164,11 +163,11 @@ async function play(
     await sleep(phaseMs / 2);
 
     const there = await changeRoles(clients, lag, output, 'Switchover to site-b', a, () =>
-      transport.switchover(a, b),
+      b.call('switchover', { name: tenant }, progress),
     );
     await sleep(phaseMs / 2);
     const back = await changeRoles(clients, lag, output, 'Switchover back to site-a', b, () =>
-      transport.switchover(b, a),
+      a.call('switchover', { name: tenant }, progress),
     );
     await sleep(phaseMs / 2);
 
@@ -178,28 +177,19 @@ async function play(
     output.note(
       `Compared all ${replicas.length} databases page by page: ${sitesEqual ? 'identical' : 'NOT identical'}`,
     );
-    if (observer !== null) {
-      output.note(
-        `Enabling maximum availability, and automatic failover with an observer and a threshold of ${thresholdMs / 1_000} s`,
-      );
-      await enableAutoFailover({ primary: a, tenant, observer, thresholdMs });
-    }
+    output.note(
+      `Enabling maximum availability, and automatic failover with ${observer === null ? 'the archive as the observer' : 'an observer'} and a threshold of ${thresholdMs / 1_000} s`,
+    );
+    await enableAutoFailover({ primary: a, tenant, observer, thresholdMs });
     ledger.resume();
     plain.start();
     await sleep(phaseMs / 2);
 
     lag.watch(undefined);
-    const next =
-      observer === null
-        ? ', then failing over to site-b'
-        : '; no command follows, and site-b takes over by itself';
-    output.note(`Killing all servers of site-a (SIGKILL)${next}`);
-    const failover = await measure(clients, output, async () => {
-      await a.kill();
-      // A standby that follows only an archive cannot prove that its primary has stopped.
-      if (observer === null)
-        await b.call('failover', { name: tenant, maxLagMs: 30_000, overrides: ['primary'] }, progress);
-    });
+    output.note(
+      'Killing all servers of site-a (SIGKILL); no command follows, and site-b takes over by itself',
+    );
+    const failover = await measure(clients, output, () => a.kill());
     await sleep(phaseMs / 3);
     await Promise.all([ledger.stop(), plain.stop()]);
     const duringEvents = new Set([leaderKill, there, back, failover].flatMap(outage => outage.plain.errors));
@@ -221,15 +211,14 @@ async function play(
     const repeated = Number(await ledger.wasRepeated(plainWriter, oldPort, newPort));
     const verdict = judge(ledger, kept, old, certificate, repeated);
     output.note(certificateText(certificate));
-    const isModeKept = observer === null || verdict.certifiedLost === 0;
     const result: DemoResult = {
-      ok: verdict.ok && isModeKept && sitesEqual && isClientUnharmed(proxyClient, observer === null),
+      ok: verdict.ok && verdict.certifiedLost === 0 && sitesEqual && isClientUnharmed(proxyClient),
       commits: verdict.commits,
       lostCommits: verdict.lostCommits,
       leaderKill: { gapMs: leaderKill.gapMs },
       switchover: { gapMs: Math.max(there.gapMs, back.gapMs) },
       failover: {
-        automatic: observer !== null,
+        automatic: true,
         gapMs: failover.gapMs,
         certificateExact: verdict.certificateExact,
         certifiedLost: verdict.certifiedLost,
@@ -239,25 +228,13 @@ async function play(
       proxyClient,
     };
     if (options.keep && result.ok) {
-      if (observer === null) {
-        output.note('Recreating the standby at site-a, whose log has diverged');
-        await a.call('tenant-drop', { name: tenant, force: true });
-        await transport.createStandby(a, b);
-      } else {
-        output.note(
-          'Reinstating site-a as the standby, and enabling automatic failover with the default threshold',
-        );
-        await a.call('reinstate', { name: tenant }, progress);
-        await enableAutoFailover({
-          primary: b,
-          tenant,
-          observer,
-          thresholdMs: autoFailoverThresholdMs.default,
-        });
-        await b.call('archive-dest', {
-          name: tenant,
-          dest: `LOCATION=file://${join(directory, 'archive')}?create=true`,
-        });
+      output.note(
+        'Reinstating site-a as the standby, and enabling automatic failover with the default threshold',
+      );
+      await a.call('reinstate', { name: tenant }, progress);
+      await enableAutoFailover({ primary: b, tenant, observer });
+      if (observer !== null) {
+        await b.call('archive-dest', { name: tenant, dest: `LOCATION=${archive}` });
         await b.call('archive-start', { name: tenant });
       }
       await b.call('job-schedule', { kind: 'backup', schedule: { when: '1m' } });
@@ -275,7 +252,7 @@ async function play(
 async function measure(
   { ledger, plain }: Clients,
   output: Output,
-  event: () => Promise<void>,
+  event: () => Promise<unknown>,
 ): Promise<Outage> {
   const startedMs = performance.now();
   const finish = plain.observe();
@@ -314,7 +291,7 @@ async function changeRoles(
   output: Output,
   title: string,
   nextStandby: LocalCluster,
-  change: () => Promise<void>,
+  change: () => Promise<unknown>,
 ): Promise<Outage> {
   output.note(title);
   lag.watch(undefined);

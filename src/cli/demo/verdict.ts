@@ -59,14 +59,11 @@ export interface ClientReport {
   readonly otherErrors: readonly ClientError[];
 }
 
-/** The client must stay connected. Only a write in flight may fail, in a failover that may lose commits. */
-export function isClientUnharmed(client: ClientReport, mayLoseCommits: boolean): boolean {
+/** The client must stay connected, and get no error. */
+export function isClientUnharmed(client: ClientReport): boolean {
   const { leaderKill, switchover, switchoverBack, failover, otherErrors } = client;
-  return (
-    !client.connectionLost &&
-    [leaderKill.errors, switchover.errors, switchoverBack.errors, otherErrors].flat().length === 0 &&
-    failover.errors.every(error => mayLoseCommits && isInFlight(error))
-  );
+  const errors = [leaderKill, switchover, switchoverBack, failover].flatMap(view => view.errors);
+  return !client.connectionLost && errors.length + otherErrors.length === 0;
 }
 
 export function clientText({ errors, pauseMs }: ClientView): string {

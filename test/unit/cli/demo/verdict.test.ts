@@ -60,14 +60,12 @@ const client = {
   leaderKill: saw(),
   switchover: saw(),
   switchoverBack: saw(),
-  failover: saw(4012),
+  failover: saw(),
   otherErrors: [],
 };
 
-test("the proxy's client may lose the outcome of a write only in a failover that may lose commits", () => {
-  expect(isClientUnharmed(client, true)).toBe(true);
-  expect(isClientUnharmed(client, false)).toBe(false);
-  expect(isClientUnharmed({ ...client, failover: saw() }, false)).toBe(true);
+test("the proxy's client passes the demo without any error", () => {
+  expect(isClientUnharmed(client)).toBe(true);
 });
 
 test.each([
@@ -75,8 +73,9 @@ test.each([
   ['any error in a switchover', { switchover: saw(4012) }],
   ['any error in the switchover back', { switchoverBack: saw(4012) }],
   ['an unknown outcome after the leader kill', { leaderKill: saw(4012) }],
+  ['a write of unknown outcome in the failover', { failover: saw(4012) }],
   ['a write that ran twice in the failover', { failover: saw(1062) }],
   ['a refusal between the events', { otherErrors: saw(4688).errors }],
 ])("the proxy's client fails the demo with %s", (_, change) => {
-  expect(isClientUnharmed({ ...client, ...change }, true)).toBe(false);
+  expect(isClientUnharmed({ ...client, ...change })).toBe(false);
 });
