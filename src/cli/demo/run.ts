@@ -5,7 +5,6 @@
  * One more client, which never retries, goes through the proxy. Takes about a minute.
  */
 import { randomBytes } from 'node:crypto';
-import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { LossCertificate } from '../../api/tenant-types.ts';
 import { must } from '../../base/assert.ts';

@@ -25,8 +25,13 @@ export const withAutoFailover = (revision: number): Pick<Pairing, 'protection' |
   awaitsEnrolment: true,
 });
 
+function withoutEnrolment(pairing: Pairing): Pairing {
+  const { awaitsEnrolment: _, ...rest } = pairing;
+  return rest;
+}
+
 export const cancelInvitedEnrolment = (store: SiteStore): Promise<void> =>
-  store.update(({ pairings }) => ({ pairings: pairings.map(({ awaitsEnrolment: _, ...rest }) => rest) }));
+  store.update(({ pairings }) => ({ pairings: pairings.map(withoutEnrolment) }));
 
 interface InvitedEnrolmentOptions extends ServicePorts {
   readonly store: SiteStore;
