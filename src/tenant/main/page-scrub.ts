@@ -157,7 +157,10 @@ export class PageScrub {
     return this.#urgent;
   }
 
-  /** Verifies a small database again, and waits a bounded time. A suspended one is verified as it reopens. */
+  /**
+   * Waits for the whole verification of a database that has just opened. Otherwise it verifies a small one
+   * again, for a bounded time. A suspended one is verified as it reopens.
+   */
   async beforeLeading(databaseBytes: number): Promise<void> {
     const { isSuspended, verification } = this.#options.channel;
     if (isSuspended || verification !== undefined) return verification;

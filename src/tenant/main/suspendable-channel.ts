@@ -35,6 +35,7 @@ export interface SuspendableChannelOptions {
 }
 
 interface Waiting {
+  readonly kind: OperationName;
   readonly send: () => void;
   readonly settler: Settler<never>;
 }
@@ -82,7 +83,7 @@ export class SuspendableChannel implements WorkerChannel {
     settler: Settler<WorkerOperations[Name]['answer']>,
   ): void {
     if (this.#waiting !== undefined) {
-      this.#waiting.push({ send: () => this.send(kind, request, settler), settler });
+      this.#waiting.push({ kind, send: () => this.send(kind, request, settler), settler });
       return;
     }
     if (this.#isClosed) {
@@ -122,7 +123,8 @@ export class SuspendableChannel implements WorkerChannel {
     const worker = must(this.#worker, 'a database that is verified is open');
     this.#waiting ??= [];
     const verify = async (): Promise<void> => {
-      for (let first = 1, isLast = false; !isLast; ) {
+      // No request is served after a close.
+      for (let first = 1, isLast = false; !isLast && this.#waiting?.[0]?.kind !== 'close'; ) {
         const slice = await worker.ask('verifyPages', { first });
         first += slice.pages;
         ({ isLast } = slice);
