@@ -433,8 +433,9 @@ export class RootHandlers
     const site = this.#options.site();
     const invited = request.observer === undefined ? site.invitedObserver : null;
     const route = invited && { observer: invited.address, secret: invited.secret };
+    const info = await this.#options.autoFailover().enableAutoFailover({ ...request, ...route });
     if (!request.planOnly) await site.cancelInvitedEnrolment();
-    return this.#options.autoFailover().enableAutoFailover({ ...request, ...route });
+    return info;
   };
   readonly disableAutoFailover: AutoFailoverOperations['disableAutoFailover'] = async request => {
     if (!request.planOnly) await this.#options.site().cancelInvitedEnrolment();

@@ -51,6 +51,8 @@ test('one invitation protects every tenant, and enrols the sites with their arch
     ['archive-default', `file://${join(directory, 'other')}?create=true`],
   ])
     await expect(rome.api.call(operation, { dest })).rejects.toMatchObject({ code: 'OBS_FAILOVER_REFUSED' });
+  // Other options of the same place are no move.
+  await rome.api.call('archive-default', { dest: archive.replace('?create=true', '') });
 });
 
 test('the primary goes on without its standby', async () => {

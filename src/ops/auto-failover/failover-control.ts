@@ -206,18 +206,27 @@ export class FailoverControl implements AutoFailoverOperations {
   }
 
   enableAutoFailover(request: EnableAutoFailover): Promise<AutoFailoverInfo> {
+    return this.#commands.run(() => this.#connectAndEnable(request));
+  }
+
+  /** Keeps an enrolment that exists, whatever its settings are. */
+  enableUnlessEnrolled(request: EnableAutoFailover): Promise<void> {
     return this.#commands.run(async () => {
-      if (request.manual === true && request.observeOnly)
-        throw cannotEnable('it cannot be both manual and observe-only', 'choose one of them');
-      const choice = choiceOf(request);
-      const routes = this.#routesOf(choice, this.#userOf(request.site));
-      const peer = this.#ports.connectPeer(routes.user);
-      try {
-        return await this.#enable(request, choice, routes, peer);
-      } finally {
-        peer.close();
-      }
+      if (this.#enabled === null) await this.#connectAndEnable(request);
     });
+  }
+
+  async #connectAndEnable(request: EnableAutoFailover): Promise<AutoFailoverInfo> {
+    if (request.manual === true && request.observeOnly)
+      throw cannotEnable('it cannot be both manual and observe-only', 'choose one of them');
+    const choice = choiceOf(request);
+    const routes = this.#routesOf(choice, this.#userOf(request.site));
+    const peer = this.#ports.connectPeer(routes.user);
+    try {
+      return await this.#enable(request, choice, routes, peer);
+    } finally {
+      peer.close();
+    }
   }
 
   async #enable(

@@ -1,6 +1,7 @@
 /** Connects to either kind of observer, and checks one before the sites enrol with it. */
 import { publicLocation } from '../../archive/store/location.ts';
 import { ObError } from '../../base/errors.ts';
+import { placeOf } from '../../base/location.ts';
 import type { Enrolment } from '../../role/observer/protocol.ts';
 import { ArchiveObserver } from './archive-observer.ts';
 import { controlCallMs } from './limits.ts';
@@ -23,7 +24,7 @@ export function linkTo(
   // The enrolment stays with its location, and takes only newer keys from the site's setting.
   const location = (): string => {
     const current = ports.sharedArchive(user)?.location ?? observer.archive;
-    return publicLocation(current) === observerName(observer) ? current : observer.archive;
+    return placeOf(current) === placeOf(observer.archive) ? current : observer.archive;
   };
   return new ArchiveObserver(ports, enrolment, location);
 }

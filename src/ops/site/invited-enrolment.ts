@@ -3,8 +3,8 @@
  * joined, and has shown that it shares the archive, so it is retried with each comparison of the sites.
  */
 import {
-  type AutoFailoverOperations,
   archiveAsObserver,
+  type EnableAutoFailover,
   enableAutoFailoverInput,
 } from '../../api/site/auto-failover-types.ts';
 import type { SiteFinding } from '../../api/site/site-types.ts';
@@ -35,7 +35,8 @@ export const cancelInvitedEnrolment = (store: SiteStore): Promise<void> =>
 
 interface InvitedEnrolmentOptions extends ServicePorts {
   readonly store: SiteStore;
-  readonly enable: AutoFailoverOperations['enableAutoFailover'];
+  /** Must leave an enrolment that an operator has made meanwhile, at either site. */
+  readonly enable: (request: EnableAutoFailover) => Promise<void>;
 }
 
 export class InvitedEnrolment {

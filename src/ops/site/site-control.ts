@@ -1,5 +1,5 @@
 /** Site-wide operations and requests from paired sites. Runs while this server leads the root service. */
-import type { AutoFailoverInfo, AutoFailoverOperations } from '../../api/site/auto-failover-types.ts';
+import type { AutoFailoverInfo, EnableAutoFailover } from '../../api/site/auto-failover-types.ts';
 import type { ServerOperations } from '../../api/operations.ts';
 import { wakeTenant } from '../../api/status/awake-status.ts';
 import { type UnreadyTenant, withReadiness } from '../../api/status/readiness.ts';
@@ -82,7 +82,8 @@ export interface SitePorts extends InvitationPorts {
   /** Tells the servers where the paired sites are. */
   readonly publishMoves: () => void;
   readonly reports: Pick<StandbyReportsOptions, 'openArchive' | 'publishNames'>;
-  readonly autoFailover?: () => Pick<AutoFailoverOperations, 'enableAutoFailover'> & {
+  readonly autoFailover?: () => {
+    enableUnlessEnrolled(request: EnableAutoFailover): Promise<void>;
     info(): Promise<AutoFailoverInfo | undefined>;
     mustNotUse(user: string): void;
     mustKeepArchive(what: string, isAffected: (observer: string) => boolean): void;
@@ -123,7 +124,7 @@ export class SiteControl extends Invitations implements Omit<SiteOperations, 'si
     this.#policies = new PolicyKeeper(options);
     this.#enrolment = new InvitedEnrolment({
       ...options,
-      enable: request => must(options.ports.autoFailover, 'automatic failover')().enableAutoFailover(request),
+      enable: request => must(options.ports.autoFailover, 'a control')().enableUnlessEnrolled(request),
     });
     this.#reports = new StandbyReports({
       ...options,
@@ -390,7 +391,9 @@ export class SiteControl extends Invitations implements Omit<SiteOperations, 'si
   async setDefaultArchive({ dest }: { dest: string | null }): Promise<void> {
     const { store, ports } = this.#options;
     const location = dest === null ? null : (parseArchiveDest(`LOCATION=${dest}`)?.location ?? null);
-    ports.autoFailover?.().mustKeepArchive('move the archive', used => used !== withoutKeys(location));
+    ports
+      .autoFailover?.()
+      .mustKeepArchive('move the archive', used => placeOf(used) !== placeOf(location ?? ''));
     if (location !== null) await ports.checkArchive(location);
     await store.update(() => ({ defaultArchive: location, keptArchive: undefined }));
     this.#reconciler.restart();

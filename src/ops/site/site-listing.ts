@@ -28,7 +28,7 @@ export const listingRequest = z.object({
   mayPutOff: z.boolean().optional(),
   protection: sharedPolicy.optional(),
 });
-export const listing = z.object({
+const listing = z.object({
   id: z.string().max(128).optional(),
   site: z.string().max(128),
   archive: word.nullable(),

@@ -102,6 +102,12 @@ test.each([
   expect(await control.confirms({ enrolment: 'e1', generation: 0 })).toBe(promotes);
 });
 
+test("an invitation's enrolment leaves the one that an operator has made", async () => {
+  const { control } = await oslo({ settings: { manual: true } });
+  await control.enableUnlessEnrolled({ observer: 'archive', others: 'leave' });
+  expect(await control.info()).toMatchObject({ observer: 'obs:2889', manual: true });
+});
+
 test('a site that learns of its replacement reinstates its tenants once it has the lease again', async () => {
   const answers = { observer: granted, peer: granted };
   const rows = [{ ...standby, fenced: { by: { site: 's1' } } }];
