@@ -41,7 +41,7 @@ export interface AboutServer {
   /** A WAITING server is not in a cluster yet. A STARTING one is opening its replicas. */
   readonly state: 'SERVING' | 'WAITING' | 'STARTING';
   /** A log write does not finish, so other requests may wait for as long. */
-  readonly isDiskStuck?: boolean;
+  readonly isDiskHung?: boolean;
   readonly clusterName: string;
   readonly siteId: string;
   /** The names of known remote sites, by site id. */

@@ -27,7 +27,7 @@ export interface ProbeBackend {
   readonly tenantsNotOpen: () => number;
   /** Returns null if the tenant is not served here. Absent until the server is serving. */
   readonly servingRole?: (tenant: string) => ServingRole | null;
-  readonly isDiskStuck?: () => boolean;
+  readonly isDiskHung?: () => boolean;
 }
 
 export function addProbes(app: FastifyInstance, backend: () => ProbeBackend, clock: Clock): void {
@@ -36,8 +36,8 @@ export function addProbes(app: FastifyInstance, backend: () => ProbeBackend, clo
     return { ok: true, state, tenantsNotOpen: tenantsNotOpen() };
   });
   app.get('/ready', (_request, reply) => {
-    const { state, isDiskStuck } = backend();
-    const ok = state === 'SERVING' && isDiskStuck?.() !== true;
+    const { state, isDiskHung } = backend();
+    const ok = state === 'SERVING' && isDiskHung?.() !== true;
     return reply.code(ok ? 200 : 503).send({ ok, state });
   });
   let survey: Promise<number | null> = Promise.resolve(null);

@@ -572,7 +572,7 @@ async function createHttpBackend(
     configServer,
     transfers: parts.transfers,
     servingRole: name => servingRole(registry, name, parts.cold.local),
-    isDiskStuck: () => parts.isDiskStuck,
+    isDiskHung: () => parts.isDiskHung,
     state: 'SERVING',
     tokens: parts.tokens,
     pairedSites: (...request) => parts.site.pairedSites(...request),
@@ -586,7 +586,7 @@ async function createHttpBackend(
     serverInfo: async () => ({
       ...addresses,
       sysPasswordSet: await sysPassword.isSet(),
-      isDiskStuck: parts.isDiskStuck,
+      isDiskHung: parts.isDiskHung,
       clusterName: config.clusterName,
       siteId: directory.siteId,
       siteNames: siteNames.all(),

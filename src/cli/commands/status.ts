@@ -37,7 +37,7 @@ import { lagText, stageText } from '../text/lag-text.ts';
 import { type Output, table } from '../output.ts';
 import { settledTenants } from '../settled-tenants.ts';
 import { survivalCell, survivalColumn, survivalLines } from '../text/survival-lines.ts';
-import { obstacleOf } from '../text/status-obstacle.ts';
+import { obstacleOf, settledServer } from '../status-obstacle.ts';
 import { watchStatus } from '../text/status-watch.ts';
 import { withPairings } from '../options/site-option.ts';
 import { connectTarget } from '../options/target.ts';
@@ -66,7 +66,8 @@ export function addStatus(program: CliCommand): void {
           if (tenant !== undefined) throw usageError('--watch shows all tenants; leave out the name');
           return watchStatus(() => connectTarget(options), output);
         }
-        const server = await api.about();
+        const waitMs = options.wait === undefined ? 0 : durationMs(options.wait);
+        const server = await settledServer(api, waitMs);
         output.nameSites(server);
         const obstacle = obstacleOf(server);
         if (obstacle !== null) {
@@ -74,7 +75,6 @@ export function addStatus(program: CliCommand): void {
           output.result({ server, tenants: [], findings: [finding], nextSteps: [finding.nextStep] }, text);
           return exitCodes.incomplete;
         }
-        const waitMs = options.wait === undefined ? 0 : durationMs(options.wait);
         const read = async (): Promise<readonly TenantInfo[]> =>
           tenant === undefined
             ? api.call('tenant-list', {})

@@ -9,6 +9,7 @@ import type { GroupOutcome } from '../../api/site/group-types.ts';
 import { addressText, parseAddress } from '../../base/address.ts';
 import { must } from '../../base/assert.ts';
 import { admitWaitMs } from '../../base/limits.ts';
+import type { LogState } from '../../base/log-access.ts';
 import { type MonoMs, sysTenantId, wallMicros } from '../../base/scalars.ts';
 import { type ArbitrationSettings, noArbitration } from '../../cluster/arbitration.ts';
 import type { ClusterServer } from '../../cluster/cluster-file.ts';
@@ -233,8 +234,17 @@ export class TenantComponents {
 
   /** Whether a log write has been pending for a whole leader lease. */
   get isDiskStuck(): boolean {
+    return this.#stuckLogs.length > 0;
+  }
+
+  /** As `isDiskStuck`, but not for lack of space. A full disk still serves reads and commands. */
+  get isDiskHung(): boolean {
+    return this.#stuckLogs.some(({ noRoom }) => noRoom === null);
+  }
+
+  get #stuckLogs(): LogState[] {
     const logs = [this.replicas.sys?.replica.log, ...this.registry.userTenants.map(({ log }) => log)];
-    return logs.some(log => log?.state().isStuck === true);
+    return logs.flatMap(log => log?.state() ?? []).filter(({ isStuck }) => isStuck);
   }
 
   /** Opens the local sys replica, then the others. On a standalone server all are open when this resolves. */

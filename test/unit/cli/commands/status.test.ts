@@ -7,7 +7,7 @@ import { program } from '../../../../src/lab/local-process.ts';
 import { close, listen } from '../../../../src/server/auxiliary/http.ts';
 
 test('a stuck disk is reported without a request that would wait for it', async () => {
-  const about = { state: 'SERVING', clusterName: 'rome', pid: 7, siteNames: {}, isDiskStuck: true };
+  const about = { state: 'SERVING', clusterName: 'rome', pid: 7, siteNames: {}, isDiskHung: true };
   const server = createServer((request, response) =>
     request.method === 'GET' ? response.end(JSON.stringify(about)) : response.destroy(),
   );

@@ -1,7 +1,8 @@
 /** What `status` says of a server that cannot be asked about its tenants. */
-import { type Finding, newFinding } from '../../api/status/findings.ts';
-import { problemText } from '../../api/status/problem.ts';
-import type { AboutServer } from '../../client/api-client.ts';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { type Finding, newFinding } from '../api/status/findings.ts';
+import { problemText } from '../api/status/problem.ts';
+import type { AboutServer, ApiClient } from '../client/api-client.ts';
 
 interface Obstacle {
   readonly finding: Finding;
@@ -11,7 +12,20 @@ interface Obstacle {
 const waitingStep =
   'To form a new cluster, run obstandby cluster bootstrap --servers HOST:PORT,… on one of its servers. To join an existing cluster, run obstandby cluster add-server HOST:PORT on one of its members.';
 
-export function obstacleOf({ state, isDiskStuck, clusterName, pid }: AboutServer): Obstacle | null {
+/** A disk that is only slow finishes its write within this time. */
+const slowDiskMs = 3_000;
+const pollMs = 200;
+
+export async function settledServer(api: ApiClient, waitMs: number): Promise<AboutServer> {
+  const deadline = performance.now() + Math.max(waitMs, slowDiskMs);
+  for (;;) {
+    const server = await api.about();
+    if (server.isDiskHung !== true || performance.now() >= deadline) return server;
+    await sleep(pollMs);
+  }
+}
+
+export function obstacleOf({ state, isDiskHung, clusterName, pid }: AboutServer): Obstacle | null {
   if (state === 'WAITING') {
     const problem = { problem: 'This server belongs to no cluster', nextStep: waitingStep };
     return {
@@ -19,7 +33,7 @@ export function obstacleOf({ state, isDiskStuck, clusterName, pid }: AboutServer
       text: `${clusterName}: waiting to join a cluster, pid ${pid}\n${waitingStep}`,
     };
   }
-  if (isDiskStuck !== true) return null;
+  if (isDiskHung !== true) return null;
   const finding = newFinding('critical', 'cluster', {
     problem: `the disk of this server of ${clusterName} (pid ${pid}) does not finish its writes`,
     nextStep:
