@@ -473,7 +473,7 @@ function observer({ site, tenants, autoFailover }: OutageFacts): Outage[] {
       problem: `The observer at ${info.observer} does not renew this site's lease`,
       nextStep:
         info.usesArchive === true
-          ? 'Repair the archive, or the network to it. If it was emptied, run obstandby auto-failover enable --observer archive again.'
+          ? 'Repair the archive, or the network to it. If it was emptied, disable automatic failover, accept the archive, and enable it again.'
           : 'Start it, or repair the network to it. If it has lost its journal, run obstandby auto-failover enable again.',
       tenants: [],
       risks: [`No automatic failover to this site could happen.${info.observeOnly ? '' : stop}`],
