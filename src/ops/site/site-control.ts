@@ -1,5 +1,4 @@
 /** Site-wide operations and requests from paired sites. Runs while this server leads the root service. */
-import type { AutoFailoverInfo, EnableAutoFailover } from '../../api/site/auto-failover-types.ts';
 import type { ServerOperations } from '../../api/operations.ts';
 import { wakeTenant } from '../../api/status/awake-status.ts';
 import { type UnreadyTenant, withReadiness } from '../../api/status/readiness.ts';
@@ -30,6 +29,7 @@ import { currentPin } from '../../platform/pinned-tls.ts';
 import type { Random } from '../../platform/random.ts';
 import type { ServicePorts } from '../../platform/service-ports.ts';
 import { parseArchiveDest } from '../../sys/archive-dest.ts';
+import type { FailoverControl } from '../auto-failover/failover-control.ts';
 import type { SiteCatalogue } from '../catalogue/site-catalogue.ts';
 import { stuckFindings } from '../stuck-findings.ts';
 import type { ArchiveKeeper } from './archive-keeper.ts';
@@ -82,12 +82,10 @@ export interface SitePorts extends InvitationPorts {
   /** Tells the servers where the paired sites are. */
   readonly publishMoves: () => void;
   readonly reports: Pick<StandbyReportsOptions, 'openArchive' | 'publishNames'>;
-  readonly autoFailover?: () => {
-    enableUnlessEnrolled(request: EnableAutoFailover): Promise<void>;
-    info(): Promise<AutoFailoverInfo | undefined>;
-    mustNotUse(user: string): void;
-    mustKeepArchive(what: string, isAffected: (observer: string) => boolean): void;
-  };
+  readonly autoFailover?: () => Pick<
+    FailoverControl,
+    'enableUnlessEnrolled' | 'info' | 'mustNotUse' | 'mustKeepArchive'
+  >;
 }
 
 export interface SiteControlOptions extends ServicePorts {
