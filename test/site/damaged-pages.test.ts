@@ -101,7 +101,8 @@ test('a failover reports that the new primary has a damaged page', async () => {
     expect(await check(sole)).toBe('OBS_TENANT_PAGE_DAMAGED');
     await primary.close();
     const registry = { get: () => sole.userTenant } as unknown as TenantRegistry;
-    const options = { maxLagMs: null, force: false, verify: false, overrides: ['unapplied'] } as const;
+    const overrides = ['primary', 'unapplied'] as const;
+    const options = { maxLagMs: null, force: false, verify: false, overrides };
     const outcome = await new TenantHandlers({ host: sole.host, registry }).activateStandby('shop', options);
     expect(outcome.damage).toMatchObject({ code: 'OBS_TENANT_PAGE_DAMAGED' });
   } finally {
