@@ -37,7 +37,7 @@ export const stallMutants: readonly Mutant[] = [
   ),
   unfinished(
     'a primary stays sealed for a target that gave up',
-    1493,
+    1333,
     ignoring(({ sealed }) => sealed !== null),
   ),
   unfinished(
