@@ -58,10 +58,12 @@ export function Servers({ overview: { site, servers, counts }, isStale }: PagePr
       {load !== null && load.busiest.length > 0 && (
         <p class="busiest">
           <span class="muted">Busiest tenants</span>
-          {load.busiest.map(({ name, statementsPerSecond }) => (
+          {load.busiest.map(({ name, statementsPerSecond, busyPercent }) => (
             <span key={name}>
               {name === 'sys' ? name : <a href={`#/tenants/${name}`}>{name}</a>}{' '}
-              <span class="muted">{rateText(statementsPerSecond)}</span>
+              <span class="muted" title="Busy time, where 100 % is one thread, and statements per second">
+                {busyPercent < 10 ? busyPercent : Math.round(busyPercent)} % · {rateText(statementsPerSecond)}
+              </span>
             </span>
           ))}
         </p>

@@ -43,6 +43,8 @@ export const historySaveMsPerTenant = 1_000;
 export const loadSampleMs = 5_000;
 export const loadSamplesMax = 60;
 export const busiestTenantsMax = 5;
+/** A tenant that began no statement in a sample is listed among the busiest only from this load on. */
+export const busyPercentMin = 1;
 /** Timeout of a request for another server's load. It is longer than that server's wait for its disk. */
 export const loadCallMs = 2_000;
 /** Open dashboards of one server. */

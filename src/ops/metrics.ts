@@ -24,16 +24,20 @@ const lagSeconds = (info: TenantInfo, stage: 'transport' | 'flush' | 'apply'): n
  */
 const ofRole = (info: TenantInfo, value: number): number | undefined => (knowsRole(info) ? value : undefined);
 
-interface TenantGauge {
+/** The busy time of each open replica, by the name of its tenant. */
+export type BusyTimes = ReadonlyMap<string, number>;
+
+interface TenantMetric {
+  /** A name that ends in `_total` is a counter, and any other a gauge. */
   readonly name: string;
   readonly help: string;
   /** Returns undefined if there is no sample for this tenant. */
-  readonly value: (info: TenantInfo) => number | undefined;
+  readonly value: (info: TenantInfo, busyMs: BusyTimes) => number | undefined;
   /** The value is known before the replica is opened. */
   readonly isAlwaysKnown?: true;
 }
 
-const tenantGauges: readonly TenantGauge[] = [
+const tenantMetrics: readonly TenantMetric[] = [
   {
     name: 'obstandby_tenant_primary',
     help: '1 if the tenant is primary at this site. Reported by the leader; 0 if the tenant failed to open.',
@@ -91,6 +95,11 @@ const tenantGauges: readonly TenantGauge[] = [
     help: 'Size of the database on this server, free pages included.',
     value: info => info.databaseBytes,
     isAlwaysKnown: true,
+  },
+  {
+    name: 'obstandby_tenant_busy_seconds_total',
+    help: 'Time that the tenant has occupied worker threads and long-read processes of this server. Returns to 0 when its replica closes.',
+    value: (info, busyMs) => Math.round(busyMs.get(info.name) ?? 0) / 1_000,
   },
   {
     name: 'obstandby_tenant_log_end_bytes',
@@ -228,23 +237,24 @@ const tenantGauges: readonly TenantGauge[] = [
 const numberText = (value: number): string => (value === Number.POSITIVE_INFINITY ? '+Inf' : String(value));
 
 /** Written directly: the registry takes several times as long for the samples of 1,000 tenants. */
-function tenantText(tenants: readonly TenantInfo[]): string {
+function tenantText(tenants: readonly TenantInfo[], busyMs: BusyTimes): string {
   const labelled = tenants.map(info => ({
     info,
     label: `{tenant="${info.name.replaceAll(/["\\]/g, '\\$&').replaceAll('\n', '\\n')}"} `,
   }));
   let text = '';
-  for (const { name, help, value, isAlwaysKnown = false } of tenantGauges) {
-    text += `# HELP ${name} ${help}\n# TYPE ${name} gauge\n`;
+  for (const { name, help, value, isAlwaysKnown = false } of tenantMetrics) {
+    text += `# HELP ${name} ${help}\n# TYPE ${name} ${name.endsWith('_total') ? 'counter' : 'gauge'}\n`;
     for (const { info, label } of labelled) {
-      const sample = isAlwaysKnown || info.dormant !== 'unopened' ? value(info) : undefined;
+      const sample = isAlwaysKnown || info.dormant !== 'unopened' ? value(info, busyMs) : undefined;
       if (sample !== undefined) text += `${name}${label}${numberText(sample)}\n`;
     }
   }
   return text;
 }
 
-/** Returns the renderer of `/metrics`: gauges of this server's replicas, then all metrics of `registry`. */
+/** Returns the renderer of `/metrics`: metrics of this server's replicas, then all metrics of `registry`. */
 export const createMetrics =
-  (tenantsHere: () => Promise<readonly TenantInfo[]>, registry?: Registry) => async (): Promise<string> =>
-    tenantText(await tenantsHere()) + ((await registry?.metrics()) ?? '');
+  (tenantsHere: () => Promise<readonly TenantInfo[]>, registry?: Registry, busyMs?: () => BusyTimes) =>
+  async (): Promise<string> =>
+    tenantText(await tenantsHere(), busyMs?.() ?? new Map()) + ((await registry?.metrics()) ?? '');

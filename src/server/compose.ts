@@ -73,7 +73,7 @@ import { directoryOwner, SysPasswordWatch } from './security/sys-password.ts';
 import { peerDirectory, sqlDirectory } from './tenant-access.ts';
 import { sqlOperations } from './tenant-sql.ts';
 import { createConfigServer, isProxyTokenRequired, withRegistration } from './wiring/config-server.ts';
-import { startMonitoring } from './wiring/monitoring.ts';
+import { busyTimes, startMonitoring } from './wiring/monitoring.ts';
 import { nodesOf, TenantComponents } from './wiring/tenants.ts';
 
 interface ServerAddresses {
@@ -582,6 +582,7 @@ async function createHttpBackend(
     metrics: createMetrics(
       () => refreshFollowerScns(host, registry).then(() => parts.local.tenants()),
       metrics,
+      () => busyTimes(registry),
     ),
     serverInfo: async () => ({
       ...addresses,

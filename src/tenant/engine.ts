@@ -309,6 +309,8 @@ export interface PageCheckOptions {
 export interface TenantEngine {
   /** How long a read would have waited for the worker thread by now. Absent in an engine without one. */
   readonly stalledMs?: number;
+  /** The time that its work has occupied threads and processes since it opened (`busy-time.ts`). */
+  readonly busyMs: number;
   state(): EngineState;
   /** True while the engine believes that it leads, so that its strong reads are current. */
   readonly leads: boolean;

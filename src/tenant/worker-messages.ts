@@ -132,7 +132,7 @@ export interface WorkerOperations {
   redo: { request: { chunk: LogChunk }; answer: null };
   /** Ends recovery; opens connections. */
   start: {
-    request: { mode: 'leader' | 'follower'; pageBytes: number; sizeBytesMax: number };
+    request: { mode: 'leader' | 'follower'; pageBytes: number; sizeBytesMax: number } & Metered;
     answer: AppliedState;
   };
   /**
@@ -257,8 +257,13 @@ export interface WorkerOperations {
   /** Closes an idle database so that `reopen` can resume it in any worker. Send nothing until it responds. */
   suspend: { request: Record<never, never>; answer: SuspendedDatabase | SuspendRefusal };
   /** In place of `recover` and `start`. */
-  reopen: { request: { database: SuspendedDatabase }; answer: null };
+  reopen: { request: { database: SuspendedDatabase } & Metered; answer: null };
   close: { request: Record<never, never>; answer: null };
+}
+
+interface Metered {
+  /** The memory of the tenant's `BusyTime`, to which the worker adds the following turns. */
+  readonly busyMemory?: SharedArrayBuffer | undefined;
 }
 
 export interface PageUse {

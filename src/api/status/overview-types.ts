@@ -169,8 +169,15 @@ export interface ServerLoad {
 export interface SiteLoad {
   /** The load of each server that has responded, by node id. */
   readonly servers: Readonly<Record<string, ServerLoad>>;
-  /** The busiest tenants of the latest sample, in descending order. */
-  readonly busiest: readonly { readonly name: string; readonly statementsPerSecond: number }[];
+  /** The tenants that took the most time in the latest sample, in descending order. */
+  readonly busiest: readonly TenantLoad[];
+}
+
+export interface TenantLoad {
+  readonly name: string;
+  readonly statementsPerSecond: number;
+  /** Its busy time as a share of the sample. 100 is one thread that is always busy. */
+  readonly busyPercent: number;
 }
 
 export const lagSeries = ['atRisk', 'transport', 'flush', 'apply', 'archive'] as const;

@@ -1,16 +1,16 @@
 /**
  * Measures the load of this server at a fixed interval, from the counters behind its metrics, and collects
- * that of the others on request. A sample touches only the tenants that ran a statement since the previous
- * one.
+ * that of the others on request. A sample reads one counter of each open replica, and wakes none.
  */
-import type { ServerLoad, SiteLoad } from '../../api/status/overview-types.ts';
+import type { ServerLoad, SiteLoad, TenantLoad } from '../../api/status/overview-types.ts';
 import { isObError } from '../../base/errors.ts';
 import type { NodeId } from '../../base/scalars.ts';
 import type { Clock } from '../../platform/clock.ts';
 import { Periodic } from '../../platform/periodic.ts';
 import { onTick } from '../../platform/tick.ts';
 import type { NodeCalls } from '../../rpc/node-calls.ts';
-import { busiestTenantsMax, loadCallMs, loadSampleMs, loadSamplesMax } from '../limits.ts';
+import { busiestTenantsMax, busyPercentMin, loadCallMs, loadSampleMs, loadSamplesMax } from '../limits.ts';
+import type { BusyTimes } from '../metrics.ts';
 
 /** The work since the previous call. */
 export interface Work {
@@ -21,6 +21,7 @@ export interface Work {
 
 export interface LoadMeterOptions {
   readonly takeWork: () => Work;
+  readonly busyMs: () => BusyTimes;
   /** The CPU time that this process has used so far. */
   readonly cpuMs: () => number;
   readonly cores: number;
@@ -33,11 +34,26 @@ export interface LoadMeterOptions {
 
 type Report = ServerLoad & Pick<SiteLoad, 'busiest'>;
 
-const busiestOf = (rates: Iterable<readonly [string, number]>): SiteLoad['busiest'] =>
-  [...rates]
-    .sort(([, one], [, other]) => other - one)
-    .slice(0, busiestTenantsMax)
-    .map(([name, statementsPerSecond]) => ({ name, statementsPerSecond }));
+/** Adds up the loads of each tenant, and ranks the sums. A figure that is missing counts as 0. */
+function busiestOf(loads: readonly (Partial<TenantLoad> & Pick<TenantLoad, 'name'>)[]): TenantLoad[] {
+  const sums = new Map<string, TenantLoad>();
+  for (const { name, statementsPerSecond = 0, busyPercent = 0 } of loads) {
+    const sum = sums.get(name);
+    sums.set(name, {
+      name,
+      statementsPerSecond: tenths(statementsPerSecond + (sum?.statementsPerSecond ?? 0)),
+      busyPercent: tenths(busyPercent + (sum?.busyPercent ?? 0)),
+    });
+  }
+  return [...sums.values()]
+    .sort(
+      (one, other) =>
+        other.busyPercent - one.busyPercent || other.statementsPerSecond - one.statementsPerSecond,
+    )
+    .slice(0, busiestTenantsMax);
+}
+
+const tenths = (value: number): number => Math.round(value * 10) / 10;
 
 export class LoadMeter {
   readonly #options: LoadMeterOptions;
@@ -62,20 +78,19 @@ export class LoadMeter {
   async site(): Promise<SiteLoad> {
     const { calls, servers } = this.#options;
     const loads: Record<string, ServerLoad> = {};
-    const rates = new Map<string, number>();
+    const tenants: TenantLoad[] = [];
     const ask = async (node: NodeId): Promise<void> => {
       try {
         const response = await calls.request(node, 'node.load', {}, { timeoutMs: loadCallMs });
         const { busiest, ...load } = response as Report;
         loads[node] = load;
-        for (const { name, statementsPerSecond } of busiest)
-          rates.set(name, (rates.get(name) ?? 0) + statementsPerSecond);
+        tenants.push(...busiest);
       } catch (error) {
         if (!isObError(error)) throw error;
       }
     };
     await Promise.all(servers().map(ask));
-    return { servers: loads, busiest: busiestOf(rates) };
+    return { servers: loads, busiest: busiestOf(tenants) };
   }
 
   stop(): void {
@@ -83,11 +98,11 @@ export class LoadMeter {
   }
 
   #startSampling(): Periodic {
-    const { clock, cpuMs, takeWork } = this.#options;
-    let [start, cpuAtStart] = [clock.now(), cpuMs()];
+    const { clock, cpuMs, takeWork, busyMs } = this.#options;
+    let [start, cpuAtStart, busyAtStart] = [clock.now(), cpuMs(), busyMs()];
     return new Periodic(onTick(clock), loadSampleMs, () => {
       const ms = clock.now() - start;
-      const perSecond = (count: number): number => Math.round((count / ms) * 1e4) / 10;
+      const perSecond = (count: number): number => tenths((count / ms) * 1_000);
       const { statements, commits, commitSeconds } = takeWork();
       const sample = {
         statementsPerSecond: perSecond([...statements.values()].reduce((sum, count) => sum + count, 0)),
@@ -96,8 +111,17 @@ export class LoadMeter {
       };
       this.#samples = [...this.#samples, sample].slice(-loadSamplesMax);
       this.#busy = [...statements].filter(([, count]) => perSecond(count) >= 1).map(([name]) => name);
-      this.#busiest = busiestOf([...statements].map(([name, count]) => [name, perSecond(count)]));
-      [start, cpuAtStart] = [clock.now(), cpuMs()];
+      const busyAtEnd = busyMs();
+      const times = [...busyAtEnd].map(([name, total]) => {
+        const before = busyAtStart.get(name) ?? 0;
+        // The count of a replica that has reopened began again at 0.
+        return { name, busyPercent: ((total < before ? total : total - before) / ms) * 100 };
+      });
+      this.#busiest = busiestOf([
+        ...times.filter(({ name, busyPercent }) => busyPercent >= busyPercentMin || statements.has(name)),
+        ...[...statements].map(([name, count]) => ({ name, statementsPerSecond: perSecond(count) })),
+      ]);
+      [start, cpuAtStart, busyAtStart] = [clock.now(), cpuMs(), busyAtEnd];
     }).start();
   }
 }

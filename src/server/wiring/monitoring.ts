@@ -11,6 +11,7 @@ import { Monitor } from '../../ops/dashboard/monitor.ts';
 import { addFailoverMetrics } from '../../ops/auto-failover/failover-metrics.ts';
 import { addJobMetrics } from '../../ops/jobs/job-metrics.ts';
 import { addServerMetrics, boundedFreeBytes, type ServerMetricSources } from '../../ops/metrics-server.ts';
+import type { BusyTimes } from '../../ops/metrics.ts';
 import { nodeDisk } from '../../platform/disk.ts';
 import { LoneCalls, type NodeCalls } from '../../rpc/node-calls.ts';
 import type { Instruments } from '../instruments.ts';
@@ -26,6 +27,11 @@ interface MonitoringOptions extends Pick<ServerMetricSources, 'identity' | 'conn
   readonly metrics: Registry;
   readonly instruments: Instruments;
 }
+
+export const busyTimes = ({ userTenants }: TenantComponents['registry']): BusyTimes =>
+  new Map(
+    userTenants.map(({ record, replica }) => [record.name, replica.hasEngine ? replica.engine.busyMs : 0]),
+  );
 
 export async function startMonitoring(options: MonitoringOptions): Promise<Monitor> {
   const { parts, configServer, links, dataDirectory, metrics, instruments, identity, connections } = options;
@@ -59,6 +65,7 @@ export async function startMonitoring(options: MonitoringOptions): Promise<Monit
     save: history => writeHistory(historyPath, history, logger),
     meter: new LoadMeter({
       takeWork: () => instruments.takeWork(),
+      busyMs: () => busyTimes(parts.registry),
       cpuMs() {
         const { user, system } = process.cpuUsage();
         return (user + system) / 1_000;

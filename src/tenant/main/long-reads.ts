@@ -11,6 +11,7 @@ import { ObError, reviveError } from '../../base/errors.ts';
 import { type Clock, nodeClock } from '../../platform/clock.ts';
 import { type Cancellable, JobPool } from '../../platform/job-pool.ts';
 import { processRunner, startProcess } from '../../platform/process.ts';
+import type { BusyTime } from '../busy-time.ts';
 import type { Parameter, PlannedSchema, StatementResult } from '../engine.ts';
 import {
   longReadProcessesMax,
@@ -51,16 +52,22 @@ export class LongReads {
   }
 
   /** Throws OBS_TENANT_OVERLOADED. The answer rejects with OBS_SQL_TIMEOUT after `limitMs`. */
-  start(tenant: string, order: LongReadOrder, limitMs: number): LongRead {
+  start(tenant: string, order: LongReadOrder, limitMs: number, busy?: BusyTime): LongRead {
     const count = this.#pool.count(order.path);
     if (count >= longReadsWaitingMax)
       throw new ObError('OBS_TENANT_OVERLOADED', { tenant, count, what: 'long-running reads' });
-    const job = this.#pool.run(order.path, order);
+    let endCount: (() => void) | undefined;
+    const job = this.#pool.run(order.path, order, () => {
+      endCount = busy?.beginLongRead();
+    });
     const timer = this.#clock.after(limitMs, () =>
       job.cancel(new ObError('OBS_SQL_TIMEOUT', { ms: limitMs })),
     );
     const answer = job.answer
-      .finally(() => timer.cancel())
+      .finally(() => {
+        timer.cancel();
+        endCount?.();
+      })
       .then(reply => (reply.kind === 'answer' ? reply.result : Promise.reject(reviveError(reply.error))));
     return { ...job, answer };
   }

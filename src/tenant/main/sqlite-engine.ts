@@ -11,6 +11,7 @@ import { type Lsn, lsn, type Scn } from '../../base/scalars.ts';
 import type { Clock } from '../../platform/clock.ts';
 import type { ResourceBudget } from '../../platform/resource-budget.ts';
 import { ApplyGate } from './apply-gate.ts';
+import { BusyTime } from '../busy-time.ts';
 import { CheckpointSchedule, type Quiet } from './checkpoint-schedule.ts';
 import { CommitPipeline, type ReplyHold } from './commit-pipeline.ts';
 import { databasePath } from '../database-path.ts';
@@ -95,6 +96,7 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
   readonly #scrub: PageScrub;
   readonly #outcomes: OutcomeExpiry;
   readonly #gate = new ApplyGate();
+  readonly #busy = new BusyTime();
   readonly #unsubscribe: () => void;
   #mode: EngineMode = 'closed';
   #nextSession = 1;
@@ -124,6 +126,7 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
       onCorrupt: error => this.#corrupt(error),
       onRewound: () => this.#rewound(),
       movable: this,
+      busyMemory: this.#busy.memory,
       budget: options.budget,
       onSuspended: ({ usage }) => {
         this.#storage = { ...this.#storage, usage };
@@ -393,7 +396,8 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
   }
 
   startLongRead(order: Omit<LongReadOrder, 'path'>, limitMs: number): LongRead {
-    return this.#options.pool.longReads.start(this.tenant, { ...order, path: this.#databasePath }, limitMs);
+    const { longReads } = this.#options.pool;
+    return longReads.start(this.tenant, { ...order, path: this.#databasePath }, limitMs, this.#busy);
   }
 
   isolate(canMove: boolean): Promise<void> {
@@ -441,6 +445,10 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
     return this.channel.stalledMs();
   }
 
+  get busyMs(): number {
+    return this.#busy.ms;
+  }
+
   get leads(): boolean {
     return this.#mode === 'leader' && !this.pipeline.lost;
   }
@@ -467,6 +475,7 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
       mode,
       pageBytes,
       sizeBytesMax: this.limits.sizeBytesMax,
+      busyMemory: this.#busy.memory,
     });
     this.#checkpoints.opened(checkpoint, applied.position);
     // A crash may have left the last checkpoint unreported. The log must know it before any truncation.

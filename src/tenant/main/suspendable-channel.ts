@@ -29,6 +29,7 @@ export interface SuspendableChannelOptions {
   readonly onCorrupt: (error: ObError) => void;
   readonly onRewound: () => void;
   readonly movable: Movable;
+  readonly busyMemory?: SharedArrayBuffer;
   readonly onReopened: () => void;
   /** The pages could not be verified, or one is damaged. */
   readonly onUnverified: (error: unknown) => void;
@@ -189,7 +190,7 @@ export class SuspendableChannel implements WorkerChannel {
       this.#options.onReopened();
       this.verifyFirst();
     };
-    worker.send('reopen', { database }, { settle });
+    worker.send('reopen', { database, busyMemory: this.#options.busyMemory }, { settle });
   }
 
   #attach(): WorkerChannel {

@@ -7,6 +7,7 @@
  */
 import { assert, must, unreachable } from '../../base/assert.ts';
 import { isObError, ObError } from '../../base/errors.ts';
+import { TurnTimer } from '../busy-time.ts';
 import { beginStatement } from '../isolation/interrupt-check.ts';
 import {
   batchBytesMax,
@@ -32,6 +33,8 @@ import {
 import type { BatchMember } from './write-batch.ts';
 
 export class TenantRequestHandler {
+  /** Set once the database is open. */
+  timer: TurnTimer | undefined;
   readonly #tenant: number;
   readonly #reply: (reply: WorkerReply) => void;
   #core: TenantCore | undefined;
@@ -246,6 +249,7 @@ export class TenantRequestHandler {
     if (request.kind === 'reopen') {
       assert(this.#core === undefined, 'a database is taken over once');
       this.#core = TenantCore.reopen(request.database, this.#cacheKibibytes);
+      this.timer = request.busyMemory && new TurnTimer(request.busyMemory);
       return null;
     }
     const core = this.#core;
@@ -259,6 +263,7 @@ export class TenantRequestHandler {
       case 'lookAhead':
         return core.lookAhead(request.chunk).then(() => null);
       case 'start':
+        this.timer = request.busyMemory && new TurnTimer(request.busyMemory);
         return core.start(request.mode, request.pageBytes, request.sizeBytesMax);
       case 'read':
         if (!request.statement.internal) core.refuseIfDamaged();

@@ -92,6 +92,8 @@ function serveTurn(tenant: TenantHandle, requests: readonly WorkerRequest[]): nu
   }
   beginTurn(tenant);
   const handler = handlerOf(tenant);
+  const { timer } = handler;
+  timer?.begin(startMs);
   let served = 0;
   let isMetered = true;
   for (const request of requests) {
@@ -106,8 +108,10 @@ function serveTurn(tenant: TenantHandle, requests: readonly WorkerRequest[]): nu
     if (served < requests.length && handlers.size > 1 && performance.now() - startMs >= turnMs) break;
   }
   handler.flush();
-  if (isMetered) meter.count(tenant, performance.now() - startMs);
-  else meter.countOverhead(performance.now() - startMs);
+  const endMs = performance.now();
+  timer?.end(endMs);
+  if (isMetered) meter.count(tenant, endMs - startMs);
+  else meter.countOverhead(endMs - startMs);
   return served;
 }
 
@@ -121,7 +125,12 @@ function serveNestedReads(tenant: TenantHandle): void {
 
 /** Runs the reads left after a long statement. Checks are off, as ordinary messages may be arriving again. */
 function serveLateReads(reads: readonly ReadRequest[]): void {
-  for (const read of reads) withoutChecks(() => handlerOf(read.tenant).handle(read));
+  for (const read of reads) {
+    const handler = handlerOf(read.tenant);
+    handler.timer?.begin(performance.now());
+    withoutChecks(() => handler.handle(read));
+    handler.timer?.end(performance.now());
+  }
 }
 
 superviseStatements({

@@ -80,3 +80,13 @@ test('a primary without any copy has unbounded data at risk, and an archive boun
   expect(text).toContain('obstandby_tenant_data_at_risk_seconds{tenant="shop"} 1.5');
   expect(text).toContain('obstandby_archive_lag_seconds{tenant="shop"} 1.5');
 });
+
+test('busy time is a counter of seconds, which is 0 for a closed replica', async () => {
+  const tenants = async () => [tenantInfo({ name: 'shop' }), tenantInfo({ name: 'closed' })];
+  const text = await createMetrics(tenants, undefined, () => new Map([['shop', 1_500.0004]]))();
+  expect(text).toContain(
+    '# TYPE obstandby_tenant_busy_seconds_total counter\n' +
+      'obstandby_tenant_busy_seconds_total{tenant="shop"} 1.5\n' +
+      'obstandby_tenant_busy_seconds_total{tenant="closed"} 0\n',
+  );
+});

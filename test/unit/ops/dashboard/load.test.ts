@@ -10,6 +10,7 @@ test('load is sampled into a bounded history, and a server that does not answer 
   const work = [{ statements, commits: 4, commitSeconds: 0.01 }];
   const meter = new LoadMeter({
     takeWork: () => work.pop() ?? { statements: new Map(), commits: 0, commitSeconds: 0 },
+    busyMs: () => new Map(),
     cpuMs: () => clock.now() / 4,
     cores: 2,
     freeBytes: async () => Number.NaN,
@@ -26,7 +27,11 @@ test('load is sampled into a bounded history, and a server that does not answer 
         freeBytes: null,
       },
     },
-    busiest: ['f', 'e', 'd', 'c', 'b'].map((name, index) => ({ name, statementsPerSecond: 6 - index })),
+    busiest: ['f', 'e', 'd', 'c', 'b'].map((name, index) => ({
+      name,
+      statementsPerSecond: 6 - index,
+      busyPercent: 0,
+    })),
   });
 
   for (let sample = 0; sample < loadSamplesMax; sample++) clock.advance(loadSampleMs);
@@ -35,4 +40,33 @@ test('load is sampled into a bounded history, and a server that does not answer 
   expect(servers.here.samples).toEqual(
     Array(loadSamplesMax).fill({ statementsPerSecond: 0, commitMs: null, cpuPercent: 25 }),
   );
+});
+
+test('tenants rank by their time, and those of a server that reports no time by their statements', async () => {
+  const clock = new ManualClock();
+  const calls = new LoneCalls('here');
+  const request = calls.request.bind(calls);
+  const earlier = { samples: [], busiest: [{ name: 'old', statementsPerSecond: 900 }] };
+  calls.request = async (node, ...rest) => (node === 'earlier' ? earlier : request(node, ...rest));
+  let totals = {};
+  const meter = new LoadMeter({
+    takeWork: () => ({ statements: new Map([['chatty', 500]]), commits: 0, commitSeconds: 0 }),
+    busyMs: () => new Map(Object.entries(totals)),
+    cpuMs: () => 0,
+    cores: 2,
+    freeBytes: async () => 0,
+    servers: () => ['here', 'earlier'],
+    calls,
+    clock,
+  });
+  totals = { chatty: 90_000, scanning: 1_000, reopened: 7_000, idle: 50_000 };
+  clock.advance(loadSampleMs);
+  totals = { chatty: 90_100, scanning: 6_000, reopened: 500, idle: 50_002 };
+  clock.advance(loadSampleMs);
+  expect((await meter.site()).busiest).toEqual([
+    { name: 'scanning', statementsPerSecond: 0, busyPercent: 100 },
+    { name: 'reopened', statementsPerSecond: 0, busyPercent: 10 },
+    { name: 'chatty', statementsPerSecond: 100, busyPercent: 2 },
+    { name: 'old', statementsPerSecond: 900, busyPercent: 0 },
+  ]);
 });
