@@ -23,3 +23,6 @@ export const longDataPieceBytes = 256;
 export const sessionStateBytesMax = 134_217_728;
 /** The tenants that one probe connection of a proxy may watch. It is far above what a server can host. */
 export const watchedTenantsMax = 262_144;
+/** The part of a statement that its digest is made of, and the digest's length. */
+export const digestedBytesMax = 2_048;
+export const digestCharactersMax = 300;

@@ -1,6 +1,6 @@
 /**
  * The logging port. Records are structured, with the context first. Log one line per change of role,
- * membership or epoch, and nothing per log entry. Never log secrets or clients' SQL text.
+ * membership or epoch, and nothing per log entry. Never log secrets, or the values in clients' SQL.
  */
 import { pino } from 'pino';
 import { lastMoment, standardError } from './standard-error.ts';

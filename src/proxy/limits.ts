@@ -52,9 +52,6 @@ export const replaysMax = 5;
 export const handOverPollMs = 50;
 /** How long a new worker waits for each cluster to answer a query. */
 export const checkMs = 10_000;
-/** The part of a statement that its digest is made of, and the digest's length. */
-export const digestedBytesMax = 2_048;
-export const digestCharactersMax = 300;
 /**
  * Between two reports, a worker digests this many statements, then one in `sampleWeight`, and never more than
  * the maximum.

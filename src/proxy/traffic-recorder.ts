@@ -10,10 +10,11 @@ import {
   type Traffic,
   trafficEntriesMax,
 } from '../api/proxy/proxy-traffic.ts';
+import { digestOf, malformedDigestOf, syntaxErrorNumber } from '../mysql/digest.ts';
+import { digestedBytesMax } from '../mysql/limits.ts';
 import type { Clock } from '../platform/clock.ts';
 import type { Random } from '../platform/random.ts';
-import { digestOf, malformedDigestOf } from './digest.ts';
-import { digestedBytesMax, digestsPerReportMax, exactDigestsPerReport, sampleWeight } from './limits.ts';
+import { digestsPerReportMax, exactDigestsPerReport, sampleWeight } from './limits.ts';
 import type { ProxySettings } from './settings.ts';
 
 export interface RecordedSession {
@@ -35,7 +36,6 @@ export interface RecorderOptions {
 }
 
 export const quitReason = 'the client quit';
-const syntaxErrorNumber = 1064;
 const decoder = new TextDecoder();
 const noTraffic = (): Traffic => ({ digests: [], requests: [], reasons: [], disconnects: [] });
 

@@ -37,6 +37,7 @@ import { libsqlClient } from './native/client-escapes.ts';
 import type { SessionRow } from './plan.ts';
 import { ProxyConnection } from './proxy-connection.ts';
 import { serveProbes } from './proxy-probes.ts';
+import { RunningStatement, type SlowLog } from './running-statement.ts';
 import { Session } from './session.ts';
 import type { SessionHost } from './session-host.ts';
 import type { SessionOwner } from './session-state.ts';
@@ -46,6 +47,7 @@ export interface ConnectionHost extends SessionHost {
   readonly writer: PacketWriter;
   readonly clock: Clock;
   readonly logger: Logger;
+  readonly slowLog: SlowLog;
   /** Whether proxies may resolve writes and replay transactions here. */
   readonly continuity: boolean;
   /** Takes one of the tenant's connection slots after authentication. Throws OBS_SQL_TENANT_CONNECTIONS. */
@@ -68,6 +70,7 @@ export class Connection {
   readonly #finished = Promise.withResolvers<void>();
   #session: Session | undefined;
   #commands: ConnectionCommands | undefined;
+  #running: RunningStatement | undefined;
   #proxy: ProxyConnection | undefined;
   #tenant: TenantAccess | undefined;
   #draining = false;
@@ -125,6 +128,7 @@ export class Connection {
       command: this.#channel.idle ? 'Sleep' : this.#command,
       seconds: Math.trunc((now - this.#lastActive) / 1_000),
       inTransaction: session.inTransaction,
+      statement: this.#running?.text,
     };
   }
 
@@ -335,6 +339,8 @@ export class Connection {
       resultBytesMax: this.#host.limits.resultBytesMax,
       statistics: () => this.#host.statistics(),
     });
+    this.#running = new RunningStatement(session, this.#host.slowLog, this.#host.clock);
+    session.watcher = this.#running;
     this.#proxy?.attach(session, this.#commands);
     this.#capabilities = attempt.capabilities;
     return session.statusFlags;
@@ -353,6 +359,7 @@ export class Connection {
       const packet = await this.#channel.next();
       if (packet === undefined) return;
       this.#lastActive = this.#host.clock.now();
+      this.#running?.beginCommand(this.#lastActive);
       const code = packet.payload[0];
       if (code === command.quit) return;
       try {
@@ -373,6 +380,7 @@ export class Connection {
         await this.#refuse(error, packet);
       }
       this.#lastActive = this.#host.clock.now();
+      this.#running?.end(this.#lastActive);
     }
   }
 
@@ -389,6 +397,7 @@ export class Connection {
     const numbered = error instanceof NumberedError;
     const cause = numbered ? error.cause : error;
     this.#note(cause);
+    this.#running?.end(this.#host.clock.now(), cause);
     const sequence = numbered ? error.sequence : packet.sequence + 1;
     if (this.#proxy !== undefined) return this.#proxy.fail(cause, sequence, numbered ? error : undefined);
     if (this.#commands === undefined) encodeError(this.#host.writer.start(sequence), cause);

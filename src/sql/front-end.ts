@@ -29,6 +29,7 @@ import type { DirectoryOwner, LoginOptions } from './connection-login.ts';
 import type { TenantAccess, TenantDirectory } from './directory.ts';
 import { type FrontEndLimits, frontEndLimits } from './front-end-limits.ts';
 import type { SessionRow, StatementServices } from './plan.ts';
+import { SlowLog } from './running-statement.ts';
 import type { SqlObserver } from './session-host.ts';
 
 export interface MysqlFrontEndOptions extends ServicePorts {
@@ -67,6 +68,7 @@ export class MysqlFrontEnd implements ConnectionHost {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
+  readonly slowLog: SlowLog;
   readonly observer: SqlObserver | undefined;
   readonly continuity: boolean;
   /** Changed as a whole when the certificate is renewed; a login keeps what it began with. */
@@ -95,6 +97,7 @@ export class MysqlFrontEnd implements ConnectionHost {
     this.clock = options.clock;
     this.random = options.random;
     this.logger = options.logger;
+    this.slowLog = new SlowLog(options.logger);
     this.observer = options.observer;
     this.continuity = options.continuity ?? false;
     this.#budget = options.budget;

@@ -113,3 +113,11 @@ export const operatorLoginsMax = 64;
 
 /** The most values of an IN list that are looked up by range in a `_bin` column of an earlier release. */
 export const paddedRangesMax = 500;
+
+/** The characters of a statement that the process list shows. */
+export const shownStatementMax = 1_024;
+/** A statement that takes this long is logged, up to these numbers of lines in a window. */
+export const slowStatementMs = 1_000;
+export const slowLogWindowMs = 60_000;
+export const slowLinesMax = 60;
+export const slowLinesPerTenantMax = 6;

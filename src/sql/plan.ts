@@ -446,6 +446,8 @@ export interface SessionRow {
   readonly command: string;
   readonly seconds: number;
   readonly inTransaction: boolean;
+  /** The running statement as it was sent. Only its `shownText` may leave the server. */
+  readonly statement?: string | undefined;
 }
 
 /** What `runView` may see. A user tenant's session sees its own tenant only. */

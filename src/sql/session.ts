@@ -10,6 +10,7 @@ import { must, unreachable } from '../base/assert.ts';
 import type { Cell, Column } from '../base/cell.ts';
 import { isObError, ObError, reviveError } from '../base/errors.ts';
 import { backquoted } from '../base/sqlite-script.ts';
+import { isTokenUser } from '../base/tenant-token.ts';
 import { status } from '../mysql/wire-constants.ts';
 import type { DoneResult, EngineSession, StatementResult } from '../tenant/engine.ts';
 import { runAlter } from './alter-runner.ts';
@@ -82,6 +83,8 @@ export class Session {
   readonly #columnstore = new ColumnstoreQueries();
   #transaction: SessionTransaction;
   readonly parts: SessionParts;
+  /** Notified when a statement begins. */
+  watcher: { begin(text: string): void } | undefined;
   /** The engine session of the running `AlterPlan`. */
   #altering: EngineSession | undefined;
   /** The `schemaVersion` at which the tenant's defaults were read. */
@@ -188,6 +191,7 @@ export class Session {
 
   /** Runs one statement. Throws `ObError`; the error is then the session's only warning. */
   run(source: StatementText, parameters: readonly Cell[]): Promise<StatementAnswer> {
+    this.watcher?.begin(source.text);
     try {
       const plans = this.translator.translate(source, parameters);
       const only = plans instanceof Promise || plans.length !== 1 ? undefined : plans[0];
@@ -206,6 +210,7 @@ export class Session {
     plan: EnginePlan,
     parameters: readonly Cell[],
   ): Promise<StatementAnswer> {
+    this.watcher?.begin(statement.source.text);
     this.#state.planFor(statement.plannedFor);
     return this.#runSingle(statement.source, plan, parameters);
   }
@@ -303,6 +308,8 @@ export class Session {
     respond: (answer: StatementAnswer, index: number) => void,
   ): Promise<boolean> {
     const transaction = this.#transaction;
+    // They wait and commit together, so the first after the BEGIN stands for all.
+    this.watcher?.begin(statements[1]?.text ?? '');
     const parametersOf = (step: number) => statements[step + 1]?.parameters ?? [];
     const requestOf = ({ plan, plannedFor }: WholeStep, step: number) => {
       this.#mustBeAllowed(plan);
@@ -710,9 +717,16 @@ export class Session {
     return plainOk;
   }
 
+  /** Statements are shown by the rule of KILL, and never to another tenant, not even to sys. */
   #visibleSessions(): readonly SessionRow[] {
-    const rows = this.#host.sessions();
-    return this.#state.sys ? rows : rows.filter(row => row.tenant === this.#state.tenant);
+    const { sys, tenant } = this.#state;
+    const { user, privileges } = this.owner;
+    const showsStatement = (row: SessionRow): boolean =>
+      row.tenant === tenant && (holds(privileges, 'SUPER') || (row.user === user && !isTokenUser(user)));
+    return this.#host
+      .sessions()
+      .filter(row => sys || row.tenant === tenant)
+      .map(row => (showsStatement(row) ? row : { ...row, statement: undefined }));
   }
 
   /** Every statement passes here before any of it runs, including its implicit commit. */

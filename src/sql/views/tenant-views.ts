@@ -3,6 +3,7 @@ import { protectionName } from '../../api/site/protection-types.ts';
 import type { TenantInfo } from '../../api/tenant-types.ts';
 import type { Cell } from '../../base/cell.ts';
 import { type Scn, scn } from '../../base/scalars.ts';
+import { shownText } from '../shown-text.ts';
 import { scnCell, timeCell } from './scn-cells.ts';
 import { rowPer, yesNo } from './view-columns.ts';
 import type { ViewDefinition, ViewInput } from './view-types.ts';
@@ -25,7 +26,7 @@ const processes = rowPer(input => input.sessions, {
   'COMMAND VARCHAR(64)': session => session.command,
   'TIME BIGINT': session => session.seconds,
   'STATE VARCHAR(64)': '',
-  'INFO VARCHAR(1024)': null,
+  'INFO VARCHAR(1024)': ({ statement }) => statement && shownText(statement),
   'SVR_IP VARCHAR(46)': (_, { server }) => server?.ip,
   'SQL_PORT BIGINT': (_, { server }) => server?.sqlPort,
   'IN_TRANSACTION VARCHAR(3)': session => yesNo(session.inTransaction),

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { proxyParameterDefaults } from '../../../src/api/proxy/proxy-parameters.ts';
 import { nodeRandom } from '../../../src/platform/random.ts';
-import { digestOf, malformedDigestOf } from '../../../src/proxy/digest.ts';
+import { digestOf, malformedDigestOf } from '../../../src/mysql/digest.ts';
 import { TrafficHistory } from '../../../src/proxy/traffic-history.ts';
 import { TrafficRecorder } from '../../../src/proxy/traffic-recorder.ts';
 
@@ -15,6 +15,8 @@ test.each([
   [`INSERT INTO t VALUES (0x1f, x'ff', TRUE), (_utf8"a", .5, N'b\\n')`, 'INSERT INTO t VALUES (?)'],
   ["SELECT 'a\\', 'secret'", 'SELECT …'],
   ["SELECT 'cut off", 'SELECT …'],
+  ["SELECT [a], [it's], 'secret'", 'SELECT [a], …'],
+  ['SELECT a$b$, $1, $$secret$$', 'SELECT a$b$, $1, …'],
   ["SELECT 1--'a\n secret'", 'SELECT ?…'],
   ["/*!40101 SET x = 'a*/ secret' */", '/*!? SET x = ? */'],
 ])('the digest of %j is %j', (text, digest) => {

@@ -10,7 +10,7 @@ const token = new RegExp(
   [
     /(?<space>\s+|\/\*(?!M?!)[\s\S]*?\*\/|(?:--|#)[^\n'"]*(?:\n|$))/,
     /(?<literal>(?:[xbn]|_\w+)?(?:'(?:[^'\\]|''|\\[^'])*'|"(?:[^"\\]|""|\\[^"])*")|\.?\d(?:e[+-]|[\w.])*|(?:true|false)\b)/,
-    /(?<ambiguous>['"#]|--|\/\*(?!M?!)|`(?![^`'"]*`))/,
+    /(?<ambiguous>['"#]|--|\/\*(?!M?!)|`(?![^`'"]*`)|\[(?![^\]'"]*\])|\$\w*\$)/,
     /`[^`]*`|[\w$\u0080-\uffff]+|[\s\S]/,
   ]
     .map(({ source }) => source)
@@ -18,14 +18,18 @@ const token = new RegExp(
   'gi',
 );
 
-export function digestOf(text: string): string {
+export const syntaxErrorNumber = 1064;
+
+/** `quotesNames`: double quotes are known to enclose names, which are kept. */
+export function digestOf(text: string, quotesNames = false): string {
   let digest = '';
   for (const { 0: word, groups = {} } of text.matchAll(token)) {
     if (groups['ambiguous'] !== undefined) {
       digest += '…';
       break;
     }
-    if (groups['space'] === undefined) digest += groups['literal'] === undefined ? word : '?';
+    const isValue = groups['literal'] !== undefined && !(quotesNames && word.startsWith('"'));
+    if (groups['space'] === undefined) digest += isValue ? '?' : word;
     else if (!digest.endsWith(' ')) digest += ' ';
   }
   return digest
