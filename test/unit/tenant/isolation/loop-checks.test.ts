@@ -63,6 +63,11 @@ const path = join(directory, 'tenant.db');
 const writer = SqlConnection.openWriter(path, 4096);
 writer.exec(`${schemaWith(20_000)}
   CREATE TABLE t1 (n); CREATE TABLE t2 (n); CREATE TABLE t3 (n);
+  CREATE TABLE customer (id INTEGER PRIMARY KEY); INSERT INTO customer VALUES (1);
+  CREATE TABLE "Or""ders" (id INTEGER PRIMARY KEY, customer REFERENCES customer ON DELETE CASCADE);
+  CREATE INDEX by_customer ON "Or""ders" (customer); INSERT INTO "Or""ders" SELECT id, 1 FROM a;
+  CREATE TABLE line (n, orders REFERENCES "or""ders" ON DELETE CASCADE); CREATE INDEX by_n ON line (n, orders);
+  INSERT INTO line SELECT id, id FROM a;
   CREATE TRIGGER loops AFTER INSERT ON t1 BEGIN INSERT INTO x SELECT max(n) FROM forever; END;
   CREATE TRIGGER fans_out AFTER INSERT ON t2 BEGIN UPDATE a SET v = v + 1; END;
   CREATE TRIGGER again AFTER UPDATE ON a WHEN NEW.v > 0 BEGIN UPDATE "b ""x" SET w = w + 1; END;
@@ -100,6 +105,8 @@ test.each([
   'SELECT max(n) FROM forever',
   'SELECT count(*) FROM a LEFT JOIN a b ON a.v + b.v < 0 LEFT JOIN a c ON a.v + c.v < 0',
   `SELECT count(*) FROM ${'(SELECT id FROM a WHERE id BETWEEN 2 AND 11), '.repeat(11)} (SELECT 1)`,
+  'DELETE FROM customer WHERE id = 1',
+  'DELETE FROM "Or""ders" WHERE customer = 1',
   'INSERT INTO t1 VALUES (1)',
   'INSERT INTO t2 VALUES (1), (2), (3), (4), (5), (6), (7), (8), (9)',
 ])('is interrupted, and its transaction keeps what it had: %s', sql => {
@@ -159,6 +166,24 @@ test('triggers with checks work, are never stored, and survive a change of the s
   expect(other.prepare('SELECT n FROM x').pluck().all()).toEqual([6_667, 6_668, 6_669]);
   expect(other.prepare("SELECT name FROM sqlite_schema WHERE sql LIKE '%obs%'").all()).toEqual([]);
   other.close();
+});
+
+test('only the parent of a key without an index gets a check, which changes no result', () => {
+  const other = SqlConnection.openWriter(join(directory, 'keys.db'), 4096);
+  onTestFinished(() => other.close());
+  other.exec(`CREATE TABLE indexed (id INTEGER PRIMARY KEY); CREATE TABLE scanned (id INTEGER PRIMARY KEY);
+    CREATE TABLE by_id (id INTEGER PRIMARY KEY REFERENCES indexed);
+    CREATE TABLE child (a UNIQUE REFERENCES indexed, b REFERENCES scanned ON DELETE CASCADE, c REFERENCES gone);
+    CREATE TABLE gone (id INTEGER PRIMARY KEY); CREATE TABLE orphan (a REFERENCES missing);
+    INSERT INTO scanned VALUES (1), (2); INSERT INTO child (b) VALUES (1), (1), (2)`);
+  other.checkTriggers();
+  const isChecked = (table: string) =>
+    JSON.stringify(other.connection.prepare(`EXPLAIN DELETE FROM ${table}`).all()).includes('__obs_check');
+  expect(['indexed', 'scanned'].map(isChecked)).toEqual([false, true]);
+  expect(other.connection.prepare('DELETE FROM scanned WHERE id = 1').run().changes).toBe(1);
+  expect(other.connection.prepare('SELECT b FROM child').pluck().all()).toEqual([2]);
+  other.statement('DROP TABLE gone', 'schema').run([], 1);
+  expect(other.connection.prepare("SELECT 1 FROM sqlite_schema WHERE type = 'trigger'").all()).toEqual([]);
 });
 
 test('views that double at each level are expanded only up to a limit, and other triggers keep their checks', () => {
