@@ -5,6 +5,7 @@ import { isObError, ObError } from '../base/errors.ts';
 import { firstToken } from '../base/sqlite-script.ts';
 import { status } from '../mysql/wire-constants.ts';
 import { parseSessionDialect } from '../sql/native/tenant-dialect.ts';
+import { refuseCascadingDrop } from '../sql/scripts/cascading-drop.ts';
 import { choosesDialect, doubtfulText } from '../sql/scripts/dialect-difference.ts';
 import { mayChangeMode, type ScriptMode, ScriptReader } from '../sql/scripts/script-reader.ts';
 import { type Output, verbatimTable } from './output.ts';
@@ -115,6 +116,7 @@ export class SqlShell {
 
   async #run(sql: string): Promise<void> {
     await this.#mustKnowDialect(sql);
+    if (this.#mode.dialect === 'sqlite') await refuseCascadingDrop(sql, query => this.#rowsOf(query));
     const [result, fields] = await this.#connection.query({ sql, rowsAsArray: true }).catch(throwSqlError);
     if (Array.isArray(result)) {
       const [columns, rows] = [fields.map(({ name }) => name), result as unknown as Value[][]];
@@ -128,10 +130,14 @@ export class SqlShell {
     if (changes === 0 && mayChangeMode(sql)) await this.#readMode();
   }
 
+  async #rowsOf(sql: string): Promise<Value[][]> {
+    const [rows] = await this.#connection.query({ sql, rowsAsArray: true }).catch(throwSqlError);
+    return rows as unknown as Value[][];
+  }
+
   async #readMode(): Promise<void> {
     const sql = 'SELECT @@ob_sql_dialect, @@sql_mode, @@max_allowed_packet LIMIT 1';
-    const [rows] = await this.#connection.query({ sql, rowsAsArray: true }).catch(throwSqlError);
-    const [[dialect, sqlMode, bytesMax]] = rows as unknown as [[string, string, number | string]];
+    const [[dialect, sqlMode, bytesMax]] = (await this.#rowsOf(sql)) as [[string, string, number | string]];
     this.#statementBytesMax = Number(bytesMax);
     this.#mode = {
       dialect: parseSessionDialect(dialect),

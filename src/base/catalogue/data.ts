@@ -6,6 +6,11 @@ export const dataErrors = {
     message: 'the script ends inside a transaction, which was rolled back',
     hint: 'End the script with COMMIT.',
   },
+  OBS_SCRIPT_CASCADING_DROP: {
+    message:
+      "dropping table '{table}' would also delete or change the rows of table '{child}' that refer to it",
+    hint: 'The table was not dropped. To replace it with a copy, run the script with --migration NAME, which keeps those rows. To get rid of them, delete the rows of the table first.',
+  },
   OBS_SCRIPT_TEXT: { message: 'line {line} of the script has {what}', hint: '{nextStep}' },
   OBS_SCRIPT_DIALECTS: {
     message:

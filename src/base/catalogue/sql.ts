@@ -119,7 +119,7 @@ export const sqlErrors = {
   },
   OBS_SQL_RESULT_BYTES: {
     message: 'the result is larger than {max} bytes',
-    hint: 'Select fewer columns, or read the rows in batches with LIMIT.',
+    hint: 'Select fewer columns, or read fewer rows at a time with LIMIT.',
     mysql: { number: 1301, sqlState: 'HY000' },
   },
   OBS_SQL_VARIABLE: {
@@ -418,7 +418,7 @@ export const sqlErrors = {
   },
   OBS_SQL_RESULT_TOO_LARGE: {
     message: 'the result has more than {max} {unit}',
-    hint: 'Read the rows in batches with LIMIT. The row limit is sql.resultRowsMax in the server configuration.',
+    hint: 'Read fewer rows at a time with LIMIT. The row limit is sql.resultRowsMax in the server configuration.',
     mysql: { number: 1301, sqlState: 'HY000' },
   },
 

@@ -2,9 +2,10 @@
 import { isObError, ObError } from '../../base/errors.ts';
 import { sqliteTokens, tokenName } from '../../base/sqlite-script.ts';
 import type { Session, StatementAnswer } from '../session.ts';
+import { droppedTable } from './cascading-drop.ts';
 import type { EnclosingTransaction } from './enclosing-transaction.ts';
 
-/** `DROP TABLE IF EXISTS main.name` is the longest start of a statement that matters here. */
+/** No more of a statement's start matters here. */
 const headTokensMax = 7;
 
 export class MigrationStatements {
@@ -26,8 +27,8 @@ export class MigrationStatements {
       this.#temporaryTables.add(names[3] ?? '');
       return run(`CREATE ${text.slice(tokens[2]?.start)}`);
     }
-    if (head.startsWith('drop table ')) {
-      const table = names.at(-1) ?? '';
+    const table = droppedTable(text);
+    if (table !== undefined) {
       this.#temporaryTables.delete(table);
       await this.#transaction.beforeDrop(table);
     }

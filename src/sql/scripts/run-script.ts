@@ -14,11 +14,12 @@ import { scriptPartLength, scriptResultBytesMax, statementsPerTurn } from '../li
 import { misreadValue } from '../native/client-escapes.ts';
 import { readLocalZone, takeZoneOfServer, usesLocalTime } from '../native/local-zone.ts';
 import { dialectVariable } from '../native/tenant-dialect.ts';
-import { Session } from '../session.ts';
+import { Session, type StatementAnswer } from '../session.ts';
 import type { SessionHost } from '../session-host.ts';
 import { TableLock } from '../table-lock.ts';
 import { tableShapesOf } from '../table-shapes.ts';
 import { rootUser } from '../users.ts';
+import { refuseCascadingDrop } from './cascading-drop.ts';
 import { EnclosingTransaction } from './enclosing-transaction.ts';
 import { hasApplied, recordMigration } from './migration-record.ts';
 import { MigrationStatements } from './migration-statements.ts';
@@ -88,7 +89,7 @@ async function runStatements(
     const results: ScriptOutcome['results'][number][] = [];
     let [changes, bytes] = [0, 0];
     for await (const text of statementsOf(sql, session, migration && new MigrationText())) {
-      const answer = await (migration?.run(session, text) ?? session.run({ text, textIsBytes: false }, []));
+      const answer = await (migration?.run(session, text) ?? runOutsideMigration(session, text));
       if (answer.kind === 'ok') {
         changes += answer.changes;
         continue;
@@ -110,6 +111,15 @@ async function runStatements(
   } finally {
     await session.close();
   }
+}
+
+async function runOutsideMigration(session: Session, text: string): Promise<StatementAnswer> {
+  const run = (sql: string): Promise<StatementAnswer> => session.run({ text: sql, textIsBytes: false }, []);
+  if (session.settings.dialect === 'sqlite')
+    await refuseCascadingDrop(text, sql =>
+      run(sql).then(answer => (answer.kind === 'ok' ? [] : answer.rows)),
+    );
+  return run(text);
 }
 
 /**

@@ -43,6 +43,38 @@ describe.each([
   ['the shell', shell],
   ['the API', api],
 ])('%s', (_, run) => {
+  describe('drops a parent table', () => {
+    const inSqlite = (sql: string) => `SET ob_sql_dialect = 'sqlite'; ${sql}`;
+    const create = (action: string) =>
+      api(
+        inSqlite(`PRAGMA foreign_keys = OFF; DROP TABLE IF EXISTS "a ""b"; DROP TABLE IF EXISTS child;
+          CREATE TABLE "a ""b" (id INTEGER PRIMARY KEY, up REFERENCES "a ""b" ON DELETE CASCADE);
+          CREATE TABLE child (id REFERENCES "A ""B" ON DELETE ${action});
+          INSERT INTO "a ""b" VALUES (1, 1); INSERT INTO child VALUES (1)`),
+      );
+    const children = async () => (await api('SELECT id FROM child')).results[0].rows.flat();
+
+    test.each([
+      ['CASCADE', 'DROP TABLE "a ""b"'],
+      ['SET NULL', '-- old\n drop table if exists main.[A "b];'],
+      ['CASCADE', 'BEGIN; DROP TABLE `a "b`; COMMIT'],
+    ])('not if that would %s: %s', async (action, sql) => {
+      await create(action);
+      expect(await outcomeOf(run(inSqlite(sql)))).toBe('OBS_SCRIPT_CASCADING_DROP');
+      expect(await children()).toEqual([1]);
+    });
+
+    test.each([
+      ['PRAGMA foreign_keys = OFF', [1]],
+      ['DELETE FROM "a ""b"', []],
+      ['UPDATE child SET id = NULL', [null]],
+    ])('after %s', async (before, left) => {
+      await create('CASCADE');
+      await run(inSqlite(`${before}; DROP TABLE "a ""b"`));
+      expect(await children()).toEqual(left);
+    });
+  });
+
   test.each([
     [`${insert("'it\\'s; here'")} # SELECT 1; DELETE FROM note;\n`, ["it's; here"]],
     [insert("'a\r\nb\rc\u2028\nquit\n'"), ['a\r\nb\rc\u2028\nquit\n']],

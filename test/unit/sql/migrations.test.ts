@@ -237,3 +237,16 @@ test('a record can be replaced and removed, but only where there is one', async 
   expect([await amend('remove'), await amend('remove')]).toEqual([true, false]);
   expect(await migrate(second)).toMatchObject({ wasApplied: false, changes: 1 });
 });
+
+test.each([
+  ['sqlite', ''],
+  ['mysql', 'SET foreign_key_checks = 0;'],
+])('a copy that was filled in batches replaces a parent table in the %s dialect', async (dialect, start) => {
+  const before = await data();
+  await run(`CREATE TABLE extra (${columns.team} NOT NULL);
+    INSERT INTO extra SELECT * FROM team WHERE id <= 1; INSERT INTO extra SELECT * FROM team WHERE id > 1`);
+  await run(`${start} DROP TABLE team; ALTER TABLE extra RENAME TO team`, { migration, dialect });
+  expect(await data()).toEqual(before);
+  await run('DELETE FROM team WHERE id = 1');
+  expect(await rows('SELECT id FROM member')).toEqual([[2], [3]]);
+});
