@@ -101,6 +101,8 @@ export interface TenantInfo {
   readonly lacksLease?: true;
   /** Present while the tenant's SCNs are ahead of the clock of the server that reports it. */
   readonly aheadSeconds?: number;
+  /** Present while one request has kept the tenant's thread for `tenant.stuckMs`. The text has no values. */
+  readonly stuck?: { readonly seconds: number; readonly statement: string | null };
   readonly nextStep: string | null;
   /** Present with a next step, whose wording may change. */
   readonly nextStepCode?: AdviceCode;

@@ -30,8 +30,12 @@ export class AwaitedReplies<Asker> {
     return this.#last;
   }
 
+  find(request: number): Asker | undefined {
+    return this.#askers.get(request);
+  }
+
   peek(request: number): Asker {
-    return must(this.#askers.get(request), 'the request of a reply');
+    return must(this.find(request), 'the request of a reply');
   }
 
   /** A request has one reply. */

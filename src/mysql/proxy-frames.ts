@@ -193,6 +193,8 @@ export const replicaReportSchema = z.object({
   scn: z.number(),
   /** How long a read would have waited for the replica's worker thread by now. */
   stalledMs: z.number(),
+  /** That thread has been on one request of this tenant for `longRequestMs`. */
+  runsLong: z.boolean().optional(),
   leader: refusalSchema.shape.leader,
   /** The replica's wake is queued or running. */
   isWaking: z.boolean().optional(),

@@ -31,7 +31,7 @@ import { bytesOf, ResponseCopy } from './response-copy.ts';
 import { isSuccess, type LinkOwner, type Outcome, ServerLink } from './server-link.ts';
 import { type Command, type ContinuedSession, SessionContinuity } from './session-continuity.ts';
 import type { SessionLogin, SessionOptions, SessionSnapshot } from './session-types.ts';
-import type { Hold, TenantWatch, WatchingSession } from './tenant-watch.ts';
+import { type Hold, newHold, type TenantWatch, type WatchingSession } from './tenant-watch.ts';
 import type { RecordedSession } from './traffic-recorder.ts';
 
 const idleTimeoutNumber = catalogue.OBS_SQL_IDLE_TIMEOUT.mysql.number;
@@ -270,6 +270,8 @@ export class RoutedSession implements LinkOwner, WatchingSession, RecordedSessio
       }
       if (outcome.kind === 'closed' && outcome.isInBody) return this.#abort(outcome.why);
       const { address } = link.member;
+      const ranLong = outcome.kind === 'closed' && this.watch.ranLong(link.member);
+      if (ranLong) continuity.forbidReplay();
       const wasBound = outcome.kind === 'refused' ? outcome.wasBound : (this.flags & frameFlag.bound) !== 0;
       if ((this.flags & frameFlag.bound) !== 0) {
         this.flags &= ~transactionFlags;
@@ -293,6 +295,7 @@ export class RoutedSession implements LinkOwner, WatchingSession, RecordedSessio
       else this.#recover(classification, progress, wasBound, address);
       // A second attempt would repeat the rows that the client already has.
       if (outcome.kind === 'closed' && isPartial) return this.#abort(outcome.why);
+      if (ranLong && !this.#isTransactionLost) throw new ObError('OBS_PROXY_NOT_RESENT', { address });
       isRetry = true;
     }
   }
@@ -405,15 +408,7 @@ export class RoutedSession implements LinkOwner, WatchingSession, RecordedSessio
   }
 
   #newHold(): Hold {
-    const { target, tenant } = this.login;
-    return {
-      target,
-      tenant,
-      isLogin: this.#reported.isEmpty,
-      deadline: undefined,
-      needsWrites: false,
-      why: undefined,
-    };
+    return newHold(this.login, this.#reported.isEmpty);
   }
 
   #takeResponse(): Buffer {
@@ -557,6 +552,8 @@ export class RoutedSession implements LinkOwner, WatchingSession, RecordedSessio
     this.#takeResponse();
     if (outcome.kind === 'answered') this.#options.counters.replicaReads++;
     else if (outcome.kind === 'closed' && (outcome.isInBody || outcome.isPartial)) this.#abort(outcome.why);
+    else if (outcome.kind === 'closed' && this.watch.ranLong(link.member))
+      throw new ObError('OBS_PROXY_NOT_RESENT', { address: link.member.address });
     else {
       // The replica may have noted an error, or not have seen the parameter types.
       link.state = null;

@@ -169,6 +169,10 @@ export class SessionContinuity {
     this.#slot = undefined;
   }
 
+  forbidReplay(): void {
+    this.#record?.refuse('unrepeatable');
+  }
+
   endTransaction(): void {
     this.#record?.release();
     this.#record = undefined;

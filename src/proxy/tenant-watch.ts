@@ -72,6 +72,15 @@ export interface Hold {
   why: string | undefined;
 }
 
+export const newHold = ({ target, tenant }: Pick<Hold, 'target' | 'tenant'>, isLogin: boolean): Hold => ({
+  target,
+  tenant,
+  isLogin,
+  deadline: undefined,
+  needsWrites: false,
+  why: undefined,
+});
+
 export interface BlockedServer {
   readonly cluster: string;
   readonly zone: string;
@@ -333,6 +342,11 @@ export class TenantWatch {
     const report = this.#reports.get(key);
     if (report?.primary !== true || report.intactSince === undefined) return undefined;
     return { copy, epoch: report.epoch, intactSince: report.intactSince };
+  }
+
+  /** Whether the member last reported a long request of the tenant. Waiting for a commit does not count. */
+  ranLong({ key }: Member): boolean {
+    return this.#reports.get(key)?.runsLong === true;
   }
 
   isReplaced({ key }: Member): boolean {

@@ -3,7 +3,7 @@
  * that is merely watched is not touched, so its database can close.
  */
 import { isObError, isSurvivable, ObError } from '../base/errors.ts';
-import { watchedTenantsMax } from '../mysql/limits.ts';
+import { longRequestMs, watchedTenantsMax } from '../mysql/limits.ts';
 import type { PacketChannel } from '../mysql/packet-channel.ts';
 import {
   noReplica,
@@ -36,7 +36,12 @@ export async function serveProbes(
       const status = tenant?.status(interest) ?? noReplica(null);
       if (!isKeyFor(status.identity)) return noReplica(null);
       if (tenant === undefined || status.identity === null) return noReplica(status.leader);
-      return { ...status, stalledMs: tenant.engine.stalledMs ?? 0 };
+      const { stalledMs = 0, running } = tenant.engine;
+      return {
+        ...status,
+        stalledMs,
+        ...(running !== undefined && running.ms >= longRequestMs && { runsLong: true }),
+      };
     } catch (error) {
       if (!isSurvivable(error)) throw error;
       return noReplica(leaderOf(error));

@@ -249,6 +249,15 @@ export type EngineMode =
   | 'follower'
   | 'closed';
 
+/** What a tenant's worker thread is doing for it. */
+export interface RunningWork {
+  readonly ms: number;
+  /** It has outlasted the time after which a statement is interrupted. */
+  readonly isStuck: boolean;
+  /** Undefined unless it is a single statement of a client. */
+  readonly sql: string | undefined;
+}
+
 export interface EngineState {
   readonly mode: EngineMode;
   readonly pageBytes: number;
@@ -311,6 +320,7 @@ export interface TenantEngine {
   readonly stalledMs?: number;
   /** The time that its work has occupied threads and processes since it opened (`busy-time.ts`). */
   readonly busyMs: number;
+  readonly running?: RunningWork | undefined;
   state(): EngineState;
   /** True while the engine believes that it leads, so that its strong reads are current. */
   readonly leads: boolean;

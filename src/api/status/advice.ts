@@ -30,6 +30,7 @@ const endedBy = {
   'role-change-unfinished': 'operator',
   'servers-unreachable': 'operator',
   'source-failing': 'operator',
+  stuck: 'operator',
   superseded: 'operator',
   'writes-refused': 'operator',
 } as const satisfies Record<string, 'server' | 'operator'>;

@@ -101,6 +101,7 @@ const outageStatuses = [
 const hasOwnFault = (info: TenantInfo): boolean =>
   (info.failure ??
     info.damage ??
+    info.stuck ??
     info.fenced ??
     info.objection ??
     info.unfencedArchive ??

@@ -12,6 +12,8 @@ export const closedCopyText = 'its primary was dropped, so this copy is closed';
 export function attention(info: TenantInfo): string {
   if (info.failure !== null) return `failed to open: ${info.failure.message}`;
   if (info.damage !== undefined) return info.damage.message;
+  if (info.stuck !== undefined)
+    return `its requests wait for one that cannot be interrupted: ${info.stuck.statement ?? 'a batch, or work of the server'}`;
   if (info.dormant !== undefined) return dormantText[info.dormant];
   if (info.writesRefused !== null) return info.writesRefused;
   if (info.settling) return 'no leader is known';

@@ -54,6 +54,13 @@ export const proxyErrors = {
     hint: 'Check whether the statement took effect before you retry it.',
     mysql: { number: 4012, sqlState: 'HY000' },
   },
+  OBS_PROXY_NOT_RESENT: {
+    kind: 'unavailable',
+    message:
+      'the proxy lost server {address} during a long statement of this tenant. This statement had no effect, and was not sent to another server',
+    hint: "The statement may be what stopped the server. Read that server's log before you run it again.",
+    mysql: { number: 1317, sqlState: '70100' },
+  },
   OBS_PROXY_RESPONSE_LOST: {
     kind: 'unknown',
     message:

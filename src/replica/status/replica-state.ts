@@ -106,7 +106,7 @@ function identityOf(record: Omit<StoredTenant, 'pageBytes'>): TenantIdentity {
   return { tenantId, name, incarnation, createTime, status };
 }
 
-/** Adds what does not depend on leadership: the replica's size, its damage, and whether it is waking. */
+/** Adds what does not depend on leadership: the replica's size and damage, and whether it is stuck or waking. */
 function withLocalFacts<State extends LedState | FollowingState>(
   userTenant: UserTenant,
   state: State,
@@ -121,11 +121,22 @@ function withLocalFacts<State extends LedState | FollowingState>(
     ...(replica.log.isDormant && { dormant: 'unelected' }),
     damagesFound,
   };
+  const running = replica.hasEngine ? replica.engine.running : undefined;
+  if (damage === null && running?.isStuck === true) {
+    const statement = running.sql === undefined ? null : digestOf(running.sql);
+    const stuck = { seconds: Math.floor(running.ms / 1_000), statement };
+    return { ...state, report: { ...report, stuck }, advice: stuckAdvice };
+  }
   if (damage === null) return { ...state, report: { ...report, ...coolingInfo(userTenant, state) } };
   const writesRefused = report.role === 'PRIMARY' ? damage.message : report.writesRefused;
   const advice: Advice = { code: 'damaged', text: damage.hint };
   return { ...state, report: { ...report, damage, writesRefused, settling: false }, advice };
 }
+
+const stuckAdvice: Advice = {
+  code: 'stuck',
+  text: 'Other tenants are not affected. Let it finish, or end it by restarting the server that leads this tenant. It then has no effect.',
+};
 
 function coolingInfo(
   { wake, staysWarm, leadership }: UserTenant,

@@ -225,8 +225,8 @@ export const configSchema = z.strictObject({
         1_000,
         86_400_000,
         120_000,
-        'A statement is ended shortly before it has run for this long. If it cannot be interrupted, the server ' +
-          'exits so that other servers can lead its tenants.',
+        'A statement is ended shortly before it has run for this long. If it cannot be interrupted and other ' +
+          'tenants share its thread, the server exits so that other servers can lead them.',
       ),
       checkpointWalBytes: whole(65_536, 1_073_741_824, 4_194_304, 'WAL size that triggers a checkpoint.'),
       checkpointIntervalMs: whole(

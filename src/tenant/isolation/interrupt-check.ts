@@ -19,10 +19,24 @@ export const checkFunction = '__obs_check';
 export class WorkerSignals {
   readonly memory: SharedArrayBuffer;
   readonly #words: BigInt64Array;
+  /** Written for every statement, and read only about one that has run for long, so without atomics. */
+  readonly #running: Float64Array;
 
-  constructor(memory = new SharedArrayBuffer(16)) {
+  constructor(memory = new SharedArrayBuffer(32)) {
     this.memory = memory;
-    this.#words = new BigInt64Array(memory);
+    this.#words = new BigInt64Array(memory, 0, 2);
+    this.#running = new Float64Array(memory, 16, 2);
+  }
+
+  /** `request` is 0 unless a client's statement is running. */
+  showRunning(tenant: TenantHandle, request: number): void {
+    this.#running[0] = tenant;
+    this.#running[1] = request;
+  }
+
+  get running(): { readonly tenant: TenantHandle; readonly request: number } {
+    const [tenant = 0, request = 0] = this.#running;
+    return { tenant, request };
   }
 
   interrupt(request: number): void {
@@ -81,11 +95,13 @@ export function withoutChecks(work: () => void): void {
 export function beginTurn(handle: TenantHandle): void {
   tenant = handle;
   request = undefined;
+  supervisor?.signals.showRunning(tenant, 0);
 }
 
 /** `id`: undefined for the server's own statements, which always run to their end. */
 export function beginStatement(id: number | undefined, inTransaction: boolean): void {
   request = id;
+  supervisor?.signals.showRunning(tenant, id ?? 0);
   leaveAfterMs = sharedWorkerMsMax(inTransaction);
   firstCheckMs = undefined;
   isAnnounced = false;

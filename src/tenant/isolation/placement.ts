@@ -26,6 +26,8 @@ import type { WorkerLoad } from './load-meter.ts';
 
 /** A tenant, across closing and reopening. */
 export interface Movable {
+  /** True if every other tenant depends on it. */
+  readonly isVital?: boolean;
   /** Closes its database, so that its next request is placed again. False if it cannot now. Never rejects. */
   move(): Promise<boolean>;
 }
@@ -122,6 +124,14 @@ export class Placement<Worker extends PlacedWorker> {
       running.set(tenant, isolating);
     }
     return isolating;
+  }
+
+  /** Leaves a stuck worker to its only tenant. False if other tenants would wait for it too. */
+  setAside(worker: Worker): boolean {
+    const [tenant, ...others] = this.#slots.get(worker)?.tenants.values() ?? [];
+    if (tenant === undefined || tenant.isVital === true || others.length > 0) return false;
+    void this.isolate(tenant, false);
+    return true;
   }
 
   loaded(worker: Worker, { share, tenants, busiest, heavy }: WorkerLoad): void {

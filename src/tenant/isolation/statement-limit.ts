@@ -15,6 +15,8 @@ export interface LongStatement {
 }
 
 export class StatementLimit {
+  /** The text of the running statement. */
+  sql: string | undefined;
   readonly #clock: Clock;
   #timeoutMs: number | undefined;
   #reason: Error | undefined;
@@ -30,7 +32,8 @@ export class StatementLimit {
     return this.#reason;
   }
 
-  begin(timeoutMs: number | undefined): void {
+  begin(sql: string, timeoutMs: number | undefined): void {
+    this.sql = sql;
     this.#timeoutMs = timeoutMs;
     this.#reason = undefined;
   }
@@ -48,6 +51,7 @@ export class StatementLimit {
   }
 
   end(): void {
+    this.sql = undefined;
     this.#running = undefined;
     this.#timer?.cancel();
     this.#timer = undefined;

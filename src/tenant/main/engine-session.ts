@@ -116,7 +116,7 @@ export class TenantSession implements EngineSession {
     };
     return this.#inOrder(async () => {
       const { inTransaction } = this;
-      this.#limit.begin(request.timeoutMs);
+      this.#limit.begin(sql, request.timeoutMs);
       try {
         return await (isLarge ? this.#runIsolated(run) : run());
       } catch (failure) {
@@ -385,7 +385,7 @@ export class TenantSession implements EngineSession {
       this.#host.beginCall(!this.#internal);
       this.#host.refuseWrites();
       this.#busy = true;
-      this.#limit.begin(timeoutMs);
+      this.#limit.begin(statement.sql, timeoutMs);
       this.#startWrite(statement, {
         resolve: result => {
           this.#ran();

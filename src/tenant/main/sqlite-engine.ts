@@ -23,6 +23,7 @@ import type {
   EngineState,
   PageCheckOptions,
   Rewound,
+  RunningWork,
   SessionOptions,
   TenantEngine,
 } from '../engine.ts';
@@ -447,6 +448,14 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
 
   get busyMs(): number {
     return this.#busy.ms;
+  }
+
+  get running(): RunningWork | undefined {
+    return this.channel.running();
+  }
+
+  get isVital(): boolean {
+    return this.tenant === 'sys';
   }
 
   get leads(): boolean {

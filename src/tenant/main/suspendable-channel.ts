@@ -10,6 +10,7 @@
 import { must } from '../../base/assert.ts';
 import { isObError, ObError } from '../../base/errors.ts';
 import type { ResourceBudget } from '../../platform/resource-budget.ts';
+import type { RunningWork } from '../engine.ts';
 import type { Movable } from '../isolation/placement.ts';
 import type {
   OperationName,
@@ -117,6 +118,10 @@ export class SuspendableChannel implements WorkerChannel {
 
   stalledMs(): number {
     return this.#worker?.stalledMs?.() ?? 0;
+  }
+
+  running(): RunningWork | undefined {
+    return this.#worker?.running?.();
   }
 
   /** Holds requests until all pages are verified. After damage, the worker itself refuses statements. */

@@ -15,6 +15,7 @@ import { lackForDatabase } from '../../base/resource-plan.ts';
 import { type Clock, nodeClock } from '../../platform/clock.ts';
 import type { ResourceBudget } from '../../platform/resource-budget.ts';
 import { startThread } from '../../platform/thread.ts';
+import type { RunningWork } from '../engine.ts';
 import { type FlatMessage, flattenRequests, unflattenReplies } from '../flat-messages.ts';
 import { WorkerSignals } from '../isolation/interrupt-check.ts';
 import { statementMsMax } from '../isolation/limits.ts';
@@ -53,7 +54,7 @@ export interface WorkerPoolOptions {
   readonly clock?: Clock;
   /** Without it, any number of databases may be open. */
   readonly budget?: ResourceBudget;
-  /** Called once, when a worker exits, fails or is stuck. */
+  /** Called once, when a worker exits or fails, or is stuck while more than one tenant needs it. */
   readonly onFatal: (error: Error) => void;
 }
 
@@ -97,6 +98,7 @@ export interface WorkerChannel {
   release(): void;
   /** How long the worker has been busy with a message that a read would have to wait for. */
   stalledMs?(): number;
+  running?(): RunningWork | undefined;
 }
 
 interface Line extends PlacedWorker {
@@ -122,8 +124,8 @@ interface Line extends PlacedWorker {
   longRequest: number;
   /** That request's tenant, until the worker has finished the message. */
   longTenant: TenantHandle | undefined;
-  /** Counts the messages sent and the long statements begun. */
-  progress: number;
+  /** When the last message was sent, or the last long statement began. */
+  progressMs: number;
   isStopped: boolean;
 }
 
@@ -195,6 +197,7 @@ export class WorkerPool {
         line.busySinceMs === undefined || line.longTenant === tenant
           ? 0
           : this.#clock.now() - line.busySinceMs,
+      running: () => this.#running(line, tenant),
       release: () => {
         this.#corrupt.delete(tenant);
         this.#rewound.delete(tenant);
@@ -237,7 +240,7 @@ export class WorkerPool {
       hasBacklog: false,
       longRequest: 0,
       longTenant: undefined,
-      progress: 0,
+      progressMs: 0,
       isStopped: false,
     };
     port.on('message', (flat: FlatMessage) => {
@@ -265,12 +268,23 @@ export class WorkerPool {
     await line.worker.terminate();
   }
 
-  /** The last resort for an uninterruptible statement, which would occupy its tenant and a CPU for ever. */
+  #running(line: Line, tenant: TenantHandle): RunningWork | undefined {
+    if (line.busySinceMs === undefined) return undefined;
+    const { running } = line.signals;
+    if (running.tenant !== tenant) return undefined;
+    const ms = this.#clock.now() - line.progressMs;
+    const isStuck = this.#stuckMs !== undefined && ms >= this.#stuckMs;
+    return { ms, isStuck, sql: this.#pending.find(running.request)?.limit?.sql };
+  }
+
+  /** A thread cannot be ended inside SQLite, so only an exit frees the other tenants of a stuck one. */
   #watch(line: Line, stuckMs: number): void {
-    const { progress, busySinceMs } = line;
+    const { progressMs, busySinceMs } = line;
     this.#clock.after(stuckMs, () => {
       if (line.isStopped || this.#failed) return;
-      if (busySinceMs !== undefined && line.busySinceMs !== undefined && line.progress === progress) {
+      const isStuck =
+        busySinceMs !== undefined && line.busySinceMs !== undefined && line.progressMs === progressMs;
+      if (isStuck && !this.#placement.setAside(line)) {
         const tenants = this.#placement.tenantsOf(line);
         this.#fail(new ObError('OBS_TENANT_WORKER_STUCK', { tenants, ms: stuckMs }));
       } else this.#watch(line, stuckMs);
@@ -333,8 +347,8 @@ export class WorkerPool {
     line.holdsWriter = false;
     line.hasWrites = false;
     line.busySinceMs = this.#clock.now();
+    line.progressMs = line.busySinceMs;
     line.hasBacklog = false;
-    line.progress += 1;
     line.port.postMessage(flattenRequests(line.outgoing));
     line.outgoing.length = 0;
   }
@@ -374,7 +388,7 @@ export class WorkerPool {
     else {
       line.longRequest = notice.id;
       line.longTenant = notice.tenant;
-      line.progress += 1;
+      line.progressMs = this.#clock.now();
       sendOvertaking(line, 0);
       this.#pending.peek(notice.id).limit?.runsLong({
         interrupt() {

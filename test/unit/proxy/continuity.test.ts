@@ -1,7 +1,8 @@
 /** What a client sees when the proxy resolves its write or replays its transaction, and where that ends. */
 import type { Connection, ResultSetHeader, RowDataPacket } from 'mysql2/promise';
-import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { ObError } from '../../../src/base/errors.ts';
+import { longRequestMs } from '../../../src/mysql/limits.ts';
 import { proxyCommand } from '../../../src/mysql/proxy-frames.ts';
 import { command, status, type } from '../../../src/mysql/wire-constants.ts';
 import { replaysMax } from '../../../src/proxy/limits.ts';
@@ -46,6 +47,44 @@ async function countsOf(client: Connection) {
   const own = sessions.find(({ id }) => id === client.threadId);
   return [own.resolved_writes, own.replays, JSON.parse(own.refused_replays)];
 }
+
+describe('a server that is lost during a long statement', () => {
+  async function worldWithLongStatement(): Promise<World> {
+    const own = await newWorld();
+    vi.spyOn(own.server.site.engine, 'running', 'get').mockReturnValue({
+      ms: longRequestMs,
+      isStuck: false,
+      sql: '',
+    });
+    await own.report({});
+    return own;
+  }
+
+  test.each([insert(1), 'SELECT count(*) FROM entry'])('does not pass on %s', async statement => {
+    const own = await worldWithLongStatement();
+    own.relay.plan([{ after: 0, loses: 'command' }]);
+    await expect(own.mysql.query(statement)).rejects.toMatchObject({
+      errno: 1317,
+      message: expect.stringContaining('was not sent to another server'),
+    });
+    expect(await rowOf(own.mysql, 'SELECT count(*) FROM entry')).toEqual([0]);
+  });
+
+  test('does not have its transaction replayed', async () => {
+    const own = await worldWithLongStatement();
+    for (const statement of ['BEGIN', insert(1)]) await own.mysql.query(statement);
+    own.relay.plan([{ after: 0, loses: 'command' }]);
+    await expect(own.mysql.query(insert(1))).rejects.toMatchObject({ errno: 1213 });
+    expect([await countOf(1, own), await countsOf(own.mysql)]).toEqual([0, [0, 0, { unrepeatable: 1 }]]);
+  });
+
+  test('still has a write acknowledged that it has committed', async () => {
+    const own = await worldWithLongStatement();
+    loseResponse(0, own);
+    await own.mysql.query(insert(1));
+    expect(await countOf(1, own)).toBe(1);
+  });
+});
 
 describe('a resolved write', () => {
   test.each([

@@ -115,6 +115,20 @@ test('a transaction does not wait for a move of its tenant, which may be waiting
   expect(neighboursOf(tenants[0])).toEqual([]);
 });
 
+test('a stuck worker is left to a tenant that is alone on it, unless all others depend on that one', async () => {
+  const { placement, tenants, neighboursOf } = server();
+  const [stuck] = tenants;
+  expect(placement.setAside(stuck.worker)).toBe(false);
+  const neighbours = neighboursOf(stuck);
+  for (const { handle } of neighbours) placement.remove(stuck.worker, handle);
+  stuck.isVital = true;
+  expect(placement.setAside(stuck.worker)).toBe(false);
+  stuck.isVital = false;
+  expect(placement.setAside(stuck.worker)).toBe(true);
+  await settled();
+  expect(neighbours.map(tenant => placement.place(tenant.handle, tenant))).not.toContain(stuck.worker);
+});
+
 test('without extra workers nothing moves', async () => {
   const { layout, placement, tenants } = server(0);
   await placement.isolate(tenants[0], true);
