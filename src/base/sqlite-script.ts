@@ -104,4 +104,5 @@ export function* splitInSteps(sql: string): Generator<undefined, Script> {
 }
 
 export const doubleQuoted = (name: string): string => `"${name.replaceAll('"', '""')}"`;
+export const singleQuoted = (text: string): string => `'${text.replaceAll("'", "''")}'`;
 export const backquoted = (name: string): string => `\`${name.replaceAll('`', '``')}\``;

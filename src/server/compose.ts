@@ -66,6 +66,7 @@ import { ownVersion } from './process/package-version.ts';
 import { openServerClock } from './process/server-clock.ts';
 import { Shutdown } from './process/shutdown.ts';
 import { SystemdNotifier } from './process/systemd.ts';
+import { keepTemporaryFilesIn } from './process/temporary-files.ts';
 import { watchCertificates } from './security/certificate-watch.ts';
 import { type Certificates, readCertificates } from './security/certificates.ts';
 import { serverWarnings } from './server-limits.ts';
@@ -242,6 +243,7 @@ async function openContext(
   const directory = await openDataDirectory(config.dataDirectory, nodeDisk, nodeRandom, Date.now(), { held });
   const lockedAt = held?.since ?? nodeClock.now();
   shutdown.add('data directory', () => directory.release());
+  keepTemporaryFilesIn(directory.path);
   shutdown.add('known names', await keepNames(directory.path));
   const { sql, libsql, peer, cluster, http } = certificates;
   shutdown.add('certificate watch', watchCertificates([sql, libsql, peer, cluster, http], logger, nodeClock));

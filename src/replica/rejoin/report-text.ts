@@ -2,6 +2,7 @@
  * Writes stored values and comments for a script in the SQLite dialect. Must never write a raw control
  * character or a backslash before a quote, which editors and clients may change.
  */
+import { singleQuoted } from '../../base/sqlite-script.ts';
 
 /** A stored value. A string is the bytes of a text in hexadecimal, because they may be no valid text. */
 export type StoredValue = string | number | bigint | Buffer | null;
@@ -18,7 +19,7 @@ const needsEscape = /[\p{Cc}\\\u2028\u2029]|^_(?=_obs_)|^p(?=ragma_optimize$)/gi
 
 export function textLiteral(text: string): string {
   const plain = text.replace(needsEscape, escaped);
-  const quoted = `'${plain.replaceAll("'", "''")}'`;
+  const quoted = singleQuoted(plain);
   return plain === text ? quoted : `unistr(${quoted})`;
 }
 
