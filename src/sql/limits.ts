@@ -51,7 +51,7 @@ export const encodingBytesMax = 268_435_456;
 export const scannedCharactersPerTurn = 65_536;
 
 // --- sql dialect and views ---
-/** Tokens in one query text. A bulk INSERT of 64 MiB has fewer. */
+/** Tokens in one MySQL statement. A bulk INSERT of 64 MiB has fewer, unless its values are short. */
 export const dialectTokensMax = 8_388_608;
 export const dialectNestingMax = 200;
 /** SQLite's own limits. The height counts the levels of operators, as in `a OR b OR c`. */
@@ -59,6 +59,14 @@ export const expressionHeightMax = 1_000;
 export const argumentsMax = 1_000;
 export const resultColumnsMax = 2_000;
 export const joinedTablesMax = 64;
+export const compoundTermsMax = 500;
+/** Nested parentheses in the SQLite dialect. It bounds the recursion of the readers of a token tree. */
+export const sqliteNestingMax = 1_000;
+/**
+ * A text is refused unparsed at this many times a limit. SQLite does not count the terms of a compound that
+ * ends with VALUES, and overflows a thread's stack at about seven times their limit.
+ */
+export const sizeMargin = 4;
 /** The step limit for printing a statement. Some constructs repeat operands, so nesting multiplies steps. */
 export const translationStepsMax = (tokens: number): number => 1_000_000 + 50 * tokens;
 /** Characters of a translated statement: below the longest string of JavaScript. */

@@ -6,7 +6,7 @@
  * A query or a write passes through these folders, in order:
  * 1. `fast` passes a short statement through if the types of its columns and values prove that it means the
  *    same in SQLite. Any other is translated, and cached by its text and the kinds of its parameters.
- * 2. `lex` reads tokens as MySQL does.
+ * 2. `lex` reads tokens as MySQL does. A large text has passed `../statement-size.ts` before.
  * 3. `parse` builds a syntax tree, in which every operator is a call. Nesting is bounded.
  * 4. `bind` resolves names to columns and gives every value its MySQL type, which is also the result's
  *    metadata. `operations` has the arguments, result type and SQLite text of each function and operator.
@@ -36,6 +36,7 @@ import {
 import type { Dialect, DialectContext, LexicalMode, Plan, PlanParameter, ResultType } from '../plan.ts';
 import { schemaNeedsOf } from '../privileges.ts';
 import { bytesOf } from '../session-settings.ts';
+import { checkMysqlSize } from '../statement-size.ts';
 import { mentionedViews } from '../views/view-names.ts';
 import { planAlterTable } from './schema/alter-table.ts';
 import { checkNamedCollations } from './schema/collation-warnings.ts';
@@ -50,7 +51,7 @@ import {
 } from './data-statements.ts';
 import { bindTemplate, finish, type Template, nestedTooDeeply } from './print/fragment.ts';
 import { type ShapeLookup, TableNeeded } from './bind/shape-lookup.ts';
-import { lex } from './lex/lexer.ts';
+import { lex, visitTokens } from './lex/lexer.ts';
 import { planMaintenance } from './schema/maintenance.ts';
 import { definitionAt } from './schema/native-definitions.ts';
 import { planRename } from './schema/rename.ts';
@@ -112,9 +113,10 @@ export class MysqlDialect implements Dialect {
   /** The templates by statement text, oldest first. */
   readonly #templates = new Map<string, readonly KeptTemplate[]>();
 
-  /** Throws OBS_SQL_TOO_MANY_STATEMENTS. Unreadable text is left unsplit, for `translate` to refuse. */
+  /** Throws as `checkMysqlSize` does. Unreadable text is left unsplit, for `translate` to refuse. */
   splitStatements(text: string, mode: LexicalMode): readonly string[] {
     if (!text.includes(';')) return [text];
+    checkMysqlSize(text, mode);
     const { tokens, semicolons } = lex(text, mode);
     const parts: string[] = [];
     let from = 0;
@@ -136,7 +138,11 @@ export class MysqlDialect implements Dialect {
   /** 0 for text that cannot be read: `translate` says why. */
   countParameters(text: string, mode: LexicalMode): number {
     if (!text.includes('?')) return 0;
-    return lex(text, mode).tokens.filter(token => token.kind === 'parameter').length;
+    let count = 0;
+    visitTokens(text, mode, ({ kind }) => {
+      if (kind === 'parameter') count++;
+    });
+    return count;
   }
 
   translate(text: string, context: DialectContext): readonly Plan[] {
@@ -152,6 +158,7 @@ export class MysqlDialect implements Dialect {
   }
 
   #translate(text: string, context: DialectContext): readonly Plan[] {
+    checkMysqlSize(text, context);
     // A plain statement has no qualifiers, and a template assumes that a table without one is the tenant's.
     const inOwnDatabase = context.isOwnDatabase(null) === true;
     if (

@@ -7,10 +7,11 @@
  */
 import { isObError, ObError } from '../../base/errors.ts';
 import { lastUseMark } from '../../base/last-use.ts';
-import { splitScript, sqliteTokens, tokenName } from '../../base/sqlite-script.ts';
+import { firstToken, splitScript, sqliteTokens, tokenName } from '../../base/sqlite-script.ts';
 import { dialectStatementsMax } from '../limits.ts';
 import type { Dialect, DialectContext, LexicalMode, Plan, Privilege } from '../plan.ts';
 import { schemaNeedsOf } from '../privileges.ts';
+import { checkSqliteSize } from '../statement-size.ts';
 import { misreadValue } from './client-escapes.ts';
 import { followsTable, tableListSql, withoutHiddenObjects } from './hidden-objects.ts';
 import { withNestedJson } from './json-subqueries.ts';
@@ -71,10 +72,11 @@ export class NativeDialect implements Dialect {
   splitStatements(text: string, mode?: LexicalMode): readonly string[] {
     // `translate` refuses it, before any part of it runs.
     if (misreadValue(text, mode?.clientName) !== undefined) return [text];
+    checkSqliteSize(text);
     const { statements, rest } = splitScript(text);
     if (statements.length > dialectStatementsMax)
       throw new ObError('OBS_SQL_TOO_MANY_STATEMENTS', { max: dialectStatementsMax });
-    return statements.length > 0 && wordsOf(rest).length === 0 ? statements : [...statements, rest];
+    return statements.length > 0 && firstToken(rest) === undefined ? statements : [...statements, rest];
   }
 
   countParameters(text: string): number {
@@ -86,9 +88,10 @@ export class NativeDialect implements Dialect {
       ? "text that is not UTF-8 in the SQLite dialect; write bytes as x'…'"
       : misreadValue(text, context.clientName);
     if (what !== undefined) return [{ kind: 'error', error: new ObError('OBS_SQL_NOT_SUPPORTED', { what }) }];
-    const words = wordsOf(text);
-    if (words[0] === 'pragma') return pragmaPlans(text, words, context);
     try {
+      checkSqliteSize(text);
+      const words = wordsOf(text);
+      if (words[0] === 'pragma') return pragmaPlans(text, words, context);
       const plan = planOf(text, words, context);
       if (plan !== null) return [plan];
     } catch (error) {

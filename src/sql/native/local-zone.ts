@@ -10,6 +10,7 @@ import { isTimeZone } from '../../builtins/values/time-zones.ts';
 import type { TenantEngine } from '../../tenant/engine.ts';
 import type { TenantAccess } from '../directory.ts';
 import { firstRow, withInternalSession, writeInternally } from '../internal-session.ts';
+import { checkSqliteSize } from '../statement-size.ts';
 import { type Call, callsIn, type Nodes, tokenTree } from './token-tree.ts';
 
 export const localZoneVariable = 'ob_local_time_zone';
@@ -46,9 +47,13 @@ const callsWith = (sql: string, nodes: Nodes, pattern: RegExp): Call[] =>
 
 export function usesLocalTime(sql: string, parameters: readonly Cell[] = []): boolean {
   if (!/(date|time|day|epoch)\s*[(/-]/i.test(sql)) return false;
-  if (parameters.some(value => typeof value === 'string' && zoneModifier.test(value)))
-    return callsIn(tokenTree(sql), dateFunctions).some(({ args }) => args.length > 1);
-  return /'(localtime|utc)'/i.test(sql) && callsWith(sql, tokenTree(sql), zoneModifier).length > 0;
+  const isBound = parameters.some(value => typeof value === 'string' && zoneModifier.test(value));
+  if (!isBound && !/'(localtime|utc)'/i.test(sql)) return false;
+  checkSqliteSize(sql);
+  const tree = tokenTree(sql);
+  return isBound
+    ? callsIn(tree, dateFunctions).some(({ args }) => args.length > 1)
+    : callsWith(sql, tree, zoneModifier).length > 0;
 }
 
 /**

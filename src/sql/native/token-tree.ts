@@ -1,6 +1,7 @@
 /** SQLite's tokens with their parentheses nested, which is enough to find calls, arguments and clauses. */
 import { doubleQuoted, type SqliteToken, sqliteTokens } from '../../base/sqlite-script.ts';
-import { ObError } from '../../base/errors.ts';
+import { sqliteNestingMax } from '../limits.ts';
+import { pastLimit, statementLimits } from '../statement-size.ts';
 
 /** A token, or a pair of parentheses. The text of a pair is `(`. */
 export interface TokenNode extends SqliteToken {
@@ -8,9 +9,6 @@ export interface TokenNode extends SqliteToken {
 }
 
 export type Nodes = readonly TokenNode[];
-
-/** SQLite's limit for the depth of an expression. It also bounds the recursion of a tree's readers. */
-const depthMax = 1_000;
 
 /** Leaves out what an unclosed parenthesis holds, for SQLite to refuse. Throws OBS_SQL_NOT_SUPPORTED. */
 export function tokenTree(sql: string): Nodes {
@@ -23,8 +21,8 @@ export function tokenTree(sql: string): Nodes {
       closed.outer.push({ text: '(', start: closed.start, end: token.end, inside: nodes });
       nodes = closed.outer;
     } else if (token.text === '(') {
-      if (open.push({ start: token.start, outer: nodes }) > depthMax)
-        throw new ObError('OBS_SQL_NOT_SUPPORTED', { what: `more than ${depthMax} nested parentheses` });
+      if (open.push({ start: token.start, outer: nodes }) > sqliteNestingMax)
+        throw pastLimit(statementLimits.sqliteNesting);
       nodes = [];
     } else nodes.push(token);
   }

@@ -107,9 +107,9 @@ test('a statement with 65,535 parameters is refused, and the connection goes on'
 });
 
 test.each([
-  ['deep nesting', `SELECT ${'('.repeat(100_000)}1${')'.repeat(100_000)}`],
-  ['a long chain of signs', `SET @a = ${'- '.repeat(100_000)}1`],
-  ['a repeated option', `SELECT ${'SQL_CALC_FOUND_ROWS '.repeat(100)}1`],
-])('%s is a syntax error', async (_, sql) => {
-  await expect(client.query(sql)).rejects.toMatchObject({ errno: 1064 });
+  ['deep nesting', `SELECT ${'('.repeat(100_000)}1${')'.repeat(100_000)}`, 1235],
+  ['a long chain of signs', `SET @a = ${'- '.repeat(100_000)}1`, 1235],
+  ['a repeated option', `SELECT ${'SQL_CALC_FOUND_ROWS '.repeat(100)}1`, 1064],
+])('%s is refused', async (_, sql, errno) => {
+  await expect(client.query(sql)).rejects.toMatchObject({ errno });
 });

@@ -4,13 +4,14 @@
  */
 import { expressionHeightMax } from '../../limits.ts';
 import type { TableShape } from '../../plan.ts';
+import { pastLimit, statementLimits } from '../../statement-size.ts';
 import type { MentionedViews } from '../../views/view-names.ts';
 import { notSupported, type StatementText } from '../lex/statement-text.ts';
 import type { Arguments } from '../operations/operation.ts';
 import { operationOf } from '../operations/table.ts';
 import type * as syntax from '../parse/tree.ts';
 import type { CallClauses, Expression, Name, SortKey, Window } from '../parse/tree.ts';
-import { nameSql, nestedTooDeeply, quoteName } from '../print/fragment.ts';
+import { nameSql, quoteName } from '../print/fragment.ts';
 import { bindQuery, type QueryUse } from './queries.ts';
 import { columnValue, fieldOf, fieldsNamed, lower, type Scope } from './scope.ts';
 import type { ShapeLookup } from './shape-lookup.ts';
@@ -113,7 +114,7 @@ export class Binder {
 
   /** Bounds the recursion of this stage and the next. */
   nested<Result>(bind: () => Result): Result {
-    if (++this.#height > expressionHeightMax) throw nestedTooDeeply();
+    if (++this.#height > expressionHeightMax) throw pastLimit(statementLimits.height);
     const result = bind();
     this.#height--;
     return result;

@@ -2,6 +2,7 @@
 import { allWeights } from '../../../base/collations.ts';
 import { ObError } from '../../../base/errors.ts';
 import { joinedTablesMax, viewsReadMax } from '../../limits.ts';
+import { pastLimit, statementLimits } from '../../statement-size.ts';
 import { listsSchema, visibleRowsOf } from '../../native/hidden-objects.ts';
 import type { TableShape } from '../../plan.ts';
 import { call } from '../parse/expressions.ts';
@@ -169,7 +170,7 @@ function bindJoin(binder: Binder, join: Extract<syntax.From, { kind: 'join' }>, 
   if (operator === 'RIGHT JOIN' || operator === 'FULL JOIN')
     for (const source of left.sources) source.isOptional = true;
   const sources = [...left.sources, ...right.sources];
-  if (sources.length > joinedTablesMax) throw notSupported(`more than ${joinedTablesMax} tables in a join`);
+  if (sources.length > joinedTablesMax) throw pastLimit(statementLimits.tables);
   const merged = [...left.merged, ...right.merged];
   const on = binder.optional(join.on, { outer, sources, merged });
   const from: From = { kind: 'join', operator, left: left.from, right: right.from, on, using };

@@ -109,7 +109,8 @@ class Lexer {
     this.#mode = mode;
   }
 
-  run(): void {
+  /** With `visit`, only the last token is kept. */
+  run(visit?: (token: Token) => void): void {
     const text = this.#text;
     while (this.error === null) {
       this.#skipBlank();
@@ -120,8 +121,16 @@ class Lexer {
       }
       this.#next(text.charCodeAt(this.#at));
       this.#spaced = false;
+      if (visit !== undefined && this.error === null) this.#handOver(visit);
     }
     if (this.error === null && this.#depthOfVersioned > 0) this.#fail(text.length, 'an unterminated comment');
+  }
+
+  #handOver(visit: (token: Token) => void): void {
+    const token = this.tokens.pop();
+    if (token === undefined) return;
+    this.tokens[0] = token;
+    visit(token);
   }
 
   #fail(position: number, what: string): void {
@@ -441,4 +450,9 @@ export function lex(text: string, mode: LexerMode): LexResult {
   lexer.run();
   const semicolons = statementEnds(lexer.tokens, lexer.semicolons);
   return { tokens: lexer.tokens, semicolons, error: lexer.error, weak: lexer.weak };
+}
+
+/** Passes each token to `visit`, up to the first that cannot be read. Throws only what `visit` throws. */
+export function visitTokens(text: string, mode: LexerMode, visit: (token: Token) => void): void {
+  new Lexer(text, mode).run(visit);
 }

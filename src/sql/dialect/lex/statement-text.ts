@@ -6,6 +6,7 @@
 import { ObError } from '../../../base/errors.ts';
 import { dialectNestingMax } from '../../limits.ts';
 import type { LexicalMode } from '../../plan.ts';
+import { pastLimit, statementLimits } from '../../statement-size.ts';
 import { lex, type Token } from './lexer.ts';
 import { refusal, type TableUse } from '../differences/refusal.ts';
 
@@ -105,7 +106,7 @@ export class StatementText {
       if (token.kind === 'parameter') this.#parameterNumbers.set(index, parameters++);
       if (token.kind !== 'symbol') return;
       if (token.text === '(') {
-        if (open.length >= dialectNestingMax) throw this.errorAt(index);
+        if (open.length >= dialectNestingMax) throw pastLimit(statementLimits.nesting);
         open.push(index);
       } else if (token.text === ')') {
         const partner = open.pop();

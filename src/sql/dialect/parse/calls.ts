@@ -1,10 +1,10 @@
 /** Parses function calls: argument lists, arguments that keywords separate, and windows. */
 import { unitsOf } from '../../../builtins/functions/moment-arithmetic.ts';
 import { argumentsMax } from '../../limits.ts';
+import { pastLimit, statementLimits } from '../../statement-size.ts';
 import { call, level, parseExpression, word } from './expressions.ts';
 import { type Parser, wordSet } from './parser.ts';
 import type { Call, CallClauses, Expression, Name, SortKey, Window } from './tree.ts';
-import { notSupported } from '../lex/statement-text.ts';
 
 function parseUnit(parser: Parser): Expression {
   const unit = parser.word().replace(/^sql_tsi_/, '');
@@ -39,7 +39,7 @@ const after = (parser: Parser, separator: string): Expression => {
 
 function parseList(parser: Parser): Expression[] {
   const args = parser.list(parseExpression);
-  if (args.length > argumentsMax) throw notSupported(`more than ${argumentsMax} arguments of a function`);
+  if (args.length > argumentsMax) throw pastLimit(statementLimits.arguments);
   return args;
 }
 

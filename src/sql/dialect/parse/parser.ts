@@ -1,6 +1,7 @@
 /** The cursor shared by the grammar's functions. It bounds recursion and records what later stages need. */
 import type { ObError } from '../../../base/errors.ts';
 import { dialectNestingMax } from '../../limits.ts';
+import { pastLimit, statementLimits } from '../../statement-size.ts';
 import { TokenCursor } from '../lex/token-cursor.ts';
 import type { Name, TableName } from './tree.ts';
 
@@ -31,9 +32,9 @@ export class Parser extends TokenCursor {
     return this.statement.queryErrorAt(this.at);
   }
 
-  /** Throws OBS_SQL_SYNTAX where the text nests too deeply. A pair of parentheses may take two levels. */
+  /** Throws OBS_SQL_NOT_SUPPORTED if the text nests too deeply. A pair of parentheses may take two levels. */
   nested<Result>(parse: () => Result): Result {
-    if (++this.#depth > 2 * dialectNestingMax) throw this.error();
+    if (++this.#depth > 2 * dialectNestingMax) throw pastLimit(statementLimits.nesting);
     const result = parse();
     this.#depth--;
     return result;

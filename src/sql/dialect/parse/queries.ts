@@ -1,4 +1,6 @@
 /** Parses WITH, SELECT, VALUES, compounds and table references. Drops index hints and optimiser options. */
+import { joinedTablesMax } from '../../limits.ts';
+import { pastLimit, statementLimits } from '../../statement-size.ts';
 import { quoteName } from '../print/fragment.ts';
 import { parseOrder, parseWindow } from './calls.ts';
 import { parseExpression } from './expressions.ts';
@@ -137,7 +139,8 @@ function refuseInto(parser: Parser): void {
 /** As in SQLite, a comma binds like any other join. This accepts every name that MySQL's rule allows. */
 export function parseFrom(parser: Parser): From {
   let left = parseTableFactor(parser);
-  for (;;) {
+  for (let tables = 1; ; tables++) {
+    if (tables > joinedTablesMax) throw pastLimit(statementLimits.tables);
     const isNatural = parser.take('natural');
     const operator = parseJoinOperator(parser);
     if (operator === null && isNatural) throw parser.error();

@@ -193,18 +193,18 @@ test.each([
 });
 
 test.each([
-  ['operators', `SELECT 1${' OR 1'.repeat(5_000)}`, /nested this deeply/],
+  ['operators', `SELECT 1${' OR 1'.repeat(5_000)}`, /1000 levels/],
   [
     'chains in parentheses',
     `SELECT ${'('.repeat(100)}1${`${' + 1'.repeat(900)})`.repeat(100)}`,
-    /nested this deeply/,
+    /1000 levels/,
   ],
-  ['signs', `SELECT ${'- '.repeat(100_000)}1`, /syntax/],
-  ['CASEs', `SELECT ${'CASE WHEN '.repeat(10_000)}1`, /syntax/],
-  ['intervals', `SELECT ${'INTERVAL 1 DAY + '.repeat(10_000)}1`, /syntax/],
+  ['signs', `SELECT ${'- '.repeat(1_000)}1`, /levels of nesting/],
+  ['CASEs', `SELECT ${'CASE WHEN '.repeat(1_000)}1`, /levels of nesting/],
+  ['intervals', `SELECT ${'INTERVAL 1 DAY + '.repeat(1_000)}1`, /levels of nesting/],
   ['arguments', `SELECT CONCAT(1${', 1'.repeat(200_000)})`, /1000 arguments/],
   ['columns', `SELECT * FROM ${'(SELECT *, * FROM '.repeat(40)}t${') AS x'.repeat(40)}`, /2000 columns/],
-  ['joins', `SELECT 1 FROM t${', t'.repeat(10_000)}`, /nested this deeply/],
+  ['joins', `SELECT 1 FROM t${', t'.repeat(10_000)}`, /64 tables/],
 ])('too many %s are refused', async (_, query, message) => {
   await expect(session.run(query)).rejects.toThrow(message);
 });
