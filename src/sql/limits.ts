@@ -91,6 +91,9 @@ export const largeTextMin = 16_384;
 export const translationThreadsMax = 4;
 export const translationsWaitingMax = 1_024;
 export const translationIdleMs = 30_000;
+/** The share of V8's heap limit that a translation thread may fill, and how often that is checked. */
+export const translationHeapShare = 0.85;
+export const translationHeapCheckMs = 50;
 /** Added to the nice value of a translation thread, so that commits get a processor first. */
 export const translationNiceness = 5;
 /**

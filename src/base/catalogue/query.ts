@@ -81,6 +81,11 @@ export const queryErrors = {
     hint: 'Send at most 32,766 parameters in a statement.',
     mysql: { number: 1390, sqlState: 'HY000' },
   },
+  OBS_SQL_TRANSLATION_MEMORY: {
+    message: 'translating this statement needs more memory than the limit of {max} MiB',
+    hint: 'Split it into smaller statements. It did not run.',
+    mysql: { number: 3170, sqlState: 'HY000' },
+  },
   OBS_SQL_PATTERN_LIMIT: {
     message: 'Timeout exceeded in regular expression match',
     hint: 'Simplify the pattern.',

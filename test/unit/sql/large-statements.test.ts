@@ -1,6 +1,7 @@
 /** Large statements are lexed and translated in a thread, and mean the same there. */
 import type { ResultSetHeader } from 'mysql2/promise';
 import { afterEach, beforeAll, expect, test, vi } from 'vitest';
+import { nodeClock } from '../../../src/platform/clock.ts';
 import { MysqlDialect } from '../../../src/sql/dialect/translate.ts';
 import { largeTextMin, translationsWaitingMax } from '../../../src/sql/limits.ts';
 import { NativeDialect } from '../../../src/sql/native/dialect.ts';
@@ -74,4 +75,14 @@ test('a tenant with a full queue is refused, and another tenant does not wait fo
   expect(await count('other', '?, ?')).toBe(2);
   threads.close();
   expect(await queued.at(-1)).toBe('OBS_SQL_SERVER_SHUTDOWN');
+});
+
+test('a statement that fills the heap of its thread fails alone', async () => {
+  const threads = new TranslationThreads(nodeClock, 128 * 2 ** 20);
+  const context = { tenant: 'bulk', isOwnDatabase: () => true, variable: () => undefined };
+  const translate = (text: string) => threads.run('translate', 'mysql', text, context);
+  const [large, next] = [translate(`SELECT 1 IN (1${',1'.repeat(2_000_000)})`), translate('SELECT 1')];
+  await expect(large).rejects.toMatchObject({ code: 'OBS_SQL_TRANSLATION_MEMORY', details: { max: 128 } });
+  expect(await next).toMatchObject([{ kind: 'engine' }]);
+  threads.close();
 });

@@ -197,7 +197,7 @@ test.each([
   [
     'chains in parentheses',
     `SELECT ${'('.repeat(100)}1${`${' + 1'.repeat(900)})`.repeat(100)}`,
-    /1000 levels/,
+    /nested this deeply/,
   ],
   ['signs', `SELECT ${'- '.repeat(1_000)}1`, /levels of nesting/],
   ['CASEs', `SELECT ${'CASE WHEN '.repeat(1_000)}1`, /levels of nesting/],
