@@ -78,7 +78,8 @@ class SizeCounter {
   readonly #nesting: Limit;
   readonly #outer: Level[] = [];
   #level = newLevel();
-  #previous = '';
+  #verb = '';
+  #previous = ';';
   #parameters = 0;
   #statements = 0;
 
@@ -90,6 +91,7 @@ class SizeCounter {
   add(token: string): void {
     // After a dot, a keyword is a name.
     const text = this.#previous === '.' && /^[a-z]/.test(token) ? '"' : token;
+    if (this.#previous === ';') this.#verb = text;
     const operator = levels.get(text);
     if (operator === undefined) this.#addOther(text);
     else this.#addOperator(levels.has(this.#previous) ? prefixLevel : operator);
@@ -157,7 +159,7 @@ class SizeCounter {
     }
   }
 
-  /** A word before them is a function's name, or else that of a table, outside every clause. */
+  /** Inside a clause, a word before parentheses names a function. Elsewhere it names a table. */
   #listInParentheses(): Limit | undefined {
     const previous = this.#previous;
     if (previous === 'in' || previous === 'enum' || previous === ')') return undefined;
@@ -178,7 +180,8 @@ class SizeCounter {
 
   #beginClause(list: Limit | undefined): void {
     this.#endExpression();
-    this.#level.list = list;
+    // These name privileges and users with the words of a query.
+    this.#level.list = this.#verb === 'grant' || this.#verb === 'revoke' ? undefined : list;
     this.#level.items = 0;
   }
 

@@ -84,6 +84,11 @@ describe.each(['mysql', 'sqlite'])('the %s dialect', dialect => {
   });
 });
 
+test('the users of REVOKE are not taken for tables', async () => {
+  const sql = `REVOKE SELECT ON *.* FROM ${list(5_000, at => `user${at}`)}`;
+  expect(await new DialectSession().translated(sql)).toEqual(['user']);
+});
+
 test('the error of too many tokens names the limit', async () => {
   const sql = `SELECT 1 IN (1${',1'.repeat(dialectTokensMax / 2)}`;
   expect(await new DialectSession().translated(sql)).toEqual([
