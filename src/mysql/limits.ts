@@ -23,8 +23,5 @@ export const longDataPieceBytes = 256;
 export const sessionStateBytesMax = 134_217_728;
 /** The tenants that one probe connection of a proxy may watch. It is far above what a server can host. */
 export const watchedTenantsMax = 262_144;
-/** The part of a statement that its digest is made of, and the digest's length. */
-export const digestedBytesMax = 2_048;
-export const digestCharactersMax = 300;
 /** A request that kept its thread this long may be what ended its server, and is not sent to another. */
 export const longRequestMs = 5_000;

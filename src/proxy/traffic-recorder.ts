@@ -10,8 +10,12 @@ import {
   type Traffic,
   trafficEntriesMax,
 } from '../api/proxy/proxy-traffic.ts';
-import { digestOf, malformedDigestOf, syntaxErrorNumber } from '../mysql/digest.ts';
-import { digestedBytesMax } from '../mysql/limits.ts';
+import {
+  digestedBytesMax,
+  digestOf,
+  malformedDigestOf,
+  syntaxErrorNumber,
+} from '../base/statement-digest.ts';
 import type { Clock } from '../platform/clock.ts';
 import type { Random } from '../platform/random.ts';
 import { digestsPerReportMax, exactDigestsPerReport, sampleWeight } from './limits.ts';

@@ -5,8 +5,12 @@
  */
 import { isObError } from '../base/errors.ts';
 import { errorFields } from '../mysql/answers.ts';
-import { digestOf, malformedDigestOf, syntaxErrorNumber } from '../mysql/digest.ts';
-import { digestedBytesMax } from '../mysql/limits.ts';
+import {
+  digestedBytesMax,
+  digestOf,
+  malformedDigestOf,
+  syntaxErrorNumber,
+} from '../base/statement-digest.ts';
 import { exactMark } from '../tenant/engine.ts';
 import { shownStatementMax } from './limits.ts';
 

@@ -15,6 +15,7 @@ import { scnAheadMsMax } from '../../base/limits.ts';
 import type { LogState } from '../../base/log-access.ts';
 import { momentText } from '../../base/moment.ts';
 import { lsn, type Scn, scn, scnUnlimited } from '../../base/scalars.ts';
+import { digestedBytesMax, digestOf } from '../../base/statement-digest.ts';
 import { signInFlightMs } from '../../role/limits.ts';
 import { primarySiteOf } from '../../role/failover/primary-watch.ts';
 import { forGroup } from '../../role/group/membership.ts';
@@ -123,7 +124,8 @@ function withLocalFacts<State extends LedState | FollowingState>(
   };
   const running = replica.hasEngine ? replica.engine.running : undefined;
   if (damage === null && running?.isStuck === true) {
-    const statement = running.sql === undefined ? null : digestOf(running.sql);
+    const statement =
+      running.sql === undefined ? null : digestOf(running.sql.slice(0, digestedBytesMax), true);
     const stuck = { seconds: Math.floor(running.ms / 1_000), statement };
     return { ...state, report: { ...report, stuck }, advice: stuckAdvice };
   }

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { proxyParameterDefaults } from '../../../src/api/proxy/proxy-parameters.ts';
 import { nodeRandom } from '../../../src/platform/random.ts';
-import { digestOf, malformedDigestOf } from '../../../src/mysql/digest.ts';
+import { digestOf, malformedDigestOf } from '../../../src/base/statement-digest.ts';
 import { TrafficHistory } from '../../../src/proxy/traffic-history.ts';
 import { TrafficRecorder } from '../../../src/proxy/traffic-recorder.ts';
 

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { attention } from '../../../../src/api/status/tenant-attention.ts';
 import { assessSite, needsAction } from '../../../../src/api/status/findings.ts';
 import { unreadyAmong, withReadiness } from '../../../../src/api/status/readiness.ts';
 import { commandsIn } from '../../../../src/api/status/step-commands.ts';
@@ -97,6 +98,13 @@ test('SCNs that are ahead of the clock need action, and spoil a restore to a tim
     isUrgent: true,
     survival: { mistake: { verdict: 'partly' } },
   });
+});
+
+test('a stuck statement is named with its tenant', () => {
+  const stuck = { seconds: 130, statement: 'DELETE FROM "customer" WHERE id = ?' };
+  const assessed = assess(primary({ stuck }));
+  expect(assessed.isUrgent).toBe(true);
+  expect(attention(primary({ stuck }))).toContain(stuck.statement);
 });
 
 test('two primaries come first, once however many proxies see them', () => {

@@ -4,7 +4,10 @@
  * Must never keep a literal. Where the end of a string or a comment depends on the SQL mode or the dialect,
  * the digest ends.
  */
-import { digestCharactersMax } from './limits.ts';
+
+/** The part of a statement that its digest is made of, and the digest's length. */
+export const digestedBytesMax = 2_048;
+const digestCharactersMax = 300;
 
 const token = new RegExp(
   [
