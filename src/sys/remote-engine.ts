@@ -58,6 +58,7 @@ export function remoteSysEngine(options: RemoteSysOptions): TenantEngine {
     state: () => state,
     leads: false,
     modeChanges: 0,
+    busyMs: 0,
     damage: null,
     openSession: ({ internal = false } = {}) => awaySession(options, internal),
     apply: refuse,
