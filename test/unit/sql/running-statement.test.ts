@@ -1,4 +1,5 @@
 /** The running statement in the process list, and the log of slow statements. */
+import { createClient } from '@libsql/client';
 import { createConnection } from 'mysql2/promise';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { ObError } from '../../../src/base/errors.ts';
@@ -15,8 +16,10 @@ import {
 import { RunningStatement, SlowLog } from '../../../src/sql/running-statement.ts';
 import { shownText } from '../../../src/sql/shown-text.ts';
 import { rootPassword } from '../../support/front-end.ts';
+import { createToken, startLibsql } from '../../support/libsql-port.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 import { tenantInfo } from '../../support/tenant-info.ts';
+import { startTestProxy, tableOf } from '../../support/test-proxy.ts';
 import { until } from '../../support/wait.ts';
 import { startWholeFrontEnd, type WholeFrontEnd } from '../../support/whole-front-end.ts';
 
@@ -53,6 +56,7 @@ describe('with clients', () => {
       operations: { tenant: async name => tenantInfo({ name }), tenants: async () => [] },
       clock: { ...nodeClock, now: () => nodeClock.now() + skippedMs },
       logger: slowLines(lines),
+      proxyKey: 'key',
     });
   });
   afterAll(() => server.stop());
@@ -92,6 +96,28 @@ describe('with clients', () => {
     await root.query(`KILL ${slow.threadId}`);
     const line = { tenant: 'acme', user: 'root', connection: slow.threadId, statement: 'SELECT GET_LOCK(?)' };
     await until(() => expect(lines).toContainEqual(expect.objectContaining(line)));
+  });
+
+  test('a client of a proxy sees its own statement and that of a libSQL client', async () => {
+    const site = { cluster: 'site', addresses: [`127.0.0.1:${server.port}`], tenants: { acme: 'acme' } };
+    const proxy = await startTestProxy(tableOf(site), { site: 'key' });
+    onTestFinished(() => proxy.stop());
+    const libsql = await startLibsql(server.port);
+    onTestFinished(() => libsql.stop());
+    const client = createClient({ url: libsql.url, authToken: await createToken(server, 'app') });
+    await client.execute('CREATE TABLE t (a TEXT)');
+    const [writer, viewer] = [await connect('root@acme'), await proxy.connect('root@acme', rootPassword)];
+    await writer.query("BEGIN; INSERT INTO t VALUES ('a')");
+    const insert = `INSERT INTO "t" VALUES ('b')`;
+    const running = client.execute(insert);
+    await until(async () => {
+      const [rows] = await viewer.query('SHOW FULL PROCESSLIST');
+      expect(rows.flatMap(({ Info }) => Info ?? []).toSorted()).toEqual([insert, 'SHOW FULL PROCESSLIST']);
+    });
+    skippedMs += slowLogWindowMs;
+    await writer.query('COMMIT');
+    await running;
+    await until(() => lines.some(({ statement }) => statement === 'INSERT INTO "t" VALUES (?)'));
   });
 });
 
