@@ -68,11 +68,20 @@ interface Level {
   list: Limit | undefined;
   items: number;
   terms: number;
+  /** The most terms on a path through its subqueries. SQLite recurses once for each term on a path. */
+  innerTerms: number;
   /** By precedence, the operators since the last looser one. Each adds a level to the expression's tree. */
   readonly chains: number[];
 }
 
-const newLevel = (list?: Limit, isCase = false): Level => ({ isCase, list, items: 0, terms: 0, chains: [] });
+const newLevel = (list?: Limit, isCase = false): Level => ({
+  isCase,
+  list,
+  items: 0,
+  terms: 0,
+  innerTerms: 0,
+  chains: [],
+});
 
 class SizeCounter {
   readonly #nesting: Limit;
@@ -131,7 +140,7 @@ class SizeCounter {
       case 'union':
       case 'except':
       case 'intersect':
-        return check(++level.terms, statementLimits.terms);
+        return check(++level.terms + level.innerTerms, statementLimits.terms);
       case 'select':
       case 'where':
       case 'having':
@@ -175,7 +184,10 @@ class SizeCounter {
   }
 
   #close(): void {
+    const { terms, innerTerms } = this.#level;
     this.#level = this.#outer.pop() ?? newLevel();
+    this.#level.innerTerms = Math.max(this.#level.innerTerms, terms + innerTerms);
+    check(this.#level.terms + this.#level.innerTerms, statementLimits.terms);
   }
 
   #beginClause(list: Limit | undefined): void {

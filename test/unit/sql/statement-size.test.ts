@@ -22,6 +22,11 @@ describe.each(['mysql', 'sqlite'])('the %s dialect', dialect => {
   test.each([
     ['UNION terms', `SELECT 1${' UNION ALL SELECT 1'.repeat(5_000)}`, '500 terms'],
     ['terms of a subquery', `SELECT * FROM (SELECT 1${' EXCEPT SELECT (1)'.repeat(5_000)}`, '500 terms'],
+    [
+      'nested terms',
+      `${'SELECT * FROM ('.repeat(12)}SELECT 1${`) x${' UNION ALL SELECT 1'.repeat(499)}`.repeat(12)}`,
+      '500 terms',
+    ],
     ['ORs', `SELECT 1 FROM t WHERE a${' OR a = 1 AND b IN (1, 2)'.repeat(10_000)}`, '1000 levels'],
     ['ANDs', `DELETE FROM t WHERE a${' AND a IS NOT NULL'.repeat(10_000)}`, '1000 levels'],
     ['sums', `SELECT 1${' + CASE WHEN a OR b THEN 1 END'.repeat(10_000)}`, '1000 levels'],
