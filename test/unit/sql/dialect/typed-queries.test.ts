@@ -197,7 +197,8 @@ test.each([
   [
     'chains in parentheses',
     `SELECT ${'('.repeat(100)}1${`${' + 1'.repeat(900)})`.repeat(100)}`,
-    /nested this deeply/,
+    // The stack may end before the count does.
+    /nested this deeply|1000 levels/,
   ],
   ['signs', `SELECT ${'- '.repeat(1_000)}1`, /levels of nesting/],
   ['CASEs', `SELECT ${'CASE WHEN '.repeat(1_000)}1`, /levels of nesting/],
