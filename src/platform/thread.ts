@@ -10,6 +10,12 @@
 import { Worker, type WorkerOptions } from 'node:worker_threads';
 import { setV8Flag } from './runtime-settings.ts';
 
+/**
+ * SQLite recurses for each term of a compound query, also through views, and an overflow ends the process.
+ * Node's default holds about 5,000 terms. Only the part of a stack that is used takes memory.
+ */
+const stackSizeMb = 64;
+
 let isBudgetSet = false;
 
 /** `module`: './worker', without its extension; `beside`: the caller's `import.meta.url`. */
@@ -21,5 +27,5 @@ export function startThread(module: string, beside: string, options: WorkerOptio
     setV8Flag('--wasm-wrapper-tiering-budget=2147483647');
     isBudgetSet = true;
   }
-  return new Worker(moduleBeside(module, beside), options);
+  return new Worker(moduleBeside(module, beside), { resourceLimits: { stackSizeMb }, ...options });
 }

@@ -88,3 +88,13 @@ test('a database ahead of its log, or of another tenant, is refused and can be t
   expect(site.fatal).toEqual([]);
   rmSync(directory, { recursive: true });
 });
+
+test("a chain of long compound queries does not overflow the worker's stack", async () => {
+  const site = await TenantSite.open();
+  const terms = ' UNION ALL SELECT 1'.repeat(490);
+  const chain = Array.from({ length: 20 }, (_, n) => `c${n + 1} AS (SELECT a FROM c${n}${terms})`);
+  const sql = `WITH c0 AS (SELECT 1 AS a), ${chain.join()} SELECT count(*) FROM c20`;
+  const result = await site.engine.openSession().execute({ sql, parameters: [], rowsMax: 1 });
+  expect(result).toMatchObject({ rows: [[9_801]] });
+  await site.close();
+});
