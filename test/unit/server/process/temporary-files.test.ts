@@ -12,7 +12,7 @@ test("SQLite's temporary files go to the data directory, also if SQLite was in u
   const program = `
     import { readdirSync, readlinkSync, existsSync } from 'node:fs';
     import Database from 'better-sqlite3';
-    import { keepTemporaryFilesIn } from '${module}';
+    import { keepTemporaryFilesIn } from '${module.href}';
     const database = new Database(':memory:');
     keepTemporaryFilesIn(process.argv[1]);
     database.exec('PRAGMA temp.cache_size = 1; CREATE TEMP TABLE t AS SELECT zeroblob(1000000)');
