@@ -1,10 +1,15 @@
 #!/usr/bin/env node
 /**
- * The `obstandby` command; `bin/obstandby` is a symbolic link to this file. Under Node 24.5 or newer it runs
- * the command line in this process. Under an older Node it starts the bundled one, so this file and its
- * static imports must run on Node 20.
+ * The `obstandby` command; `bin/obstandby` is a symbolic link to this file. It checks the version of Node
+ * before it loads anything that an older one would fail over with a message of its own.
  */
-import { isSupported, relaunch } from './launcher.js';
+import { refuse } from './refuse.js';
 
-if (isSupported(process.versions.node)) await import('./run.js');
-else relaunch(process.argv.slice(2));
+const nodeMajorMin = 26;
+
+if (Number.parseInt(process.versions.node, 10) >= nodeMajorMin) await import('./run.js');
+else
+  refuse(
+    `obstandby needs Node ${nodeMajorMin} or newer; this is ${process.versions.node}.`,
+    'Install such a Node, and put it first in PATH.',
+  );

@@ -6,7 +6,7 @@ import { existsSync } from 'node:fs';
 import { registerHooks } from 'node:module';
 import { homedir } from 'node:os';
 import { enablePrivateCompileCache } from './compile-cache.js';
-import { refuse } from './launcher.js';
+import { refuse } from './refuse.js';
 
 // Every tenant's log writes and flushes share libuv's thread pool. With its 4 threads, a few checkpoints
 // would delay all commits. The pool reads this when it is first used, which is later than here.

@@ -1,7 +1,7 @@
 # One image for a server, a proxy, an arbiter or an observer. In the root of a checkout:
 #   docker build -f deploy/Dockerfile -t obstandby .
 # For columnstore replicas, add --build-arg DUCKDB=true.
-FROM node:24-bookworm-slim AS build
+FROM node:26-bookworm-slim AS build
 WORKDIR /opt/obstandby
 COPY package.json package-lock.json ./
 RUN npm ci --ignore-scripts --no-audit --no-fund
@@ -12,7 +12,7 @@ RUN npm run build && mkdir kept \
   && npm prune --omit=dev --omit=optional --ignore-scripts --no-audit --no-fund \
   && cp -r kept/. node_modules && rm -r src kept
 
-FROM node:24-bookworm-slim
+FROM node:26-bookworm-slim
 COPY --from=build /opt/obstandby /opt/obstandby
 # A new named volume takes the owner of its mount point.
 RUN ln -s /opt/obstandby/bin/obstandby.js /usr/local/bin/obstandby \

@@ -1,6 +1,6 @@
 /**
  * Bundles the program, for the package and for the long tests. Loading over a thousand modules one by one
- * would be most of the work of a server's start. Runs on the user's Node, which may be 20.
+ * would be most of the work of a server's start.
  */
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';

@@ -8,7 +8,9 @@ import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } f
 import { tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 
-const { version, license, type, exports, dependencies } = JSON.parse(readFileSync('package.json', 'utf8'));
+const { version, engines, license, type, exports, dependencies } = JSON.parse(
+  readFileSync('package.json', 'utf8'),
+);
 const entry = exports['./client'];
 const stage = mkdtempSync(join(tmpdir(), 'obstandby-client-'));
 
@@ -35,7 +37,7 @@ try {
     description: 'The client library of obstandby',
     license,
     type,
-    engines: { node: '>=20.15' },
+    engines,
     exports: { '.': entry, './client': entry },
     dependencies: needed,
   };

@@ -1,6 +1,6 @@
 /**
  * npm's `prepare` step: builds `dist` whenever npm turns this directory into a package (`npm pack`, `npm
- * publish`, an install from a git URL). Runs on the user's Node, which may be 20.
+ * publish`, an install from a git URL).
  */
 import { execSync } from 'node:child_process';
 import {

@@ -19,7 +19,7 @@ jobs:
     timeout-minutes: 90
     # .ci/run installs Debian's packages as root, and some tests mount file systems and make namespaces.
     container:
-      image: node:20-bookworm
+      image: node:26-bookworm
       options: --privileged --shm-size=2g
     steps:
       - uses: actions/checkout@v4

@@ -14,7 +14,7 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 180
     container:
-      image: node:20-bookworm
+      image: node:26-bookworm
       options: --privileged --shm-size=2g
     steps:
       - uses: actions/checkout@v4

@@ -206,7 +206,7 @@ async function presentSegments(
     });
   };
   let { segments } = head.state;
-  for (let absent = new Set(missing); absent.size > 0; ) {
+  for (let absent = new Set(missing); absent.size > 0;) {
     segments = segments.flatMap(segment => (absent.has(segment) ? takeParts(segment) : segment));
     absent = new Set(await missingSegments(archive, { ...head, state: { ...head.state, segments } }, lsn(0)));
   }

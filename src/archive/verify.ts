@@ -117,7 +117,7 @@ async function firstOfRetainedLog(chain: ManifestChain, oldest: number, newest: 
   if (newest - oldest < 2 * manifestWalkMin) return oldest;
   const { segments, end } = (await chain.load()).state;
   const begin = (segments[0]?.start ?? end)?.lsn ?? 0;
-  for (let number = newest; begin > 0 && number > oldest; ) {
+  for (let number = newest; begin > 0 && number > oldest;) {
     const { state, fullAt } = (await chain.required(number)).manifest;
     if (state !== null && (state.end?.lsn ?? 0) <= begin) return number;
     number = Math.min(fullAt, number - 1);

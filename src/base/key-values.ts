@@ -17,7 +17,7 @@ export function readKeyValues<Key extends string>(
   const keyPattern = /(\s*)(?:(\w+)=)?/y;
   // Also a key whose = was forgotten, which must not become part of a path.
   const nextKey = new RegExp(`\\s(\\w+\\s*=|(${keys.join('|')})\\b)|$`);
-  for (let at = 0; ; ) {
+  for (let at = 0; ;) {
     keyPattern.lastIndex = at;
     const [matched = '', space = '', name = ''] = keyPattern.exec(text) ?? [];
     if (at + space.length === text.length) return items;

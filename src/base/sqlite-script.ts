@@ -24,7 +24,7 @@ export function* sqliteTokens(
     const found = sql.indexOf(mark, start);
     return found < 0 ? sql.length + 1 : found + mark.length;
   };
-  for (let at = from; at < sql.length; ) {
+  for (let at = from; at < sql.length;) {
     const start = at;
     const first = sql.charAt(at);
     const closer = closers[first];

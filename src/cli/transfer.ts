@@ -123,7 +123,7 @@ export async function adopt(
     const { size } = await file.stat();
     const upload = await api.beginUpload(size);
     const buffer = new Uint8Array(Math.min(size, uploadChunkBytesMax));
-    for (let sent = 0; sent < size; ) {
+    for (let sent = 0; sent < size;) {
       const { bytesRead } = await file.read(buffer, 0, buffer.length, sent);
       await api.uploadChunk(upload.id, sent, buffer.subarray(0, bytesRead));
       sent += bytesRead;

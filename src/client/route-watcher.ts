@@ -67,26 +67,12 @@ export interface RouteWatcherOptions {
   readonly logger: Logger;
 }
 
-interface Latch {
-  readonly promise: Promise<void>;
-  readonly resolve: () => void;
-}
-
-/** The client library runs on Node 20, which lacks `Promise.withResolvers`. */
-function newLatch(): Latch {
-  let resolve = (): void => {};
-  const promise = new Promise<void>(settle => {
-    resolve = settle;
-  });
-  return { promise, resolve };
-}
-
 interface Site extends WatchedSite {
   routes: SiteRoutes;
   /** Where other sites say that it is now, until it reports that revision itself. */
   moved?: SiteRecord | undefined;
   /** Resolves when one config server has sent everything, or all have failed. */
-  readonly settled: Latch;
+  readonly settled: PromiseWithResolvers<void>;
 }
 
 interface Target {
@@ -125,7 +111,7 @@ export class RouteWatcher implements RouteSource {
     this.#sites = options.sites.map(site => ({
       ...site,
       routes: new SiteRoutes(),
-      settled: newLatch(),
+      settled: Promise.withResolvers<void>(),
     }));
   }
 
@@ -283,7 +269,7 @@ export class RouteWatcher implements RouteSource {
         ? { url, path: watchPath, token: site.token }
         : { url, path: ticketWatchPath, token: null };
     const tickets = links?.map(({ route, ticket }) => ({ tenantId: route.tenantId, ticket }));
-    for (let failures = 0; !ended.signal.aborted; ) {
+    for (let failures = 0; !ended.signal.aborted;) {
       const signal = AbortSignal.any([ended.signal, AbortSignal.timeout(waitMs + responseMs)]);
       const body = { cursor: watch.cursor, waitMs, tickets, deltas: true };
       const response = await askConfigServer({ ...request, body, signal }, watchResponseSchema).catch(
@@ -333,7 +319,7 @@ export class RouteWatcher implements RouteSource {
   }
 
   async #pause(ms: number, isRetry = false): Promise<void> {
-    const { promise, resolve } = newLatch();
+    const { promise, resolve } = Promise.withResolvers<void>();
     const timer = this.#options.clock.after(ms, resolve);
     this.#paused.set(resolve, isRetry);
     await promise;

@@ -52,7 +52,7 @@ export class HeartbeatSender {
   async #report(ask: AskRoot, heartbeat: object): Promise<void> {
     this.#isReporting = true;
     try {
-      for (let isDone = false; !isDone; ) {
+      for (let isDone = false; !isDone;) {
         const changes = this.#takeChanges();
         const isTaken = await this.#exchange(ask, heartbeat, changes).catch((error: unknown) => {
           for (const id of [...changes.gone, ...changes.changed.map(each => each.tenantId)])

@@ -6,7 +6,7 @@ import { ObError } from '../base/errors.ts';
 import { shellWord } from '../base/shell-word.ts';
 
 export const duckdbPackage = '@duckdb/node-api';
-export const duckdbVersion = '2.0.0-r.1';
+export const duckdbVersion = '2.0.1-r.2';
 
 const ownRoot = resolve(fileURLToPath(new URL('../..', import.meta.url)));
 

@@ -232,7 +232,7 @@ export class Ledger {
   /** Page by page: a tenant answers a bounded number of rows. */
   async #read(port?: number): Promise<Set<number>> {
     const rows = new Set<number>();
-    for (let last = -1; ; ) {
+    for (let last = -1; ;) {
       const sql = `SELECT n FROM client_ledger WHERE n > ${last} ORDER BY n LIMIT ${pageRows}`;
       const page = await this.#query(sql, port);
       for (const n of page) rows.add(n);

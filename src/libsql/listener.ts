@@ -122,8 +122,7 @@ export class LibsqlListener implements StreamHost {
     const https = tls && createHttpsServer({ ...settings, ...keys(), handshakeTimeout: transferMs });
     tls?.onRenewed?.(() => https?.setSecureContext(keys()));
     this.#server = https ?? createServer(settings);
-    // Node before 24.9 would pass every upgrade to this listener. There a WebSocket gets an HTTP error.
-    if (Object.hasOwn(this.#server, 'shouldUpgradeCallback')) this.#server.on('upgrade', refuseWebSocket);
+    this.#server.on('upgrade', refuseWebSocket);
     this.#server.maxConnections = httpConnectionsMax;
     options.budget?.watch(this.#server);
     this.#server.on('request', (request, response) => {

@@ -404,7 +404,7 @@ export class BlockStore {
     // The page cache groups the bytes of one write, and walks the whole group for each later small write
     // there. So writes are small, except ahead of a large waiting write, whose flush many round trips would
     // make look slow.
-    for (let at = block.filledTo; at < to; ) {
+    for (let at = block.filledTo; at < to;) {
       const isLarge = needed - at >= zeroFillLargeBytes;
       const length = Math.min(to - at, isLarge ? Math.min(needed - at, zeroFillBytesMax) : zeroFillBytesMin);
       await block.file.write(at, zeroFill.subarray(0, length));

@@ -63,7 +63,7 @@ function* dumpBlock(bytes: Uint8Array, withBodies: boolean): Generator<LogDumpRe
     sound: true,
   };
   let end = start;
-  for (let offset = positionInBlock(end.lsn, header.blockBytes); offset < bytes.length; ) {
+  for (let offset = positionInBlock(end.lsn, header.blockBytes); offset < bytes.length;) {
     const group = decodeGroup(bytes, offset, end);
     if (group.kind === 'problem') {
       yield describeRest(bytes.subarray(offset), group);

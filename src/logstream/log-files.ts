@@ -135,7 +135,7 @@ export class LogFiles {
     };
     this.#reads.add(reading);
     try {
-      for (let mended = -1; ; ) {
+      for (let mended = -1; ;) {
         targets.groups?.splice(0);
         const found = await this.#reader.read(from, bytesMax, end, targets).catch((error: unknown) => {
           // The file may have been removed by a truncation.

@@ -72,7 +72,7 @@ export class LogRemains {
 
   /** The end of the intact groups that follow `start`. */
   async endAfter(start: LogPosition): Promise<LogPosition> {
-    for (let end = start; ; ) {
+    for (let end = start; ;) {
       const chunk = await this.read(end);
       if (chunk === undefined) return end;
       ({ end } = chunk);

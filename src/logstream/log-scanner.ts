@@ -287,7 +287,7 @@ async function hasHole(store: BlockStore, at: LogPosition): Promise<boolean> {
   if (!(await store.isReadable(at.lsn, Math.min(recordBytes, bytes.length)))) return false;
   if (bytes.length < recordBytes) return true;
   const position = positionInBlock(at.lsn, store.blockBytes);
-  for (let from = 0; from < recordBytes; ) {
+  for (let from = 0; from < recordBytes;) {
     const sectorEnd = from + sectorBytes - ((position + from) % sectorBytes);
     const to = Math.min(sectorEnd, recordBytes);
     if (isZero(bytes.subarray(from, to))) return true;

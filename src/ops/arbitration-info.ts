@@ -45,7 +45,7 @@ async function howSeen(calls: NodeCalls, nodeId: NodeId): Promise<ArbitrationInf
 
 async function rememberedBy(calls: NodeCalls, arbiter: NodeId): Promise<ArbitrationInfo['streams']> {
   const all: ArbitrationInfo['streams'][number][] = [];
-  for (let after = 0; ; ) {
+  for (let after = 0; ;) {
     const body = { after };
     const answer = await attempt(() =>
       calls.request(arbiter, 'arbiter.streams', body, { timeoutMs: rootCallMs }),

@@ -229,7 +229,7 @@ export class ClusterStatus {
     const end = request.only?.at(-1) ?? Number.POSITIVE_INFINITY;
     const ask = async (node: NodeId): Promise<readonly Info[]> => {
       const all: Info[] = [];
-      for (let after = 0; ; ) {
+      for (let after = 0; ;) {
         const only = request.only?.filter(id => id > after).slice(0, nodeTenantsMax);
         const response = await calls.request(
           node,

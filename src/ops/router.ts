@@ -254,7 +254,7 @@ export class Router extends Forwarder implements ServerOperations {
 
   async serverEvents(): Promise<readonly ServerEventInfo[]> {
     const all: ServerEventInfo[] = [];
-    for (let after = 0; all.length < serverEventsMax; ) {
+    for (let after = 0; all.length < serverEventsMax;) {
       const events = await this.#call('serverEvents', after);
       all.push(...events);
       const last = events.at(-1);
@@ -274,7 +274,7 @@ export class Router extends Forwarder implements ServerOperations {
     if (filter.problemsOnly && why !== null)
       throw new ObError('OBS_CLUSTER_NO_LEADER', { what: 'the root service', why });
     const jobs = [];
-    for (let after = 0; ; ) {
+    for (let after = 0; ;) {
       const { next, ...page } = await this.#call('jobPage', filter, after);
       jobs.push(...page.jobs);
       if (next === null) return { ...page, jobs };

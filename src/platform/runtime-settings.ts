@@ -2,7 +2,7 @@
 import { setFlagsFromString } from 'node:v8';
 
 /** Another version of V8 may lack a flag, or crash if it changes after the start. */
-const testedNodeMajors = [24];
+const testedNodeMajors = [26];
 
 /** Does nothing on a version of Node with which the flags have not been tested. */
 export function setV8Flag(flag: string): void {

@@ -61,8 +61,7 @@ import {
 import { load } from './transition.ts';
 
 export type Outcome<T> =
-  | { readonly kind: 'ok'; readonly value: T }
-  | { readonly kind: 'failed'; readonly error: ObError };
+  { readonly kind: 'ok'; readonly value: T } | { readonly kind: 'failed'; readonly error: ObError };
 
 export type RoleInput =
   /** The first input, sent once when the site starts. */

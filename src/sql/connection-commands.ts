@@ -255,7 +255,7 @@ export class ConnectionCommands {
         protocol,
         this.#frame(moreResults),
       );
-      for (let isLast = false; !isLast; ) {
+      for (let isLast = false; !isLast;) {
         next = writer.sequence;
         await this.#channel.send(writer.take(), true);
         if (this.#channel.closed) return next;

@@ -12,14 +12,7 @@ import type { ClientParameters } from './plan-parameters.ts';
  * double holds.
  */
 export type ParameterKind =
-  | 'integer'
-  | 'double'
-  | 'decimal'
-  | 'numeral'
-  | 'long decimal'
-  | 'long numeral'
-  | 'text'
-  | 'bytes';
+  'integer' | 'double' | 'decimal' | 'numeral' | 'long decimal' | 'long numeral' | 'text' | 'bytes';
 
 const numeral = /^-?\d{1,65}(?:\.\d{1,65})?(?:e[-+]?\d{1,2})?$/i;
 

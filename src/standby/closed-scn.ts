@@ -26,7 +26,7 @@ export const withClosed = (end: LogPosition, closed: Scn | undefined): LogPositi
 /** Returns the closed SCN just before a chunk's first entry. A chunk that spans no pause is not decoded. */
 export function closedBefore({ start, end, bytes }: LogChunk): Scn {
   if (end.scn - start.scn < quietGapMicros) return start.scn;
-  for (let at = start; at.lsn < end.lsn; ) {
+  for (let at = start; at.lsn < end.lsn;) {
     const group = decodeGroup(bytes, at.lsn - start.lsn, at);
     if (isProblem(group)) break;
     const entries = decodeEntries(group);

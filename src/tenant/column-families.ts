@@ -87,7 +87,7 @@ export async function expireCells(session: EngineSession, row: FamilyRow, nowMs:
     WHERE version > ? OR T > ? LIMIT ${expiryBatchCells})`;
   let deleted = 0;
   // Text sorts before any blob.
-  for (let after: Cell = ''; ; ) {
+  for (let after: Cell = ''; ;) {
     const [[last = null] = []]: readonly (readonly Cell[])[] = await rowsOf(session, lastKey, after);
     if (last === null) return deleted;
     const result = await session.execute({

@@ -69,7 +69,7 @@ test('readers in threads and processes only ever see whole prefixes, and open sn
     let restarts = 0;
     for (let round = 0; performance.now() < end || restarts === 0; round++) {
       const records = runBank(leader, 400, round);
-      for (let at = 0; at < records.length; ) {
+      for (let at = 0; at < records.length;) {
         const count = 1 + random(8);
         follower.injector.apply(records.slice(at, at + count));
         at += count;

@@ -40,5 +40,5 @@ for group in "${groups[@]}"; do
 done
 env --ignore-environment PATH=/usr/local/bin:/usr/sbin:/usr/bin:/opt/cache/programs/bin HOME=/root \
   CACHE="$OBSTANDBY_DEPLOY_CACHE" CGROUPS="${groups[*]}" AWS_EC2_METADATA_DISABLED=true \
-  unshare --net --pid --mount-proc --kill-child node_modules/.bin/node "test/deploy/$1.ts" &
+  unshare --net --pid --mount-proc --kill-child "$(command -v node)" "test/deploy/$1.ts" &
 wait $!

@@ -3,8 +3,8 @@ import { join } from 'node:path';
 import { build } from 'esbuild';
 import { expect, test } from 'vitest';
 
-test('the client library loads nothing of the server, and nothing that Node 20 lacks', async () => {
-  const { metafile, outputFiles } = await build({
+test('the client library loads nothing of the server', async () => {
+  const { metafile } = await build({
     absWorkingDir: join(import.meta.dirname, '../..'),
     entryPoints: ['src/client/library/entry.ts'],
     bundle: true,
@@ -18,5 +18,4 @@ test('the client library loads nothing of the server, and nothing that Node 20 l
   const allowed =
     /^(node:|mysql2$|zod$|src\/(api|base|client|mysql)\/|src\/platform\/(clock|name-cache|pinned-key|pinned-tls|signed-urls)\.ts$)/;
   expect(imports.filter(path => !allowed.test(path))).toEqual([]);
-  expect(outputFiles[0].text.match(/withResolvers|\.groupBy\(|fromAsync|Promise\.try\(/g)).toBeNull();
 });

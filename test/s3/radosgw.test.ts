@@ -130,7 +130,7 @@ describe.runIf(runs)('on a real S3 server', () => {
     next.close();
     const reader = new ArchiveReader({ store, clock: nodeClock });
     const parts: Uint8Array[] = [];
-    for (let at = lsn(0); ; ) {
+    for (let at = lsn(0); ;) {
       const chunk = await reader.read(at, 50_000);
       if (chunk === undefined) break;
       parts.push(chunk.bytes);

@@ -102,7 +102,7 @@ export class CheckedReplica {
   /** The number of the first damaged page, or null. */
   async damagedPage(): Promise<number | null> {
     return damagedPageOf(async () => {
-      for (let first = 1; ; ) {
+      for (let first = 1; ;) {
         const { pages, isLast } = await this.core.verifyPages(first);
         if (isLast) return;
         first += pages;

@@ -25,7 +25,7 @@ export function writeRecords(file: string, records: readonly DecodedRedo[]): voi
 export function readRecords(file: string): DecodedRedo[] {
   const bytes = fs.readFileSync(file);
   const records: DecodedRedo[] = [];
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const length = bytes.readUInt32LE(at);
     const redo = decodeRedo(bytes.subarray(at + 4, at + 4 + length));
     if (redo.kind === 'problem') throw new Error(redo.problem);
@@ -44,7 +44,7 @@ function applyUntilKilled(directory: string, seed: number): void {
   const checkpointer = new Checkpointer({ files, guard, worker: writer, meta, incarnation });
   const handed = fs.openSync(`${directory}/handed`, 'w');
   console.log('ready');
-  for (let at = 0; at < records.length; ) {
+  for (let at = 0; at < records.length;) {
     const count = 1 + random(12);
     const end = Math.min(records.length, at + count);
     fs.writeSync(handed, Float64Array.of(end), 0, 8, 0);

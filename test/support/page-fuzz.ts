@@ -179,7 +179,7 @@ class FuzzRun {
       pageBytes: this.#pageBytes,
       databasePages: fs.statSync(this.#rawFile).size / this.#pageBytes,
     });
-    for (let from = 0; from < this.#records.length; ) {
+    for (let from = 0; from < this.#records.length;) {
       const count = 1 + this.#random(50);
       redo.apply(this.#records.slice(from, from + count));
       from += count;

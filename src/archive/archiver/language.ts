@@ -16,14 +16,7 @@ import type { OpenedEpoch } from './missed-epochs.ts';
 export type PieceCut = Omit<PieceRule, 'startScn'> & { readonly startScn: Scn | null };
 
 export type RoundState =
-  | 'PREPARE'
-  | 'BEGINNING'
-  | 'DOING'
-  | 'INTERRUPTED'
-  | 'SUSPENDING'
-  | 'SUSPEND'
-  | 'STOPPING'
-  | 'STOP';
+  'PREPARE' | 'BEGINNING' | 'DOING' | 'INTERRUPTED' | 'SUSPENDING' | 'SUSPEND' | 'STOPPING' | 'STOP';
 
 export type ArchiveFault =
   /** The archive holds log that the local log does not have. */

@@ -85,7 +85,7 @@ export async function readLogRange(
 ): Promise<LogChunk | undefined> {
   if (end.lsn > log.state().end.lsn) return undefined;
   const parts: Uint8Array[] = [];
-  for (let at = start; at.lsn < end.lsn; ) {
+  for (let at = start; at.lsn < end.lsn;) {
     const chunk = await readPart(log, at.lsn, at, end.lsn - at.lsn);
     if (chunk === undefined || chunk.bytes.length === 0 || !samePosition(chunk.start, at)) return undefined;
     parts.push(chunk.bytes);

@@ -83,7 +83,7 @@ export class ManifestChain {
       const followed = await this.#follow(known);
       if (followed !== undefined) return followed;
     }
-    for (let tried = 0; ; ) {
+    for (let tried = 0; ;) {
       const { number: newest, link } = await this.#newest();
       if (link === null) return emptyChain;
       try {
@@ -301,7 +301,7 @@ export class ManifestChain {
   /** Reads more manifests at a time the further the chain has moved, or its hint says that it has. */
   async #follow(known: ChainHead, hint?: Promise<number>, expected = 0): Promise<ChainHead | undefined> {
     let head = known;
-    for (let length = Math.min(parallelReads, expected + 1), walked = 0; walked < manifestWalkMax; ) {
+    for (let length = Math.min(parallelReads, expected + 1), walked = 0; walked < manifestWalkMax;) {
       const first = head.state.number + 1;
       for (const link of await Promise.all(Array.from({ length }, (_, index) => this.read(first + index)))) {
         const next = link === undefined ? undefined : linked(head, link);

@@ -16,7 +16,7 @@ export async function readableEnd(chain: ManifestChain): Promise<ChainHead> {
   const last = await chain.required((await chain.span()).newest);
   const { number, wall, epoch, siteId, fullAt } = last.manifest;
   const manifests = [last.manifest];
-  for (let first: Manifest = last.manifest; first.number > fullAt && first.records[0]?.kind !== 'claim'; ) {
+  for (let first: Manifest = last.manifest; first.number > fullAt && first.records[0]?.kind !== 'claim';) {
     const link: ManifestLink | ObError = await orCold(chain.required(first.number - 1));
     if (isObError(link)) break;
     if (link.hash !== first.previousHash) throw chain.unlinked(first.number);

@@ -314,7 +314,7 @@ async function writeFlushed(
   const file = await calls.open(path, 'wx', directoryMode & 0o666);
   try {
     // Not `writeFile`, which goes to the thread pool for every 512 KiB.
-    for (let done = 0; done < bytes.length; ) done += (await file.write(bytes, done)).bytesWritten;
+    for (let done = 0; done < bytes.length;) done += (await file.write(bytes, done)).bytesWritten;
     await file.sync();
   } finally {
     await file.close();

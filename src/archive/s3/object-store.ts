@@ -195,7 +195,7 @@ export class S3ObjectStore implements ObjectStore {
     const seen = new Set([options.after]);
     let token: string | undefined;
     // A truncated page may be short or empty, for example where the bucket has many delete markers.
-    for (let emptyPages = 0; keys.length < max; ) {
+    for (let emptyPages = 0; keys.length < max;) {
       const after = keys.at(-1) ?? options.after ?? '';
       const command = new ListObjectsV2Command({
         Bucket: this.#bucket,

@@ -7,7 +7,7 @@ export async function* listPages(
   prefix: string,
   from = '',
 ): AsyncGenerator<readonly string[]> {
-  for (let after = from; ; ) {
+  for (let after = from; ;) {
     const page = await store.list(prefix, { after, max: listedKeysMaxDefault });
     yield page;
     if (page.length < listedKeysMaxDefault) return;
@@ -19,7 +19,7 @@ export async function* listPages(
 export async function listFolders(store: ObjectStore, prefix: string): Promise<string[]> {
   const max = listedKeysMaxDefault;
   const names = new Set<string>();
-  for (let after = ''; ; ) {
+  for (let after = ''; ;) {
     const keys = await store.list(prefix, { after, max });
     for (const key of keys)
       if (key.includes('/', prefix.length))

@@ -84,7 +84,7 @@ export function positionIn(text: string, wanted: string, weights: Exclude<Weight
   let steps = likeStepsMax + 4 * text.length;
   const matchesAt = (start: number): boolean => {
     let [bytes, equal] = [0, 0];
-    for (let at = start; bytes < size && at < text.length; ) {
+    for (let at = start; bytes < size && at < text.length;) {
       if (--steps < 0) throw new ObError('OBS_SQL_PATTERN_LIMIT');
       const character = String.fromCodePoint(text.codePointAt(at) ?? 0);
       for (const weight of appendWeights(character, weights, [])) if (weight !== key[equal++]) return false;

@@ -10,8 +10,7 @@ import { listAllOption } from '../text/abridge.ts';
 const fullReplicas = 3;
 
 type Plan =
-  | { readonly locality: string }
-  | { readonly state: 'skipped' | 'incomplete'; readonly detail: string };
+  { readonly locality: string } | { readonly state: 'skipped' | 'incomplete'; readonly detail: string };
 
 /** Keeps every replica, and adds full ones in zones where the tenant has none. */
 export function replicationPlan(tenant: PlacedTenant, servers: readonly ServerInfo[]): Plan {

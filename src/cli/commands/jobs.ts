@@ -168,7 +168,7 @@ function scheduleOf(options: ScheduleOptions): JobSchedule | null {
 async function untilFinished(api: ApiClient, output: Output, queued: JobRun): Promise<JobRun> {
   const { id, tenant, kind } = queued;
   let noted = '';
-  for (let run = queued; ; ) {
+  for (let run = queued; ;) {
     if (run.endTime !== null) return run;
     const waiting =
       run.state === 'queued' && (await api.call('jobs', { tenant, problemsOnly: true })).queue.problem;

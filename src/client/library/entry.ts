@@ -1,4 +1,4 @@
-/** `obstandby/client`: what applications import. It must run on Node 20, and load nothing of the server. */
+/** `obstandby/client`: what applications import. It must load nothing of the server. */
 export { isObError, ObError } from '../../base/errors.ts';
 export { type Client, connect, type TransactionOptions } from './client.ts';
 export type { Row, Value } from './link.ts';

@@ -116,7 +116,7 @@ export class BenchTenant {
   chunks(from: number, bytes: number): LogChunk[] {
     const chunks: LogChunk[] = [];
     let at = this.positions[from - 1] ?? logStart;
-    for (let first = from; first < this.groups.length; ) {
+    for (let first = from; first < this.groups.length;) {
       const parts: Uint8Array[] = [];
       let size = 0;
       let next = first;

@@ -82,7 +82,7 @@ async function measureLatency(
 /** Commit latencies. A stall also counts for the commits that were due during it. */
 async function commitSteadily(client: Connection, seconds: number): Promise<number[]> {
   const latenciesMs: number[] = [];
-  for (const endMs = performance.now() + seconds * 1_000; performance.now() < endMs; ) {
+  for (const endMs = performance.now() + seconds * 1_000; performance.now() < endMs;) {
     const startMs = performance.now();
     await client.execute("INSERT INTO notes VALUES (?, 'a note')", [latenciesMs.length]);
     const tookMs = performance.now() - startMs;

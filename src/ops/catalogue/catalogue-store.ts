@@ -278,7 +278,7 @@ export class CatalogueStore {
     const { session, box } = this.#options;
     const lost = await session.query("SELECT 1 FROM sqlite_schema WHERE name = '__obs_lost_node'");
     this.wasRecovered ||= lost.length > 0;
-    for (let after = '', isFull = true; isFull; ) {
+    for (let after = '', isFull = true; isFull;) {
       const sql = 'SELECT key, sealed FROM __obs_catalogue WHERE key > ? ORDER BY key LIMIT ?';
       const rows = await session.query(sql, after, catalogueRowsMax);
       for (const row of rows) this.#keep(decryptJson(box, context, String(row['sealed'])) as StoredEntry);

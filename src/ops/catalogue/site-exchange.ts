@@ -181,7 +181,7 @@ export class SiteExchange {
     if (from === null || secret === null) return;
     const progress = (): string =>
       `${this.#heard.get(site)?.confirmed} ${this.#ports.store.links.get(site)?.received}`;
-    for (let before = ''; before !== progress(); ) {
+    for (let before = ''; before !== progress();) {
       before = progress();
       this.#reached.delete(site);
       await this.#take(

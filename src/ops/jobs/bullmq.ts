@@ -143,7 +143,7 @@ export class BullQueue implements JobQueue {
       runRetryDelay: redisCheckMs,
     }).on('error', fail);
 
-    for (const probeId = `probe-${clock.wall()}`; ; ) {
+    for (const probeId = `probe-${clock.wall()}`; ;) {
       if (!hasDelivered) await this.#add(probeId, probeRunId);
       await this.#pause(signal);
       await this.#check(redis, prefix);

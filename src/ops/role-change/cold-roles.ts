@@ -334,7 +334,7 @@ export class ColdRoles {
    */
   async rearm(peer: string): Promise<boolean> {
     const { nextSitePoll, clock } = this.#options;
-    for (const deadline = clock.now() + rearmMsMax; clock.now() < deadline; ) {
+    for (const deadline = clock.now() + rearmMsMax; clock.now() < deadline;) {
       const copied = nextSitePoll(peer).then(() => this.ask(peer, [], true));
       if ((await this.#failures.attempt('renew protection', copied)) !== undefined) return true;
       await sleep(clock, handoverRetryMs);

@@ -143,7 +143,7 @@ export class SiteChange implements Turns, RunningFailover {
    * the rest. It gives up on them if none has ended in the time for which a client's statement waits.
    */
   async #afterUrgent(): Promise<void> {
-    for (let left = [...this.#urgent]; left.length > 0; ) {
+    for (let left = [...this.#urgent]; left.length > 0;) {
       const { length } = left;
       await within(this.#options.clock, admitWaitMs, Promise.all(left.map(([, ended]) => ended.promise)));
       left = left.filter(([name]) => this.#urgent.has(name));

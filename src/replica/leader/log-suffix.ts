@@ -40,7 +40,7 @@ export async function countLogSuffix(log: LogReader, cut: LogPosition): Promise<
 export async function finalSeal(log: LogReader): Promise<RoleEntry | null> {
   const { beginLsn, end, stream } = log.state();
   let seal: RoleEntry | null = null;
-  for (let at = lsn(Math.max(beginLsn, end.lsn - suffixReadBytes)); at < end.lsn; ) {
+  for (let at = lsn(Math.max(beginLsn, end.lsn - suffixReadBytes)); at < end.lsn;) {
     const chunk = await log.read(at, suffixReadBytes);
     // Not through an `EntryAssembler`: the read may start inside a split entry.
     for (const group of checked(stream, decodeChunk(chunk))) {
@@ -62,7 +62,7 @@ export async function finalSeal(log: LogReader): Promise<RoleEntry | null> {
 export async function lastChangeScn(log: LogReader, tailBytes: number): Promise<Scn> {
   const { beginLsn, end, stream } = log.state();
   let changeScn: Scn | undefined;
-  for (let at = lsn(Math.max(beginLsn, end.lsn - tailBytes)); at < end.lsn; ) {
+  for (let at = lsn(Math.max(beginLsn, end.lsn - tailBytes)); at < end.lsn;) {
     const chunk = await log.read(at, tailBytes);
     changeScn ??= chunk.start.scn;
     for (const group of checked(stream, decodeChunk(chunk)))

@@ -282,7 +282,7 @@ export class DormantReplicas {
   async #readRoles(): Promise<ReadonlySet<TenantId>> {
     const { store, clock } = this.#options.host;
     const urgent = new Set<TenantId>();
-    for (let after = tenantId(1); !this.#isClosed; ) {
+    for (let after = tenantId(1); !this.#isClosed;) {
       try {
         const page = await store.roleSummaries(after);
         if (page.length === 0) break;

@@ -56,7 +56,7 @@ export async function findArchivedPrimary(
       if (!showsNewPrimary(head, row.site, row.epoch)) return null;
       return { location, head, continuity: await continuityIn(reader, tenant.log.state().end, row) };
     });
-  for (const deadline = clock.now() + archivedPrimaryWait.waitMs; clock.now() < deadline; ) {
+  for (const deadline = clock.now() + archivedPrimaryWait.waitMs; clock.now() < deadline;) {
     let failure: ObError | null = null;
     for (const location of locations) {
       try {

@@ -71,7 +71,7 @@ export async function relationOf(
 
 /** Adds the rest of the replica's own log to the copy. */
 export async function extendCopy(copy: LogStream, own: StoppedLog): Promise<void> {
-  for (let at = copy.state().end.lsn; at < own.end.lsn; )
+  for (let at = copy.state().end.lsn; at < own.end.lsn;)
     at = (await copy.rawWrite(await own.read(at, repairChunkBytes))).lsn;
 }
 

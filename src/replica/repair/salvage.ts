@@ -62,6 +62,6 @@ export async function openEmptyLog(
 }
 
 export async function appendRemains(log: LogStream, remains: LogRemains): Promise<void> {
-  for (let chunk = await remains.read(log.state().end); chunk !== undefined; )
+  for (let chunk = await remains.read(log.state().end); chunk !== undefined;)
     chunk = await remains.read(await log.rawWrite(chunk));
 }

@@ -116,7 +116,7 @@ async function logPages(
   const chunkBytes = Math.min(transferChunkBytes, databasePages * pageBytes);
   const buffer = wordBuffer(chunkBytes);
   let committing = Promise.resolve();
-  for (let done = 0; done < databasePages; ) {
+  for (let done = 0; done < databasePages;) {
     signal.throwIfAborted();
     const { bytesRead } = await file.read(buffer.bytes, 0, chunkBytes, done * pageBytes);
     const count = bytesRead / pageBytes;

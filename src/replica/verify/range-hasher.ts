@@ -81,7 +81,7 @@ export class RangeHasher {
     try {
       const range = new PageRange({ firstPage, pages, pageBytes, databasePages: snapshot.startPages });
       const pace = this.#pacer(step);
-      for (let filled = 0; filled < range.bytes.length; ) {
+      for (let filled = 0; filled < range.bytes.length;) {
         const piece = await snapshot.next();
         if (piece === undefined) break;
         range.bytes.set(piece.bytes.subarray(0, range.bytes.length - filled), filled);

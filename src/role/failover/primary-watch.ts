@@ -54,7 +54,7 @@ export function* watchNetwork(
   const address = knownPrimary(row)?.address ?? sources[0];
   // A restored copy replaces no primary, although its log names the site that wrote it.
   if (address === undefined) return 0;
-  for (let firstAt: number | undefined; ; ) {
+  for (let firstAt: number | undefined; ;) {
     const evidence = yield* call('life', 'evidence', site);
     const verdict = judgeLife(evidence, since);
     firstAt ??= evidence.at;
@@ -93,7 +93,7 @@ function* watchArchive(row: RoleRow, name: string): Procedure<number> {
   if (last === null) return 0;
   const since = last.at;
   let sighting: Sighting = { channel: 'archive', heardAt: null, dueAt: last.unchangedSince + last.periodMs };
-  for (let at = since; ; ) {
+  for (let at = since; ;) {
     const evidence = yield* call('life', 'evidence', null);
     const verdict = judgeLife({ at, sightings: [...evidence.sightings, sighting], lastMessage: null }, since);
     if (verdict.kind === 'alive') throw stillAlive(row, name, verdict.channels);

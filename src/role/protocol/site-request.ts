@@ -35,7 +35,7 @@ export function* askLeader(
 ): Procedure<ControlReply> {
   let firstAnswer: ObError | null = null;
   let mayBreakOff = true;
-  for (let waitedMs = 0; ; ) {
+  for (let waitedMs = 0; ;) {
     try {
       return yield* askAnyServer(address, request);
     } catch (error) {
@@ -69,7 +69,7 @@ export function* searchLeader<S extends { readonly failure: ObError | null }>(
   search: (context: RoleContext) => Procedure<S>,
 ): Procedure<S> {
   let brokenOff: S | null = null;
-  for (let waitedMs = 0; ; ) {
+  for (let waitedMs = 0; ;) {
     const result = yield* search(context);
     const { failure } = result;
     if (failure !== null && isSilence(failure)) return brokenOff ?? result;

@@ -69,9 +69,9 @@ export class SystemdNotifier {
   }
 }
 
-/** Null if this process has no watchdog. Under an older Node, systemd watches the parent launcher. */
+/** Null if this process has no watchdog. */
 function watchdogMs({ WATCHDOG_USEC, WATCHDOG_PID }: NodeJS.ProcessEnv): number | null {
-  const isOurs = WATCHDOG_PID === undefined || [process.pid, process.ppid].includes(Number(WATCHDOG_PID));
+  const isOurs = WATCHDOG_PID === undefined || Number(WATCHDOG_PID) === process.pid;
   const timeoutMs = Number(WATCHDOG_USEC) / 1_000;
   return isOurs && timeoutMs > 0 ? timeoutMs : null;
 }

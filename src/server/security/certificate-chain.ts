@@ -27,7 +27,7 @@ export function chainValidities(certificate: string, authorities = ''): Validity
   const trusted = certificatesIn(authorities);
   const known = [...certificatesIn(certificate), ...trusted];
   const chain: X509Certificate[] = [];
-  for (let last: X509Certificate | undefined = new X509Certificate(certificate); last !== undefined; ) {
+  for (let last: X509Certificate | undefined = new X509Certificate(certificate); last !== undefined;) {
     const issued: X509Certificate = last;
     chain.push(issued);
     const issuers = known.filter(each => !chain.includes(each) && isIssuedBy(issued, each));

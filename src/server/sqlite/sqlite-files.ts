@@ -76,7 +76,7 @@ async function digestOf(path: string, start: number, prefix: string): Promise<st
   const digest = createHash('sha256').update(prefix);
   await using file = await open(path);
   const buffer = Buffer.allocUnsafe(Math.min((await file.stat()).size, digestReadBytes));
-  for (let at = start; ; ) {
+  for (let at = start; ;) {
     const { bytesRead } = await file.read(buffer, 0, buffer.length, at);
     if (bytesRead === 0) return digest.digest('hex');
     digest.update(buffer.subarray(0, bytesRead));

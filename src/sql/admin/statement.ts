@@ -9,9 +9,7 @@ import type { ProtectionOrder } from '../../api/site/protection-types.ts';
 import type { Scn } from '../../base/scalars.ts';
 
 export type RecoveryBound =
-  | { readonly kind: 'unlimited' }
-  | { readonly kind: 'cancel' }
-  | { readonly kind: 'scn'; readonly scn: Scn };
+  { readonly kind: 'unlimited' } | { readonly kind: 'cancel' } | { readonly kind: 'scn'; readonly scn: Scn };
 
 export type AdminStatement =
   | {

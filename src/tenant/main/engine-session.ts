@@ -131,7 +131,7 @@ export class TenantSession implements EngineSession {
 
   /** A statement that was too long for a shared worker has changed nothing, and runs again. */
   async #afterFailure(error: unknown, inTransaction: boolean, run: Run): Promise<StatementResult> {
-    for (let failure = error; ; ) {
+    for (let failure = error; ;) {
       if (isObError(failure, 'OBS_SQL_INTERRUPTED')) this.#throwIfEnded();
       if (!isObError(failure, 'OBS_TENANT_STATEMENT_LONG')) throw failure;
       this.#throwIfEnded();

@@ -176,7 +176,7 @@ export class PageScrub {
     const { channel, clock, tenant } = this.#options;
     this.#passes += 1;
     try {
-      for (let pages = 0; ; ) {
+      for (let pages = 0; ;) {
         signal?.throwIfAborted();
         if (this.#isStopped) throw new ObError('OBS_TENANT_NOT_OPEN', { tenant, state: 'closed' });
         const slice = await channel.ask('verifyPages', { first: pages + 1 });

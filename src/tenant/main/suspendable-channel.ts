@@ -130,7 +130,7 @@ export class SuspendableChannel implements WorkerChannel {
     this.#waiting ??= [];
     const verify = async (): Promise<void> => {
       // No request is served after a close.
-      for (let first = 1, isLast = false; !isLast && this.#waiting?.[0]?.kind !== 'close'; ) {
+      for (let first = 1, isLast = false; !isLast && this.#waiting?.[0]?.kind !== 'close';) {
         const slice = await worker.ask('verifyPages', { first });
         first += slice.pages;
         ({ isLast } = slice);

@@ -155,7 +155,7 @@ export class ChecksumFile {
       if (['ENOENT', 'EIO'].includes((error as NodeJS.ErrnoException).code ?? '')) return -1;
       throw fileFailed('read', this.#path, error);
     }
-    for (let loaded = -1; ; ) {
+    for (let loaded = -1; ;) {
       const next = decodeChecksumRecord(file, this.#bytes, this.#incarnation);
       if (next === undefined || next.record.lsn > this.#lsn) return loaded;
       this.#apply(next.record);

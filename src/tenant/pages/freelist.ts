@@ -10,7 +10,7 @@ export function usedPages(read: ReadPage): Uint8Array {
   read(1, page);
   const used = new Uint8Array(page.readUInt32BE(headerOffset.pages) + 1).fill(1);
   let trunk = page.readUInt32BE(headerOffset.firstTrunk);
-  for (let left = page.readUInt32BE(headerOffset.freePages); trunk !== 0 && left > 0; ) {
+  for (let left = page.readUInt32BE(headerOffset.freePages); trunk !== 0 && left > 0;) {
     read(trunk, page);
     const leaves = page.readUInt32BE(4);
     for (let leaf = 0; leaf < leaves; leaf++) used[page.readUInt32BE(8 + 4 * leaf)] = 0;

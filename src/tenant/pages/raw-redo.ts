@@ -94,7 +94,7 @@ export class RawRedo implements PageImageOwner {
   spill(): void {
     const { pages, memory } = this.#images;
     try {
-      for (let slot = 0; slot < pages.length; ) {
+      for (let slot = 0; slot < pages.length;) {
         // Pages that follow each other in the file and in memory go out in one write.
         const first = pages[slot] as number;
         let count = 1;

@@ -95,7 +95,7 @@ export class TenantRequestHandler {
     this.#gathered = [];
     this.#writes = 0;
     this.#writesBytes = 0;
-    for (let from = 0; from < waiting.length; ) {
+    for (let from = 0; from < waiting.length;) {
       const { foreignKeys } = must(waiting[from], 'a waiting write');
       let to = from + 1;
       while (waiting[to]?.foreignKeys === foreignKeys) to += 1;

@@ -28,7 +28,7 @@ export class RowCursor {
     takeWarnings();
     const rows: Cell[][] = [];
     let isLast = false;
-    for (let bytes = 0; bytes < bytesMax; ) {
+    for (let bytes = 0; bytes < bytesMax;) {
       const row = this.#rows.next();
       if (row.done === true) {
         isLast = true;

@@ -35,7 +35,7 @@ export function drawSchedule(drawn: number, eventsMin: number): { layout: Layout
   };
   const rounds: Round[] = [];
   const isShort = () => rounds.flatMap(({ events }) => events).length < eventsMin;
-  for (let uses = 0; isShort(); ) {
+  for (let uses = 0; isShort();) {
     const ending = random.chance(1, 3)
       ? draw(claims, 1)
       : [...draw(commands, 1), ...draw(faults, random.between(0, 1)), ...draw(commands, 1)];

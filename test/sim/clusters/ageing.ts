@@ -83,7 +83,7 @@ export class AgeingSites extends ColdSites {
 
   async #finishJobs(): Promise<void> {
     const deadline = this.scheduler.now + jobsMsMax;
-    for (let isBusy = true; isBusy; ) {
+    for (let isBusy = true; isBusy;) {
       if (this.scheduler.now > deadline) throw new Violation('the jobs do not finish');
       await this.scheduler.sleep(1_000);
       isBusy = false;

@@ -105,7 +105,7 @@ export abstract class ColdSites extends SimSites {
       ...(await this.list(this.a)),
       ...(await this.list(this.b)),
     ];
-    for (const deadline = this.scheduler.now + withinMs; this.scheduler.now < deadline; ) {
+    for (const deadline = this.scheduler.now + withinMs; this.scheduler.now < deadline;) {
       await this.scheduler.sleep(1_000);
       if (!this.servers.every(({ serving }) => serving !== null && isCold(serving))) continue;
       if ((await infos()).every(info => info.cold === true && attention(info) === '')) return;
@@ -125,7 +125,7 @@ export abstract class ColdSites extends SimSites {
     withinMs = 10_000,
     sql = 'INSERT INTO list (id) VALUES (1)',
   ): Promise<LogPosition | null> {
-    for (const deadline = this.scheduler.now + withinMs; this.scheduler.now < deadline; ) {
+    for (const deadline = this.scheduler.now + withinMs; this.scheduler.now < deadline;) {
       for (const serving of servingAt(site)) {
         const login = serving.parts.registry.whenAwake(name);
         await serving.process.serve(login, () => new Error('killed')).catch(() => {});

@@ -67,7 +67,7 @@ async function mustServe(world: SiteRoles, site: Site, without: string): Promise
 
 /** The first attempts race with the root service's first look at the archive. */
 async function mustStayClosed(world: SiteRoles, site: Site, names: readonly string[], why: string) {
-  for (const deadline = world.scheduler.now + 20_000; world.scheduler.now < deadline; ) {
+  for (const deadline = world.scheduler.now + 20_000; world.scheduler.now < deadline;) {
     for (const name of names) check(!(await world.write(site, name)), `${why}: ${name} accepts a write`);
     await world.scheduler.sleep(1_000);
   }

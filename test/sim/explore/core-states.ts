@@ -179,7 +179,7 @@ export class CoreStates<E, V> {
       return core;
     }
     const line: Known[] = [];
-    for (let at = state; at >= 0; ) {
+    for (let at = state; at >= 0;) {
       const known = must(this.#known[at], 'state');
       line.push(known);
       at = known.parent;

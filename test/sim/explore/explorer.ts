@@ -377,7 +377,7 @@ export class Explorer {
 
   /** One way, without deaths and writes, to a leader that has renewed its lease, with nothing under way. */
   #settle(world: World): void {
-    for (let rests = 0; rests < 8; ) {
+    for (let rests = 0; rests < 8;) {
       const [move] = this.#worlds.moves(world, this.#worlds.isAtRest(world));
       if (move !== undefined) {
         this.#first(world, move);

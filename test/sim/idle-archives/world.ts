@@ -237,7 +237,7 @@ export class IdleArchiveWorld {
     const store = this.#world.store('a standby');
     const source = new StandbyArchiveSource({ reader: this.#reader(tenant), store, watcher, clock });
     const watch = { isOn: false };
-    for (let at = origin; ; ) {
+    for (let at = origin; ;) {
       const found = watch.isOn ? undefined : await unlessRefused(source.read(at, 1_000_000));
       if (found) {
         at = found.chunk.end;

@@ -268,7 +268,7 @@ test.for(Object.keys(waysToCreate))('%s succeeds if its first leader is deposed 
     const { a } = world;
     const failures = [];
     let nth = 0;
-    for (let isDeposed = true; isDeposed; ) {
+    for (let isDeposed = true; isDeposed;) {
       nth += 1;
       const name = `acme${nth}`;
       const restore = deposeAtEntry(a, name, nth);

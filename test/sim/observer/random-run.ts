@@ -92,7 +92,7 @@ class RandomRun {
     invariants.mustNotStop = true;
     for (let count = 0; count < 3; count += 1)
       this.#during(sim.upTo(thresholdMs), sim.upTo(3 * thresholdMs), sim.random.pick(faults));
-    for (const end = sim.now + 3 * thresholdMs; sim.now < end; ) {
+    for (const end = sim.now + 3 * thresholdMs; sim.now < end;) {
       sim.runFor(100);
       const stopped = world.pair.flatMap(site => site.servers).find(({ lease }) => !lease.isHeld);
       if (stopped !== undefined)

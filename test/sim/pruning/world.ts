@@ -50,7 +50,7 @@ export class PruningWorld extends ArchiveWorld {
 
   async #write(pauses: number): Promise<void> {
     const chain = this.#chain(pauses);
-    for (let head = emptyChain; this.#hashes.size < manifestsMax; ) {
+    for (let head = emptyChain; this.#hashes.size < manifestsMax;) {
       await this.time.pause(this.draw() * 400);
       const newest = this.#hashes.size;
       head = await chain.load(this.draw() < 0.8 ? head : null);

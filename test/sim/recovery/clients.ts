@@ -105,7 +105,7 @@ export class Clients {
   async #probe(server: Server): Promise<void> {
     const { probeIntervalMs, probeTimeoutMs } = proxyParameterDefaults;
     const { loop } = this.#scheduler;
-    for (let allDueAt = 0; ; ) {
+    for (let allDueAt = 0; ;) {
       const { serving } = server;
       const held = this.all.filter(({ leader }) => leader === null || this.#hung.has(leader));
       if (serving !== null && (held.length > 0 || loop.now >= allDueAt)) {

@@ -36,7 +36,7 @@ const skipsRewrite = wrap(
 /** A copy of log in which every whole group after the first has the checksum that its payload needs. */
 function withMatchingChecksums(log: Uint8Array, from: number): Uint8Array {
   const bytes = new Uint8Array(log);
-  for (let offset = 0, before: number | undefined; ; ) {
+  for (let offset = 0, before: number | undefined; ;) {
     const header = decodeGroupHeader(bytes, offset, lsn(from + offset));
     if (isProblem(header)) return bytes;
     const end = offset + groupHeaderBytes + header.payloadBytes;

@@ -41,7 +41,7 @@ function restore(world: ArchiveWorld, until: Scn | null = null) {
     );
     const backup = await restoreBase({ store, reader, head, until, restore: async () => {}, onDamaged() {} });
     const parts = [];
-    for (let at = must(backup, 'a backup').start; at.lsn < must(head.end, 'an end').lsn; ) {
+    for (let at = must(backup, 'a backup').start; at.lsn < must(head.end, 'an end').lsn;) {
       const chunk = must(await reader.read(at, 1 << 20), 'log');
       parts.push(chunk.bytes);
       at = chunk.end;

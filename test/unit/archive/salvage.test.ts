@@ -61,7 +61,7 @@ async function archived(count: number, backupAt = -1) {
   /** Reads the newest range, and compares it with the log. */
   const salvaged = async () => {
     const { reader, head, salvage } = await time.until(openSalvaged(access, null));
-    for (let at = head.begin; at !== null && at.lsn !== head.end?.lsn; ) {
+    for (let at = head.begin; at !== null && at.lsn !== head.end?.lsn;) {
       const { bytes, end } = must(await time.until(reader.read(at, 65_536)), 'log');
       expect(Buffer.compare(bytes, log.bytes().subarray(at.lsn, end.lsn))).toBe(0);
       at = end;

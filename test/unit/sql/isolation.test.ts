@@ -220,7 +220,7 @@ test.each([
   };
   const work = async (first: number): Promise<void> => {
     const client = await at(level);
-    for (let done = 0; done < 10; ) {
+    for (let done = 0; done < 10;) {
       try {
         await transfer(client, (first + done) % 4, (first + done + 1) % 4);
         done++;

@@ -125,7 +125,7 @@ class Dependencies {
   /** All that the values decide. */
   closureOf(ids: Iterable<Id>): ReadonlySet<Id> {
     const fixed = new Set(ids);
-    for (let size = -1; size < fixed.size; ) {
+    for (let size = -1; size < fixed.size;) {
       size = fixed.size;
       for (const [from, to] of this.#all)
         if (from.every(id => fixed.has(id))) for (const id of to) fixed.add(id);

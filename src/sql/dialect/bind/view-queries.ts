@@ -59,7 +59,7 @@ export function viewQueryOf(shape: TableShape | null): ViewQuery | undefined {
 /** Loads the tables, and those below the views among them, with one request for each level of views. */
 export function loadWithViewTables(tables: readonly string[], shapeOf: ShapeLookup): void {
   const seen = new Set<string>();
-  for (let level = tables; level.length > 0; ) {
+  for (let level = tables; level.length > 0;) {
     for (const name of level) seen.add(name);
     const below = knownShapes(level, shapeOf).flatMap(shape => viewQueryOf(shape)?.tables ?? []);
     level = [...new Set(below)].filter(name => !seen.has(name));

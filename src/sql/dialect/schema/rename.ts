@@ -39,7 +39,7 @@ async function dependentsOf(query: SchemaQuery): Promise<Dependent[]> {
       ? viewSource(each) !== undefined
       : declarationOf(each.sql).trigger !== undefined || /\$step \d+$/.test(each.name);
   const taken = new Set(all.filter(isDeclared));
-  for (let size = 0; size < taken.size; ) {
+  for (let size = 0; size < taken.size;) {
     size = taken.size;
     const views = new Set(
       [...taken].flatMap(({ type, name }) => (type === 'view' ? name.toLowerCase() : [])),

@@ -158,7 +158,7 @@ test('copies one state of a database with a rollback journal that another proces
   const writer = spawn(process.execPath, ['--eval', `const sqlite = require('node:sqlite'); ${script}`]);
   onTestFinished(() => void writer.kill());
   await once(writer.stdout, 'data');
-  for (const states = new Set<number>(); states.size < 5; ) {
+  for (const states = new Set<number>(); states.size < 5;) {
     const path = newPath();
     await copyForAdoption(source, path);
     const copy = new Database(path);
