@@ -69,7 +69,7 @@ function AutoFailoverCard({
     ? ['unknown', 'unknown']
     : isPartial
       ? ['warning', 'partly ready']
-      : [failoverTones[state], state.replace('-', ' ')];
+      : [failoverTones[state], summary.isPending ? 'pending' : state.replace('-', ' ')];
   return (
     <section class={`card answer ${tone}`}>
       <h2>Automatic failover</h2>

@@ -97,6 +97,17 @@ export interface AutoFailoverInfo
 export const isAutoFailoverReady = ({ takeovers, findings }: AutoFailoverInfo): boolean =>
   findings.length === 0 && takeovers.length > 0 && takeovers.every(({ obstacles }) => obstacles.length === 0);
 
+/** The other site does not respond, and nothing here would keep this one from taking over by itself. */
+export const isTakeoverPending = (info: AutoFailoverInfo): boolean =>
+  info.phase === 'on' &&
+  !info.observeOnly &&
+  info.manual !== true &&
+  info.holdsLease &&
+  info.replaced === null &&
+  info.uncovered === undefined &&
+  !info.reachesSite &&
+  info.takeovers.some(({ from, obstacles }) => from === info.site && obstacles.length === 0);
+
 export interface AutoFailoverOperations {
   /** Replaces earlier settings. With `planOnly`, runs every check and returns the effect they would have. */
   enableAutoFailover(request: EnableAutoFailover): Promise<AutoFailoverInfo>;

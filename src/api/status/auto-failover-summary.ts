@@ -3,7 +3,12 @@
  * the metrics report it. Pure. Must never call observe-only mode ready.
  */
 import { countText } from '../../base/quantities.ts';
-import { type AutoFailoverInfo, isAutoFailoverReady, type Takeover } from '../site/auto-failover-types.ts';
+import {
+  type AutoFailoverInfo,
+  isAutoFailoverReady,
+  isTakeoverPending,
+  type Takeover,
+} from '../site/auto-failover-types.ts';
 import { ofSubject, type Problem, problemText } from './problem.ts';
 import type { TenantInfo } from '../tenant-types.ts';
 
@@ -24,6 +29,8 @@ export type AutoFailoverState = (typeof autoFailoverStates)[number];
 
 export interface AutoFailoverSummary {
   readonly state: AutoFailoverState;
+  /** The state is `not-possible` only because the site that this one would replace does not respond. */
+  readonly isPending?: true;
   /** A one-sentence summary. */
   readonly headline: string;
   /** Standbys that a failover would not promote. */
@@ -52,8 +59,8 @@ export const stayingCount = (takeovers: readonly Takeover[]): number =>
 export function summarizeAutoFailover(info: AutoFailoverInfo): AutoFailoverSummary {
   const { site, observer, thresholdMs, takeovers, uncovered, failedOverAt, observeOnly } = info;
   const state = autoFailoverState(info);
-  // The state is also `not-possible` if one direction is blocked, or while the other site has been
-  // unreachable for nearly the threshold.
+  const isPending = state === 'not-possible' && isTakeoverPending(info);
+  // The state is also `not-possible` if only one direction is blocked.
   const possible = info.phase === 'on' ? takeovers.filter(({ obstacles }) => obstacles.length === 0) : [];
   const directions = possible.map(({ from, to }) => `from ${from} to ${to}`).join(' or ');
   const headline = {
@@ -84,7 +91,10 @@ export function summarizeAutoFailover(info: AutoFailoverInfo): AutoFailoverSumma
   ];
   return {
     state,
-    headline,
+    ...(isPending && { isPending }),
+    headline: isPending
+      ? `${site} does not respond. If it is lost, this site takes over by itself.`
+      : headline,
     staying: stayingCount(takeovers),
     details,
     steps: failoverProblems(info).map(problemText),

@@ -49,6 +49,7 @@ export const isRefused = (info: TenantInfo): boolean =>
   (!knowsRole(info) ||
     info.writesRefused !== null ||
     info.damage !== undefined ||
+    info.stuck !== undefined ||
     info.switchoverStatus !== 'NORMAL' ||
     holdsCommits(info));
 
@@ -230,6 +231,7 @@ function remoteSite(
   // With two of three, the archive can answer a restart check in place of the site.
   const closing = primaries.filter(({ archive }) => !pairing?.restartArchive || archive?.fault !== undefined);
   const isDecided = site?.openDecisions?.some(decision => decision.sites.includes(id)) === true;
+  const takesOver = autoFailover?.isPending === true && site?.autoFailover?.site === name;
   // A primary that has opened without its standby, or was created meanwhile, lists none.
   const unlinked =
     isLost && pairing !== undefined
@@ -254,7 +256,7 @@ function remoteSite(
           : `If it is down, no site takes writes for ${countText(standbys.length, 'tenant')}.`,
       risks: [...lossRisk([...primaries, ...unlinked]), ...(isDecided ? [] : restartRisk(closing))],
       nextStep: isLost
-        ? lostSiteStep(name, alive.length > 0 ? [] : standbys, refused)
+        ? lostSiteStep(name, alive.length > 0 ? [] : standbys, refused, takesOver)
         : `Run obstandby status at ${name} to see why.`,
     },
   ];
@@ -281,10 +283,17 @@ function cutLink(
   };
 }
 
-function lostSiteStep(name: string, standbys: readonly TenantInfo[], held: readonly TenantInfo[]): string {
+function lostSiteStep(
+  name: string,
+  standbys: readonly TenantInfo[],
+  held: readonly TenantInfo[],
+  takesOver: boolean,
+): string {
   const start = `Start ${name}, or repair the network to it.`;
   if (standbys.some(({ standby }) => standby?.obstacle?.kind === 'refused'))
     return `${start} If it is lost, repair the archive here first, which a failover needs. Then run: obstandby failover --all --plan`;
+  if (takesOver && standbys.length > 0)
+    return `If ${name} is lost, this site takes over by itself; follow that with obstandby auto-failover. Otherwise repair the network to it.`;
   if (standbys.length === 1 && standbys[0]?.nextStep) return standbys[0].nextStep;
   if (standbys.length > 0)
     return `${start} If it is lost, see what a failover would lose: obstandby failover --all --plan`;

@@ -103,8 +103,8 @@ export const tenantErrors = {
   OBS_SQL_LOGIN_TIMEOUT: {
     kind: 'unavailable',
     message:
-      'the tenant did not open in time for the login: the server is busy, or short of file descriptors or memory',
-    hint: 'Try again. If this continues, run obstandby doctor on the server.',
+      'the tenant did not open in time for the login: a statement keeps its thread, or the server is busy, or short of file descriptors or memory',
+    hint: 'Try again. If this continues, run obstandby status and obstandby doctor on the server.',
     mysql: { number: 1040, sqlState: '08004' },
   },
   OBS_TENANT_OVERLOADED: {

@@ -5,6 +5,6 @@ export const autoFailoverLines = (summary: AutoFailoverSummary | undefined): str
   summary === undefined
     ? []
     : [
-        `Automatic failover: ${summary.state.replace('-', ' ')}`,
+        `Automatic failover: ${summary.isPending ? 'pending' : summary.state.replace('-', ' ')}`,
         ...[summary.headline, ...summary.details].map(text => `  ${text}`),
       ];

@@ -2,6 +2,7 @@
 import {
   type AutoFailoverInfo,
   isAutoFailoverReady,
+  isTakeoverPending,
   type Takeover,
 } from '../../api/site/auto-failover-types.ts';
 import type { SiteFinding } from '../../api/site/site-types.ts';
@@ -57,6 +58,7 @@ function headline(info: AutoFailoverInfo): string {
   if (info.phase === 'ending') return 'being disabled';
   if (info.observeOnly) return 'enabled in observe-only mode, so NO tenant fails over';
   if (info.manual === true) return 'enabled in manual mode, so only an operator begins a failover';
+  if (isTakeoverPending(info)) return 'enabled, and this site takes over if that one stays silent';
   return `enabled, ${isAutoFailoverReady(info) ? 'and ready' : 'but NOT ready'}`;
 }
 

@@ -107,7 +107,7 @@ function identityOf(record: Omit<StoredTenant, 'pageBytes'>): TenantIdentity {
   return { tenantId, name, incarnation, createTime, status };
 }
 
-/** Adds what does not depend on leadership: the replica's size and damage, and whether it is stuck or waking. */
+/** Adds what does not depend on leadership: size, damage, and whether the replica is stuck or waking. */
 function withLocalFacts<State extends LedState | FollowingState>(
   userTenant: UserTenant,
   state: State,
@@ -137,7 +137,7 @@ function withLocalFacts<State extends LedState | FollowingState>(
 
 const stuckAdvice: Advice = {
   code: 'stuck',
-  text: 'Other tenants are not affected. Let it finish, or end it by restarting the server that leads this tenant. It then has no effect.',
+  text: 'Other tenants are not affected. Let it finish, or end it without effect by restarting the server that leads this tenant, which interrupts them too.',
 };
 
 function coolingInfo(

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { SiteRoutes } from '../../../../src/api/proxy/route-core.ts';
 import { linksPerTenantMax, type RouteChanges } from '../../../../src/api/proxy/route-protocol.ts';
@@ -34,11 +34,11 @@ const message = fc
 const history = fc.array(message, { minLength: 1, maxLength: 12 });
 const seeded = { seed: 26, numRuns: 200 };
 
-test('the result does not depend on the order of messages or on repeats', () => {
+test('the result does not depend on the order of messages or on repeats', async () => {
   const reordered = history.chain(all =>
     fc.tuple(fc.constant(all), fc.shuffledSubarray([...all, ...all], { minLength: 2 * all.length })),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(reordered, ([one, other]) => {
       expect(sorted(merged(...other))).toEqual(sorted(merged(...one)));
     }),
@@ -46,8 +46,8 @@ test('the result does not depend on the order of messages or on repeats', () => 
   );
 });
 
-test('an epoch never falls, nor a term within an epoch', () => {
-  fc.assert(
+test('an epoch never falls, nor a term within an epoch', async () => {
+  await fc.assert(
     fc.property(history, messages => {
       const routes = new SiteRoutes();
       for (const each of messages) {
@@ -63,8 +63,8 @@ test('an epoch never falls, nor a term within an epoch', () => {
   );
 });
 
-test('a watcher that reads small pages while the routes change ends with the same routes', () => {
-  fc.assert(
+test('a watcher that reads small pages while the routes change ends with the same routes', async () => {
+  await fc.assert(
     fc.property(history, messages => {
       const [server, watcher] = [new SiteRoutes(), new SiteRoutes()];
       let position = 0;
@@ -85,9 +85,9 @@ test('a watcher that reads small pages while the routes change ends with the sam
   );
 });
 
-test('a watcher of two servers that see different catalogs ends with the newest, from deltas or a full copy', () => {
+test('a watcher of two servers that see different catalogs ends with the newest, from deltas or a full copy', async () => {
   let [deltas, gaps] = [0, 0];
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.tuple(fc.nat(1), fc.integer({ min: 1, max: 4 }))), steps => {
       const servers = [0, 1].map(() => ({ routes: new SiteRoutes(), revision: 0, position: 0 }));
       const watcher = new SiteRoutes();

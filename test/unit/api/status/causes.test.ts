@@ -6,6 +6,7 @@ import { assessSite } from '../../../../src/api/status/findings.ts';
 import { addCauseMetrics } from '../../../../src/ops/dashboard/cause-metrics.ts';
 import { VirtualTime } from '../../../support/sim/virtual-time.ts';
 import { clusterInfo } from '../../../support/cluster-info.ts';
+import { down, failoverInfo } from '../../../support/failover-view.ts';
 import { tenantInfo } from '../../../support/tenant-info.ts';
 
 const { endLsn, endScn } = tenantInfo().log;
@@ -22,9 +23,9 @@ const many = (count, more = {}) =>
     tenantInfo({ name: `t${at}`, syncScn: endScn, followers: [away], ...more }),
   );
 
-function linesOf(tenants, findings = [lost], proxies = [], unready = []) {
+function linesOf(tenants, findings = [lost], proxies = [], unready = [], autoFailover?) {
   const pairings = [{ site: 'oslo', id: 's2', from: 'b1:2882;b2:2882', pattern: '*' }];
-  const site = { pairings, findings, interrupted: null, unready };
+  const site = { pairings, findings, interrupted: null, unready, autoFailover };
   const facts = { tenants, site, siteNames: {}, clusterProblems: [], jobs: null, twoPrimaries: [], time: 0 };
   const { causes } = diagnose({ ...facts, ...assessSite(facts), cluster: clusterInfo(1), proxies });
   return causes.map(cause => causeText(cause, 300e6));
@@ -62,6 +63,11 @@ test('a lost primary site is one cause, although standbys that have restarted kn
   expect(linesOf(tenants)).toEqual([
     expect.stringMatching(/^CRITICAL: oslo has been unreachable .* no site takes writes for 3 tenants/),
   ]);
+  const waiting = { ...failoverInfo({ peer: down }), site: 'oslo' };
+  waiting.takeovers = waiting.takeovers.map(each => ({ ...each, from: 'oslo', to: 'rome' }));
+  const stepWith = info => linesOf(tenants, [lost], [], [], info)[0];
+  expect(stepWith(waiting)).toContain('If oslo is lost, this site takes over by itself');
+  expect(stepWith({ ...waiting, manual: true })).toContain('obstandby failover --all --plan');
 });
 
 const noLag = { bytes: 0, seconds: 0 };
@@ -95,6 +101,11 @@ test('a primary site that only elects a root service is not', () => {
   expect(linesOf([standbyIn('t0', 'NORMAL')], [unlisted])).toEqual([
     expect.stringMatching(/^WARNING: oslo: its tenants cannot be listed/),
   ]);
+});
+
+test('a tenant with a stuck statement is not counted as served', () => {
+  const tenants = [...many(2, { followers: [] }), tenantInfo({ stuck: { seconds: 130, statement: null } })];
+  expect(linesOf(tenants, [])).toEqual([expect.stringMatching(/^CRITICAL: .*cannot be interrupted/)]);
 });
 
 test('a log that is sealed for a switchover is not counted as served', () => {

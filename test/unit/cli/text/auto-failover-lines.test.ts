@@ -54,8 +54,8 @@ test('primaries without the lease raise the alarm, whatever the root service say
 
 test('a site whose primary has just fallen silent does not deny the failover that is about to happen', () => {
   expect(lines(failoverInfo({ peer: down })).slice(0, 3)).toEqual([
-    'Automatic failover: not possible',
-    '  An automatic failover could happen only from rome to oslo.',
+    'Automatic failover: pending',
+    '  rome does not respond. If it is lost, this site takes over by itself.',
     '  If rome is lost, oslo promotes 1 tenant without loss.',
   ]);
   for (const options of [{ peer: down, state: { phase: 'ending' } }, { observer: down }])
