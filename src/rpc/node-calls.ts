@@ -8,7 +8,7 @@ import type { NodeId } from '../base/scalars.ts';
 import { errorHere } from './remote-error.ts';
 import type { RequestHandler, RequestOptions } from './requests.ts';
 
-export type { RequestHandler, RequestOptions } from './requests.ts';
+export type { RequestHandler } from './requests.ts';
 
 export interface NodeCalls {
   /**

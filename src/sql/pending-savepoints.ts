@@ -4,6 +4,7 @@
  * around reads.
  */
 import { ObError } from '../base/errors.ts';
+import { ownCopy } from '../base/own-copy.ts';
 import { quoteName } from './dialect/print/fragment.ts';
 import { pendingSavepointsMax, pendingSavepointTextMax } from './limits.ts';
 import type { EnginePlan } from './plan.ts';
@@ -24,7 +25,7 @@ export class PendingSavepoints {
   run({ sql, savepointWanted: name }: EnginePlan): boolean {
     if (name === undefined) {
       const fits = this.#statements.length < pendingSavepointsMax && sql.length <= pendingSavepointTextMax;
-      if (fits) this.#statements.push(structuredClone(sql));
+      if (fits) this.#statements.push(ownCopy(sql));
       return fits;
     }
     // SQLite compares the names of savepoints as it does those of tables.

@@ -5,6 +5,7 @@
  */
 import type { Cell } from '../base/cell.ts';
 import { ObError } from '../base/errors.ts';
+import { ownCopy } from '../base/own-copy.ts';
 import { type CharacterSet, characterSet } from '../mysql/character-sets.ts';
 import { isTimeZone } from '../builtins/values/time-zones.ts';
 import { deferForeignKeysBit, writePragmas } from '../tenant/write-pragmas.ts';
@@ -359,7 +360,7 @@ export class SessionSettings {
   #remember(variables: Map<string, Cell>, name: string, value: Cell, bytes: number): void {
     // In the order of assignment: of two names for one setting, the later one holds.
     variables.delete(name);
-    variables.set(ownCopy(name), ownCopy(value));
+    variables.set(ownCopy(name), typeof value === 'string' ? ownCopy(value) : value);
     this.#bytes = bytes;
   }
 }
@@ -369,10 +370,6 @@ export function bytesOf(value: Cell): number {
   // Integers of any length can be written; only in such a base are their digits counted quickly.
   return typeof value === 'bigint' ? value.toString(32).length : 8;
 }
-
-/** A substring keeps the whole statement text in memory, whereas a clone is independent of it. */
-const ownCopy = <Value extends Cell>(value: Value): Value =>
-  typeof value === 'string' ? structuredClone(value) : value;
 
 /** A whole number of the variable's own unit, from `min` on. */
 function wholeNumber(name: string, value: Cell, min: number): number {

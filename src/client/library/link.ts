@@ -2,6 +2,7 @@
 import type { Socket } from 'node:net';
 import mysql from 'mysql2';
 import type { NetAddress } from '../../base/address.ts';
+import { catalogue } from '../../base/catalogue.ts';
 import { openMysqlSocket } from '../mysql-socket.ts';
 import { preparedStatementsMax } from './limits.ts';
 import type { Settings } from './options.ts';
@@ -21,6 +22,14 @@ export interface Outcome {
 /** mysql2 would send a whole number as a DOUBLE, which the SQLite dialect stores as a REAL. */
 const typed = (value: Value): Value | mysql.TypedParameterValue =>
   typeof value === 'number' && Number.isSafeInteger(value) ? mysql.TypedParameter.LONGLONG(value) : value;
+
+/** mysql2 refuses surplus values by itself, and an error without a SQLSTATE would count as a lost server. */
+function asFromServer(error: Error): Error {
+  const { number: errno, sqlState } = catalogue.OBS_SQL_PARAMETER_COUNT.mysql;
+  return error.message.startsWith('Too many bind parameters')
+    ? Object.assign(error, { errno, sqlState })
+    : error;
+}
 
 export class Link {
   isClosed = false;
@@ -58,7 +67,7 @@ export class Link {
       const settle = (error: mysql.QueryError | null, result: mysql.QueryResult): void => {
         this.#reject = undefined;
         if (error) {
-          reject(error);
+          reject(asFromServer(error));
           if (error.fatal) this.close();
         } else if (Array.isArray(result)) resolve({ rows: result as Row[], affectedRows: 0, insertId: 0 });
         else {

@@ -6,8 +6,8 @@
  * Deleting a row scans each child table whose foreign key has no index. Such parents get a trigger that only
  * checks, which makes a cascade interruptible too.
  *
- * Must never commit any of these triggers: other programs lack the check function. SQLite may reload the schema
- * at any time, which only removes the checks.
+ * Must never commit any of these triggers: other programs lack the check function. SQLite may reload the
+ * schema at any time, which only removes the checks.
  */
 import { assert } from '../../base/assert.ts';
 import { doubleQuoted } from '../../base/sqlite-script.ts';
