@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { isLinearizable, type RegisterOperation } from '../support/history/linearizable.ts';
 
@@ -53,7 +53,7 @@ function slowTwin(operations: readonly RegisterOperation[]): boolean {
   return place(operations, null);
 }
 
-test('the verdict is that of trying every order', () => {
+test('the verdict is that of trying every order', async () => {
   const operation = fc
     .record({
       kind: fc.constantFrom('read' as const, 'write' as const),
@@ -67,7 +67,7 @@ test('the verdict is that of trying every order', () => {
       calledAt,
       returnedAt: kind === 'write' && lasts > 10 ? Number.POSITIVE_INFINITY : calledAt + lasts,
     }));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(operation, { maxLength: 7 }), operations => {
       expect(isLinearizable(operations)).toBe(slowTwin(operations) ? 'yes' : 'no');
     }),

@@ -71,7 +71,8 @@ test.for(
       if (point === `role:${step}`) lost.resolve(lose(pair.old, leader));
     };
   }
-  const [result] = await Promise.all([switchTo(await pair.target.led()), lost.promise]);
+  const target = await pair.target.led();
+  const [result] = await Promise.all([switchTo(target), lost.promise]);
   await expectSwitched(pair, result);
 });
 

@@ -564,7 +564,7 @@ export class NodeStates {
     const all = record === null ? replicas : [...record.members, ...record.degraded];
     hold(
       'A6',
-      all.toSorted().join() === replicas.join(),
+      all.map(String).toSorted().join() === replicas.join(),
       () => `${this.#self} has a record of ${all.join()}`,
     );
   }

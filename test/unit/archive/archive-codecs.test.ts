@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { dumpArchiveObject } from '../../../src/archive/dump.ts';
 import { logStreamId, lsn, roleEpoch, scn, wallMicros } from '../../../src/base/scalars.ts';
@@ -114,16 +114,16 @@ const flipped = (bytes: Uint8Array, at: number): Uint8Array => {
   return copy;
 };
 
-test('a segment decodes to what was encoded', () => {
-  fc.assert(
+test('a segment decodes to what was encoded', async () => {
+  await fc.assert(
     fc.property(segment, ({ header, body }) => {
       expect(decodeSegment(encodeSegment(header, body))).toEqual({ kind: 'segment', header, body });
     }),
   );
 });
 
-test('a manifest decodes to what was encoded', () => {
-  fc.assert(
+test('a manifest decodes to what was encoded', async () => {
+  await fc.assert(
     fc.property(manifest, value => {
       fc.pre(value.number > 1);
       expect(decodeManifest(encodeManifest(value))).toEqual({ kind: 'manifest', manifest: value });
@@ -131,21 +131,21 @@ test('a manifest decodes to what was encoded', () => {
   );
 });
 
-test('a backup record decodes to what was encoded', () => {
-  fc.assert(
+test('a backup record decodes to what was encoded', async () => {
+  await fc.assert(
     fc.property(backup, value => {
       expect(decodeBackup(encodeBackup(value))).toEqual({ kind: 'backup', record: value });
     }),
   );
 });
 
-test('no flipped bit of an archive object is accepted', () => {
+test('no flipped bit of an archive object is accepted', async () => {
   const encoded = fc.oneof(
     segment.map(({ header, body }) => encodeSegment(header, body)),
     manifest.filter(value => value.number > 1).map(encodeManifest),
     backup.map(encodeBackup),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(encoded, fc.nat(), (bytes, at) => {
       const damaged = flipped(bytes, at);
       for (const decode of [decodeSegment, decodeManifest, decodeBackup])
@@ -155,13 +155,13 @@ test('no flipped bit of an archive object is accepted', () => {
   );
 });
 
-test('no cut or lengthened archive object is accepted, and foreign bytes never throw', () => {
+test('no cut or lengthened archive object is accepted, and foreign bytes never throw', async () => {
   const encoded = fc.oneof(
     segment.map(({ header, body }) => encodeSegment(header, body)),
     manifest.filter(value => value.number > 1).map(encodeManifest),
     backup.map(encodeBackup),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(encoded, fc.nat(), fc.uint8Array({ maxLength: 200 }), (bytes, at, noise) => {
       for (const wrong of [
         bytes.subarray(0, at % bytes.length),
@@ -174,8 +174,8 @@ test('no cut or lengthened archive object is accepted, and foreign bytes never t
   );
 });
 
-test('objects of the archive are dumped by their kind, other bytes are not', () => {
-  fc.assert(
+test('objects of the archive are dumped by their kind, other bytes are not', async () => {
+  await fc.assert(
     fc.property(manifest, segment, (value, { header, body }) => {
       fc.pre(value.number > 1);
       expect(dumpArchiveObject(encodeManifest(value))).toMatchObject({ kind: 'manifest' });

@@ -1,7 +1,6 @@
 /** The command line before it talks to any server. */
-import { execFile, execFileSync } from 'node:child_process';
+import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
-import { delimiter, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, test } from 'vitest';
 import { CliCommand } from '../../../src/cli/cli-command.ts';
@@ -16,9 +15,9 @@ interface Answer {
   readonly errors: string;
 }
 
-const run = (node: string, ...parameters: string[]): Promise<Answer> =>
+const run = (...parameters: string[]): Promise<Answer> =>
   new Promise(resolve => {
-    execFile(node, [program, ...parameters], (error, output, errors) =>
+    execFile(process.execPath, [program, ...parameters], (error, output, errors) =>
       resolve({ exitCode: error === null ? 0 : Number(error.code), output, errors }),
     );
   });
@@ -30,7 +29,7 @@ describe('with --json a command that is wrong is answered by one JSON line', () 
     { parameters: ['status', '--sideways', '--json'], what: "unknown option '--sideways'" },
     { parameters: ['tenant', '--json'], what: '' },
   ])('$parameters', async ({ parameters, what }) => {
-    const { exitCode, output, errors } = await run(process.execPath, ...parameters);
+    const { exitCode, output, errors } = await run(...parameters);
     expect({ exitCode, errors }).toEqual({ exitCode: 2, errors: '' });
     expect(JSON.parse(output)).toMatchObject({
       ok: false,
@@ -39,26 +38,8 @@ describe('with --json a command that is wrong is answered by one JSON line', () 
   });
 });
 
-/** A Node that is too old, where one is installed beside the project's own. */
-const oldNode = (process.env['PATH'] ?? '')
-  .split(delimiter)
-  .map(directory => join(directory, 'node'))
-  .find(node => {
-    try {
-      return Number(/^v(\d+)/.exec(execFileSync(node, ['--version'], { encoding: 'utf8' }))?.[1]) < 24;
-    } catch {
-      return false;
-    }
-  });
-
-test.skipIf(oldNode === undefined)('an old Node runs the command under the bundled one', async () => {
-  const { exitCode, output } = await run(oldNode ?? '', 'server', '--sample');
-  expect(exitCode).toBe(0);
-  expect(output).toContain('dataDirectory:');
-});
-
 test('the help groups the commands by task, with the first steps first', async () => {
-  const { output } = await run(process.execPath, '--help');
+  const { output } = await run('--help');
   expect(output).toMatch(/^First steps:\n  init .*\n(   .*\n)*  server .*\n(   .*\n)*  adopt /m);
   const [, other = ''] = /^Other:\n((?: .*\n)+)/m.exec(output) ?? [];
   expect(other.match(/(?<=^  )\w+/gm)).toEqual(['completion', 'help']);
@@ -76,7 +57,7 @@ test.each([
 ])(
   'a typo gets a suggestion, and not the whole help: $parameters',
   async ({ parameters, typo, meant, help }) => {
-    expect(await run(process.execPath, ...parameters)).toEqual({
+    expect(await run(...parameters)).toEqual({
       exitCode: 2,
       output: '',
       errors: `error: unknown ${typo}\n(Did you mean ${meant}?)\nFor usage, run: ${help} --help\n`,

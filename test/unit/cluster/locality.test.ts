@@ -26,7 +26,7 @@ test('a locality is read in all its spellings and shown in one', () => {
   expect(shown('F,R{2}@zone1')).toBe('FULL{1}@zone1, READONLY{2}@zone1');
 });
 
-test('what is shown is read back as what it was', () => {
+test('what is shown is read back as what it was', async () => {
   const item = fc.record({
     type: fc.constantFrom('F' as const, 'R' as const, 'C' as const),
     count: fc.integer({ min: 1, max: 2 }),
@@ -35,7 +35,7 @@ test('what is shown is read back as what it was', () => {
   const localities = fc
     .uniqueArray(item, { selector: ({ type, zone }) => `${type}${zone}`, maxLength: 4 })
     .filter(items => items.some(({ type }) => type === 'F'));
-  fc.assert(
+  await fc.assert(
     fc.property(localities, locality => {
       const read = parseLocality(localityText(locality));
       expect(read).toEqual(expect.arrayContaining(locality));

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { blockBytesMax, blockBytesMin } from '../../../src/base/limits.ts';
 import { logStreamId, lsn, scn } from '../../../src/base/scalars.ts';
@@ -42,8 +42,8 @@ const anyHeader: fc.Arbitrary<BlockHeader> = fc
   })
   .map(fields => ({ ...fields, blockId: blockIdOf(fields.start.lsn, fields.blockBytes) }));
 
-test('any block header comes back whole', () => {
-  fc.assert(
+test('any block header comes back whole', async () => {
+  await fc.assert(
     fc.property(anyHeader, drawn => {
       expect(decodeBlockHeader(encodeBlockHeader(drawn))).toEqual(drawn);
     }),

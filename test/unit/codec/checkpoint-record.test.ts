@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { lsn, scn } from '../../../src/base/scalars.ts';
 import {
@@ -29,8 +29,8 @@ const fileOf = (...slots: readonly [CheckpointRecord, number][]): Uint8Array => 
   return file;
 };
 
-test('a file gives back the record it was made with', () => {
-  fc.assert(
+test('a file gives back the record it was made with', async () => {
+  await fc.assert(
     fc.property(records, record => {
       expect(decodeCheckpointFile(encodeCheckpointFile(record))).toEqual({
         kind: 'checkpoint',
@@ -41,8 +41,8 @@ test('a file gives back the record it was made with', () => {
   );
 });
 
-test('of two whole slots the newer one counts, on either side', () => {
-  fc.assert(
+test('of two whole slots the newer one counts, on either side', async () => {
+  await fc.assert(
     fc.property(records, records, fc.nat(1000), (older, newer, sequence) => {
       const file = fileOf([older, sequence], [newer, sequence + 1]);
       expect(decodeCheckpointFile(file)).toMatchObject({ record: newer, sequence: sequence + 1 });
@@ -50,8 +50,8 @@ test('of two whole slots the newer one counts, on either side', () => {
   );
 });
 
-test('a damaged slot gives way to the other, whichever bit was flipped', () => {
-  fc.assert(
+test('a damaged slot gives way to the other, whichever bit was flipped', async () => {
+  await fc.assert(
     fc.property(records, records, fc.nat(), fc.nat(7), (older, newer, place, bit) => {
       const file = fileOf([older, 4], [newer, 5]);
       const length = encodeCheckpointSlot(newer, 5).length;

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { groupBytesMax } from '../../../src/base/limits.ts';
 import type { EntryKind, LogPosition } from '../../../src/base/log-access.ts';
@@ -47,8 +47,8 @@ function build(start: LogPosition, entries: readonly Planned[]) {
   return { ends, closed: group.close(owner(start)) };
 }
 
-test('a group decodes to the entries that were put in, at the LSNs told when they were', () => {
-  fc.assert(
+test('a group decodes to the entries that were put in, at the LSNs told when they were', async () => {
+  await fc.assert(
     fc.property(position, plan, (start, entries) => {
       const { ends, closed } = build(start, entries);
       const group = decodeGroup(closed.bytes, 0, start);
@@ -71,8 +71,8 @@ test('a group decodes to the entries that were put in, at the LSNs told when the
   );
 });
 
-test('a group with any one bit flipped is never accepted', () => {
-  fc.assert(
+test('a group with any one bit flipped is never accepted', async () => {
+  await fc.assert(
     fc.property(position, plan, fc.nat(), fc.nat(7), (start, entries, place, bit) => {
       const { closed } = build(start, entries);
       const bytes = closed.bytes.slice();
@@ -95,8 +95,8 @@ test('padding with any one bit flipped is never accepted', () => {
   }
 });
 
-test('a group is refused at any other position than its own', () => {
-  fc.assert(
+test('a group is refused at any other position than its own', async () => {
+  await fc.assert(
     fc.property(
       position,
       plan,
@@ -111,7 +111,7 @@ test('a group is refused at any other position than its own', () => {
   );
 });
 
-test('groups cut short anywhere are incomplete, and foreign bytes never throw', () => {
+test('groups cut short anywhere are incomplete, and foreign bytes never throw', async () => {
   const start = { lsn: lsn(0), scn: scn(0), checksum: 0 };
   const first = build(start, [{ kind: 'redo', body: new Uint8Array(50).fill(1), scnStep: 1 }]).closed;
   for (let length = 1; length < first.bytes.length; length++)
@@ -119,7 +119,7 @@ test('groups cut short anywhere are incomplete, and foreign bytes never throw', 
       kind: 'problem',
       incomplete: true,
     });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 300 }), bytes => {
       if (bytes.length > 0) expect(isProblem(decodeGroups(bytes, start))).toBe(true);
     }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { encodeFrameHeader, FrameReader, frameHeaderBytes } from '../../../src/codec/frame.ts';
 
@@ -12,8 +12,8 @@ const frames = fc.array(
   { maxLength: 6 },
 );
 
-test('frames come out as they went in, however the stream is cut', () => {
-  fc.assert(
+test('frames come out as they went in, however the stream is cut', async () => {
+  await fc.assert(
     fc.property(frames, fc.array(fc.integer({ min: 1, max: 40 }), { minLength: 1 }), (sent, cuts) => {
       const stream = Buffer.concat(sent.map(({ type, payload }) => frameOf(type, payload)));
       const receiver = reader();
@@ -31,8 +31,8 @@ test('frames come out as they went in, however the stream is cut', () => {
   );
 });
 
-test('a frame with any bit flipped is never accepted', () => {
-  fc.assert(
+test('a frame with any bit flipped is never accepted', async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 64 }), fc.nat(), (payload, bit) => {
       const bytes = Buffer.from(frameOf(7, payload));
       const at = bit % (bytes.length * 8);
@@ -45,8 +45,8 @@ test('a frame with any bit flipped is never accepted', () => {
   );
 });
 
-test('foreign bytes never throw, and after one problem the answer stays', () => {
-  fc.assert(
+test('foreign bytes never throw, and after one problem the answer stays', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.uint8Array({ maxLength: 64 }), { maxLength: 8 }), pieces => {
       const receiver = reader();
       let problem: unknown;

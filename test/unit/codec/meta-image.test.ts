@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { logStreamId, lsn, nodeId, proposalId, scn } from '../../../src/base/scalars.ts';
 import { decodeMeta, encodeMeta, type MetaImage } from '../../../src/codec/meta-image.ts';
@@ -53,8 +53,8 @@ test('a meta image with any one bit flipped is never accepted', () => {
   }
 });
 
-test('foreign bytes are a problem, never an exception', () => {
-  fc.assert(
+test('foreign bytes are a problem, never an exception', async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 200 }), bytes => {
       expect(decodeMeta(bytes).kind).toBe('problem');
     }),

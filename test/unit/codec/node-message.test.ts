@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { nodeCreditBytes, nodeFrameMessagesMax } from '../../../src/base/limits.ts';
 import {
@@ -74,8 +74,8 @@ const message = fc.oneof(
   }),
 ) as fc.Arbitrary<NodeMessage>;
 
-test('every message comes back as it was', () => {
-  fc.assert(
+test('every message comes back as it was', async () => {
+  await fc.assert(
     fc.property(message, value => {
       const { type, payload } = joined(value);
       // JSON has no -0.
@@ -86,8 +86,8 @@ test('every message comes back as it was', () => {
   );
 });
 
-test('what is cut short, flipped or made up is a problem or a message, and never throws', () => {
-  fc.assert(
+test('what is cut short, flipped or made up is a problem or a message, and never throws', async () => {
+  await fc.assert(
     fc.property(message, fc.nat(), fc.nat({ max: 7 }), fc.nat(), (value, at, bit, cut) => {
       const { type, payload } = joined(value);
       decodeNodeMessage(type, payload.subarray(0, payload.length === 0 ? 0 : cut % payload.length));
@@ -95,7 +95,7 @@ test('what is cut short, flipped or made up is a problem or a message, and never
       decodeNodeMessage(type, payload);
     }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat({ max: 255 }), fc.uint8Array({ maxLength: 200 }), (type, payload) => {
       const decoded = decodeNodeMessage(type, payload);
       if (nodePayloadBytesMax(type) === undefined) expect(decoded.kind).toBe('problem');
@@ -125,17 +125,17 @@ const streamMessages = fc.array(
   { minLength: 1, maxLength: 30 },
 );
 
-test('a name longer than a node id may be is a problem, however its characters are counted', () => {
-  const hello = fc.sample(
+test('a name longer than a node id may be is a problem, however its characters are counted', async () => {
+  const [hello] = await fc.sample(
     message.filter(value => value.kind === 'hello'),
-    1,
-  )[0]!;
+    { numRuns: 1, seed: 1 },
+  );
   const { type, payload } = joined({ ...hello, node: '\u{1F600}'.repeat(33) } as NodeMessage);
   expect(decodeNodeMessage(type, payload).kind).toBe('problem');
 });
 
-test('a batch gives its messages in their order', () => {
-  fc.assert(
+test('a batch gives its messages in their order', async () => {
+  await fc.assert(
     fc.property(streamMessages, messages => {
       const decoded = decodeNodeMessage(batchType, batchOf(messages));
       expect(
@@ -145,8 +145,8 @@ test('a batch gives its messages in their order', () => {
   );
 });
 
-test('a batch that is cut, changed, empty or over its bound is no batch of other streams', () => {
-  fc.assert(
+test('a batch that is cut, changed, empty or over its bound is no batch of other streams', async () => {
+  await fc.assert(
     fc.property(streamMessages, fc.nat(), (messages, at) => {
       const payload = batchOf(messages);
       const cut = payload.subarray(0, at % payload.length);
@@ -156,7 +156,7 @@ test('a batch that is cut, changed, empty or over its bound is no batch of other
       else expect(decoded.kind).toBe('problem');
     }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 300 }), bytes => {
       const decoded = decodeNodeMessage(batchType, bytes);
       if (decoded.kind === 'batch') expect(batchOf(asTuples(decoded))).toEqual(Buffer.from(bytes));

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { DeltaRanges } from '../../../src/codec/page-delta.ts';
 import { type WordBuffer, wordBuffer } from '../../../src/codec/word-buffer.ts';
@@ -49,8 +49,8 @@ test('values that compare equal as floats are still different', () => {
   expect(find(next, previous).found).toEqual([[15, 16]]);
 });
 
-test('writing the ranges over the previous image gives the next one, and nothing outside them differs', () => {
-  fc.assert(
+test('writing the ranges over the previous image gives the next one, and nothing outside them differs', async () => {
+  await fc.assert(
     fc.property(
       fc.constantFrom(512, 1024, 4096),
       fc.array(fc.record({ at: fc.nat(4095), byte: fc.nat(255), length: fc.integer({ min: 1, max: 40 }) }), {

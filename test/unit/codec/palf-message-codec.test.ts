@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { leaseMsMax } from '../../../src/base/limits.ts';
 import type { ConfigVersion, LogPosition } from '../../../src/base/log-access.ts';
@@ -156,9 +156,9 @@ const plain = (value: PalfMessage | object): unknown =>
       }
     : value;
 
-test('every message comes back as it was', () => {
+test('every message comes back as it was', async () => {
   const kinds = new Set<string>();
-  fc.assert(
+  await fc.assert(
     fc.property(message, value => {
       kinds.add(value.kind);
       expect(plain(decodePalfMessage(bytesOf(value)))).toEqual(plain(value));
@@ -168,8 +168,8 @@ test('every message comes back as it was', () => {
   expect(kinds.size).toBe(23);
 });
 
-test('a message that is cut short, or followed by more, is a problem', () => {
-  fc.assert(
+test('a message that is cut short, or followed by more, is a problem', async () => {
+  await fc.assert(
     fc.property(message, fc.double({ min: 0, max: 0.999, noNaN: true }), (value, share) => {
       const bytes = bytesOf(value);
       const cut = decodePalfMessage(bytes.subarray(0, Math.floor(bytes.length * share)));
@@ -180,14 +180,14 @@ test('a message that is cut short, or followed by more, is a problem', () => {
   );
 });
 
-test('foreign bytes are a problem, never an exception', () => {
-  fc.assert(
+test('foreign bytes are a problem, never an exception', async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 300 }), bytes => {
       expect(decodePalfMessage(bytes)).toBeTypeOf('object');
     }),
     { numRuns: 2_000 },
   );
-  fc.assert(
+  await fc.assert(
     fc.property(
       message,
       fc.array(fc.tuple(fc.nat(), fc.nat(255)), { minLength: 1, maxLength: 4 }),

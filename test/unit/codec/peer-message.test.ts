@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import type { LogPosition } from '../../../src/base/log-access.ts';
 import { logStreamId, lsn, proposalId, roleEpoch, scn, wallMicros } from '../../../src/base/scalars.ts';
@@ -162,8 +162,8 @@ const message: fc.Arbitrary<PeerMessage> = fc.oneof(
   fc.record({ kind: fc.constant('credit'), bytes: fc.integer({ min: 0, max: 0xffff_ffff }) }),
 ) as fc.Arbitrary<PeerMessage>;
 
-test('every message comes out as it went in, within the limit of its type', () => {
-  fc.assert(
+test('every message comes out as it went in, within the limit of its type', async () => {
+  await fc.assert(
     fc.property(message, sent => {
       const { type, payload } = encodePeerMessage(sent);
       const bytes = new Uint8Array(Buffer.concat(payload));
@@ -174,8 +174,8 @@ test('every message comes out as it went in, within the limit of its type', () =
   );
 });
 
-test('payloads cut short or altered give a message or a problem, never an exception', () => {
-  fc.assert(
+test('payloads cut short or altered give a message or a problem, never an exception', async () => {
+  await fc.assert(
     fc.property(message, fc.nat(), fc.nat(), fc.nat(255), (sent, cut, at, value) => {
       const { type, payload } = encodePeerMessage(sent);
       const bytes = new Uint8Array(Buffer.concat(payload));
@@ -187,8 +187,8 @@ test('payloads cut short or altered give a message or a problem, never an except
   );
 });
 
-test('any bytes under any type give a message or a problem, never an exception', () => {
-  fc.assert(
+test('any bytes under any type give a message or a problem, never an exception', async () => {
+  await fc.assert(
     fc.property(fc.nat(255), fc.uint8Array({ maxLength: 200 }), (type, bytes) => {
       expect(typeof decodePeerMessage(type, bytes).kind).toBe('string');
     }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { type DecodedRedo, decodeRedo, RedoEncoder } from '../../../src/codec/redo.ts';
 import { type WordBuffer, wordBuffer } from '../../../src/codec/word-buffer.ts';
@@ -55,16 +55,16 @@ const inWords = (bytes: Uint8Array): WordBuffer => {
   return memory;
 };
 
-test('a record decodes to what was encoded', () => {
-  fc.assert(
+test('a record decodes to what was encoded', async () => {
+  await fc.assert(
     fc.property(record, value => {
       expect(plain(decoded(encodeRedo(value)))).toEqual(value);
     }),
   );
 });
 
-test('a record that is cut anywhere is a problem', () => {
-  fc.assert(
+test('a record that is cut anywhere is a problem', async () => {
+  await fc.assert(
     fc.property(record, fc.double({ min: 0, max: 0.999, noNaN: true }), (value, share) => {
       const body = encodeRedo(value);
       expect(decodeRedo(body.subarray(0, Math.floor(body.length * share))).kind).toBe('problem');
@@ -72,15 +72,15 @@ test('a record that is cut anywhere is a problem', () => {
   );
 });
 
-test('a record with a byte behind it is a problem', () => {
-  fc.assert(
+test('a record with a byte behind it is a problem', async () => {
+  await fc.assert(
     fc.property(record, value => {
       expect(decodeRedo(Uint8Array.from([...encodeRedo(value), 0])).kind).toBe('problem');
     }),
   );
 });
 
-test('foreign bytes never throw, and what they decode to stays inside pages and database', () => {
+test('foreign bytes never throw, and what they decode to stays inside pages and database', async () => {
   const foreign = fc.oneof(
     fc.uint8Array({ maxLength: 200 }),
     fc.tuple(record, fc.nat(), fc.nat(255)).map(([value, at, byte]) => {
@@ -89,7 +89,7 @@ test('foreign bytes never throw, and what they decode to stays inside pages and 
       return body;
     }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(foreign, body => {
       const redo = decodeRedo(body);
       if (redo.kind === 'problem') return;

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { lsn, roleEpoch, scn } from '../../../src/base/scalars.ts';
 import { decodeRoleEntry, encodeRoleEntry, type RoleEntry } from '../../../src/codec/role-entry.ts';
@@ -19,16 +19,16 @@ const entry = fc
   )
   .map(record => ({ ...record }) as RoleEntry);
 
-test('a role entry comes back whole', () => {
-  fc.assert(
+test('a role entry comes back whole', async () => {
+  await fc.assert(
     fc.property(entry, value => {
       expect(decodeRoleEntry(encodeRoleEntry(value))).toEqual(value);
     }),
   );
 });
 
-test('a malformed role entry is a problem, never an exception', () => {
-  fc.assert(
+test('a malformed role entry is a problem, never an exception', async () => {
+  await fc.assert(
     fc.property(
       fc.oneof(
         fc.uint8Array(),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { readVarint, writeVarint } from '../../../src/codec/varint.ts';
 
@@ -6,8 +6,8 @@ const varintBytes = (value: number): number => Math.ceil(value.toString(2).lengt
 
 const value = fc.oneof(fc.maxSafeNat(), fc.nat(300), fc.nat(20_000), fc.constant(Number.MAX_SAFE_INTEGER));
 
-test('every number comes back from its varint, in the bytes foretold', () => {
-  fc.assert(
+test('every number comes back from its varint, in the bytes foretold', async () => {
+  await fc.assert(
     fc.property(value, number => {
       const bytes = new Uint8Array(varintBytes(number));
       expect(writeVarint(bytes, 0, number)).toBe(bytes.length);
@@ -28,8 +28,8 @@ test('a varint cut short, longer than needed or above 2^53 is refused', () => {
   expect(read(0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x01)).toBe(-1);
 });
 
-test('a varint is read the same whatever follows it, and never beyond the end', () => {
-  fc.assert(
+test('a varint is read the same whatever follows it, and never beyond the end', async () => {
+  await fc.assert(
     fc.property(value, fc.uint8Array({ minLength: 1, maxLength: 3 }), (number, rest) => {
       const length = varintBytes(number);
       const bytes = new Uint8Array(length + rest.length);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { isObError } from '../../../src/base/errors.ts';
 import { ByteReader } from '../../../src/mysql/byte-reader.ts';
@@ -24,9 +24,9 @@ function loginPayload(user: string, scramble: Uint8Array, schema: string, plugin
   return writer.end().take().subarray(4);
 }
 
-test('a login packet is read as it was sent', () => {
+test('a login packet is read as it was sent', async () => {
   const text = fc.string({ maxLength: 90 }).map(value => value.replaceAll('\0', ''));
-  fc.assert(
+  await fc.assert(
     fc.property(text, fc.uint8Array({ maxLength: 32 }), text, (user, scramble, schema) => {
       const login = decodeLogin(loginPayload(user, scramble, schema, 'caching_sha2_password'));
       expect(login).toMatchObject({
@@ -40,12 +40,12 @@ test('a login packet is read as it was sent', () => {
   );
 });
 
-test('any bytes are a login, an SSL request, or a catalogued error', () => {
+test('any bytes are a login, an SSL request, or a catalogued error', async () => {
   const whole = loginPayload('root@acme', Buffer.alloc(20), 'test', 'mysql_native_password');
   const cut = fc.integer({ min: 0, max: whole.length }).map(end => whole.subarray(0, end));
   const noise = fc.uint8Array({ maxLength: 200 }).map(bytes => Buffer.from(bytes));
   const headed = noise.map(bytes => Buffer.concat([whole.subarray(0, 32), bytes]));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(cut, noise, headed), payload => {
       for (const decode of [
         () => decodeLogin(payload),

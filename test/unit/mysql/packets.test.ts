@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { isObError } from '../../../src/base/errors.ts';
 import { ByteReader } from '../../../src/mysql/byte-reader.ts';
@@ -21,10 +21,10 @@ function packetsOf(stream: Buffer, pieces: readonly number[], payloadBytesMax = 
   return packets;
 }
 
-test('packets survive any cutting of the stream', () => {
+test('packets survive any cutting of the stream', async () => {
   const payloads = fc.array(fc.uint8Array({ maxLength: 300 }), { minLength: 1, maxLength: 20 });
   const pieces = fc.array(fc.integer({ min: 1, max: 100 }), { minLength: 1, maxLength: 10 });
-  fc.assert(
+  await fc.assert(
     fc.property(payloads, pieces, (sent, cuts) => {
       const writer = new PacketWriter().start(0);
       for (const payload of sent) writer.begin().bytes(payload).end();
@@ -84,7 +84,7 @@ test('one byte at a time costs no buffer per byte', () => {
   expect(packetsOf(stream, [1])).toHaveLength(1);
 });
 
-test('fields written are the fields read', () => {
+test('fields written are the fields read', async () => {
   const value = fc.record({
     u8: fc.integer({ min: 0, max: 255 }),
     u16: fc.integer({ min: 0, max: 0xffff }),
@@ -95,7 +95,7 @@ test('fields written are the fields read', () => {
     text: fc.string({ unit: 'binary', maxLength: 400 }),
     bytes: fc.uint8Array({ maxLength: 400 }),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(value, given => {
       const writer = new PacketWriter().start(0).begin();
       writer.u8(given.u8).u16(given.u16).u32(given.u32).u64(given.i64).double(given.double);
@@ -115,9 +115,9 @@ test('fields written are the fields read', () => {
   );
 });
 
-test('integers are written as their decimal text', () => {
+test('integers are written as their decimal text', async () => {
   const integer = fc.oneof(fc.maxSafeInteger(), fc.integer(), fc.integer({ min: 0, max: 1_000 }));
-  fc.assert(
+  await fc.assert(
     fc.property(integer, value => {
       const stream = new PacketWriter().start(0).begin().lengthEncodedInteger(value).end().take();
       expect(new ByteReader(stream, 4).lengthEncodedBytes('').toString()).toBe(String(value));
@@ -131,7 +131,7 @@ test('an answer over its limit is an error, and the writer can be used again', (
   expect(writer.start(0).begin().u8(1).end().take()).toEqual(Buffer.from([1, 0, 0, 0, 1]));
 });
 
-test('reading beyond a packet is a malformed packet and nothing else', () => {
+test('reading beyond a packet is a malformed packet and nothing else', async () => {
   const reads = fc.constantFrom<(reader: ByteReader) => unknown>(
     reader => reader.u8('x'),
     reader => reader.u24('x'),
@@ -141,7 +141,7 @@ test('reading beyond a packet is a malformed packet and nothing else', () => {
     reader => reader.nulTerminated('x'),
     reader => reader.bytes(5, 'x'),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 12 }), fc.array(reads, { maxLength: 12 }), (bytes, actions) => {
       const reader = new ByteReader(Buffer.from(bytes));
       try {

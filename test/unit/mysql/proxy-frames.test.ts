@@ -2,7 +2,7 @@
  * Seeded properties of the readers that take the proxy's input: packets from clients, and frames from
  * servers.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { isObError } from '../../../src/base/errors.ts';
 import { PacketReader } from '../../../src/mysql/packet-reader.ts';
@@ -33,7 +33,7 @@ function survive(read: () => void): void {
   }
 }
 
-test('frames arrive as they were sent however the stream is cut, and short bodies in one piece', () => {
+test('frames arrive as they were sent however the stream is cut, and short bodies in one piece', async () => {
   const body = fc.oneof(
     bytes,
     fc.integer({ min: -2, max: 5_000 }).map(more => Buffer.alloc(wholeBodyBytesMax + more, 'body')),
@@ -61,10 +61,10 @@ test('frames arrive as they were sent however the stream is cut, and short bodie
     );
     expect(reader.isInBody).toBe(false);
   });
-  fc.assert(property, seeded);
+  await fc.assert(property, seeded);
 });
 
-test('packets arrive as they were sent however the stream is cut, and a truncated one never', () => {
+test('packets arrive as they were sent however the stream is cut, and a truncated one never', async () => {
   const property = fc.property(fc.array(bytes, { minLength: 1 }), cuts, (sent, positions) => {
     const writer = new PacketWriter().start(0);
     for (const payload of sent) writer.begin().bytes(payload).end();
@@ -77,10 +77,10 @@ test('packets arrive as they were sent however the stream is cut, and a truncate
     }
     expect(received).toEqual(sent.slice(0, -1));
   });
-  fc.assert(property, seeded);
+  await fc.assert(property, seeded);
 });
 
-test('noise is read or refused with a catalogued error, in bounded memory', () => {
+test('noise is read or refused with a catalogued error, in bounded memory', async () => {
   // Mostly zeros, or nearly every length would be refused at once.
   const noise = fc.array(fc.oneof({ arbitrary: fc.constant(0), weight: 3 }, fc.nat(255)), {
     maxLength: 400,
@@ -105,7 +105,7 @@ test('noise is read or refused with a catalogued error, in bounded memory', () =
     });
     expect(buffered).toBeLessThan(4 + 64);
   });
-  fc.assert(property, seeded);
+  await fc.assert(property, seeded);
 });
 
 test('a signed claim is valid for one challenge, and the key of one tenant for no other', () => {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { authenticationPlugins } from '../../../src/mysql/handshake.ts';
 import { doubleHash, scrambleProves } from '../../../src/mysql/scrambles.ts';
@@ -8,8 +8,8 @@ const challenge = fc.uint8Array({ minLength: 20, maxLength: 20 });
 const password = fc.string({ minLength: 1, maxLength: 40 });
 const plugin = fc.constantFrom(...authenticationPlugins);
 
-test('the right password proves itself, another does not', () => {
-  fc.assert(
+test('the right password proves itself, another does not', async () => {
+  await fc.assert(
     fc.property(plugin, challenge, password, password, (used, bytes, right, other) => {
       const stored = doubleHash(used, right);
       expect(scrambleProves(used, bytes, scrambleOf(used, bytes, right), stored)).toBe(true);
@@ -18,8 +18,8 @@ test('the right password proves itself, another does not', () => {
   );
 });
 
-test('a scramble for another challenge, of another length, or nothing at all proves nothing', () => {
-  fc.assert(
+test('a scramble for another challenge, of another length, or nothing at all proves nothing', async () => {
+  await fc.assert(
     fc.property(
       plugin,
       challenge,

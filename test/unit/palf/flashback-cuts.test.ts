@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { configCutsMax } from '../../../src/base/limits.ts';
 import type { ConfigVersion, LogPosition } from '../../../src/base/log-access.ts';
@@ -14,8 +14,8 @@ const none: Cuts = { cuts: [], cutsForgotten: noVersion };
 const cutAt = (places: readonly number[]) =>
   places.reduce((cuts, place, index) => withCut(cuts, at(place), version(index + 1)), none);
 
-test('a log is cut at the lowest cut that it missed, or not at a guess', () => {
-  fc.assert(
+test('a log is cut at the lowest cut that it missed, or not at a guess', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.nat(30), { minLength: 1, maxLength: 20 }), places => {
       const cuts = cutAt(places);
       expect(lastCutVersion(cuts)).toEqual(version(places.length));
@@ -29,8 +29,8 @@ test('a log is cut at the lowest cut that it missed, or not at a guess', () => {
   );
 });
 
-test('as many cuts as a record has room for are told of, however they lie', () => {
-  fc.assert(
+test('as many cuts as a record has room for are told of, however they lie', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.nat(30), { maxLength: configCutsMax }), places => {
       expect(missedCut(cutAt(places), noVersion)).not.toBe('unknown');
     }),

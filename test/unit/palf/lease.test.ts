@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { type MonoMs, monoMs, nodeId, proposalId, scn } from '../../../src/base/scalars.ts';
 import { firstRecord } from '../../../src/codec/config-record.ts';
@@ -13,9 +13,9 @@ const recordOf = (count: number) =>
 /** True time in which a clock of this rate goes forward by so much. */
 const trueMs = (ms: number, rate: number) => ms / rate;
 
-test('a lease ends when the first of its quorum of voters may let go, less the drift of clocks', () => {
+test('a lease ends when the first of its quorum of voters may let go, less the drift of clocks', async () => {
   const times = fc.array(fc.option(fc.nat(10_000), { nil: undefined }), { minLength: 7, maxLength: 7 });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.integer({ min: 1, max: 7 }), times, (count, sent) => {
       const sentAt = (voter: string): MonoMs | undefined => {
         const at = sent[names.indexOf(nodeId(voter))];
@@ -83,10 +83,10 @@ test('of all words that may hold the longest is noted, and a shorter one when no
   expect(words.give(1_800, 500, monoMs(3_798))).toBe(500);
 });
 
-test('whatever words are given and whenever the process dies, the silence after it outlasts them', () => {
+test('whatever words are given and whenever the process dies, the silence after it outlasts them', async () => {
   const step = fc.record({ leaseMs: fc.integer({ min: 1, max: 50 }), passes: fc.nat(60) });
   const restart = fc.constant('restart' as const);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.oneof({ weight: 5, arbitrary: step }, restart), { maxLength: 30 }), steps => {
       let now = 1_000;
       let noted = 0;

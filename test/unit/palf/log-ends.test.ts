@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import type { LogPosition } from '../../../src/base/log-access.ts';
 import { lsn, scn } from '../../../src/base/scalars.ts';
@@ -7,7 +7,7 @@ import { LogEnds } from '../../../src/palf/log-ends.ts';
 
 const at = (value: number, checksum = value): LogPosition => ({ lsn: lsn(value), scn: scn(value), checksum });
 
-test('an index finds what a list of all ends would', () => {
+test('an index finds what a list of all ends would', async () => {
   const steps = fc.array(
     fc.oneof(
       fc.record({ kind: fc.constant('push' as const), by: fc.integer({ min: 1, max: 50 }) }),
@@ -16,7 +16,7 @@ test('an index finds what a list of all ends would', () => {
     ),
     { maxLength: 300 },
   );
-  fc.assert(
+  await fc.assert(
     fc.property(steps, fc.array(fc.nat(4_000), { maxLength: 20 }), (actions, places) => {
       const index = new LogEnds([at(100)]);
       let ends = [at(100)];

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { nodeId, scn } from '../../../src/base/scalars.ts';
 import { type ConfigRecord, firstRecord } from '../../../src/codec/config-record.ts';
@@ -21,8 +21,8 @@ const record = (count: number, hasArbiter: boolean): ConfigRecord => ({
   arbiter: hasArbiter ? nodeId('arbiter') : null,
 });
 
-test('the majority value is the furthest that more than half have reached', () => {
-  fc.assert(
+test('the majority value is the furthest that more than half have reached', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.nat(1_000), { minLength: 1, maxLength: 7 }), values => {
       // The slow twin: try every value.
       const reached = values.filter(
@@ -61,8 +61,8 @@ test('quorums of records that are one member apart meet', () => {
   }
 });
 
-test('while two records count, the slower of both quorums decides', () => {
-  fc.assert(
+test('while two records count, the slower of both quorums decides', async () => {
+  await fc.assert(
     fc.property(fc.integer({ min: 1, max: 6 }), fc.array(fc.nat(100), { minLength: 7 }), (count, ends) => {
       const valueOf = (node: string) => ends[names.indexOf(nodeId(node))] ?? 0;
       const [small, large] = [record(count, false), record(count + 1, false)];

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import type { EntryKind, LogPosition } from '../../../src/base/log-access.ts';
 import { lsn, proposalId, scn } from '../../../src/base/scalars.ts';
@@ -48,8 +48,8 @@ const bodies = fc.array(
   { minLength: 1, maxLength: 20 },
 );
 
-test('whatever is ordered comes back from the bytes written, at the LSNs and SCNs told', () => {
-  fc.assert(
+test('whatever is ordered comes back from the bytes written, at the LSNs and SCNs told', async () => {
+  await fc.assert(
     fc.property(fc.nat(room * 3), bodies, fc.boolean(), (offset, sizes, flushEach) => {
       const start = at(offset - (room - (offset % room) < groupHeaderBytes ? groupHeaderBytes : 0));
       const contents = sizes.map((size, index) => new Uint8Array(size).fill(index + 1));

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { proxyParameterDefaults } from '../../../src/api/proxy/proxy-parameters.ts';
 import { nodeRandom } from '../../../src/platform/random.ts';
@@ -23,10 +23,10 @@ test.each([
   expect(digestOf(text)).toBe(digest);
 });
 
-test('no part of a string reaches a digest, with or without backslash escapes', () => {
+test('no part of a string reaches a digest, with or without backslash escapes', async () => {
   const pieces = fc.array(fc.constantFrom('secret', "'", '"', '\\', '`', '/*', '*/', '-- ', '#', '\n', ' '));
   const quotings = [text => text.replaceAll("'", "''"), text => text.replaceAll(/['\\]/g, '\\$&')];
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(pieces), fc.constantFrom(...quotings), fc.nat(200), (strings, quote, length) => {
       const text = `SELECT ${strings.map(each => `'${quote(each.join(''))}'`).join(', ')}`;
       expect(digestOf(text) + digestOf(text.slice(0, length))).not.toContain('sec');

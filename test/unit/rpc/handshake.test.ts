@@ -2,7 +2,7 @@
  * Who is let in: the handshake between nodes over real sockets, against wrong, hostile and impatient ones.
  */
 import { connect as connectTcp, createServer, type Socket } from 'node:net';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, expect, test } from 'vitest';
 import type { NetAddress } from '../../../src/base/address.ts';
 import type { ErrorCode } from '../../../src/base/catalogue.ts';
@@ -123,9 +123,9 @@ async function prove(peer: Stranger, about: NodeHello, secret = clusterSecret): 
   return new FrameSeal(nodeChannelKeys(key, transcript).fromDialer);
 }
 
-test('a proof holds for its secret, its transcript and its end only', () => {
+test('a proof holds for its secret, its transcript and its end only', async () => {
   const bytes = fc.uint8Array({ maxLength: 100 });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.string(), fc.string(), bytes, bytes, bytes, (one, two, first, second, third) => {
       const key = nodeSecretKey(one);
       const transcript = transcriptOf(first, second);
@@ -391,7 +391,7 @@ test('garbage at every stage ends its own connection with a catalogued error, an
     frame,
   );
   await fc.assert(
-    fc.asyncProperty(fc.constantFrom(...stages), garbage, async (stage, bytes) => {
+    fc.property(fc.constantFrom(...stages), garbage, async (stage, bytes) => {
       const peer = await stranger(b.address);
       if (stage === 'after hello') {
         peer.say({ kind: 'hello', ...hello, purpose: 'call' });

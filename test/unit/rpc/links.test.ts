@@ -1,5 +1,5 @@
 /** Links between nodes over real sockets: delivery, order, batching, bounds, reconnection. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, expect, test } from 'vitest';
 import { nodeMessageBytesMax } from '../../../src/base/limits.ts';
 import { batchType, decodeNodeMessage } from '../../../src/codec/node-message.ts';
@@ -114,9 +114,9 @@ test('large parts are not copied', () => {
   expect(parts?.length).toBe(3);
 });
 
-test('a batch of any messages is read back as they were, in frames within their bound', () => {
+test('a batch of any messages is read back as they were, in frames within their bound', async () => {
   const sizes = fc.oneof(fc.nat({ max: 100 }), fc.nat({ max: 5_000 }), fc.nat({ max: 400_000 }));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.array(sizes, { maxLength: 4 }), { minLength: 1, maxLength: 40 }), messages => {
       const batch = new OutBatch();
       const sent = messages.map((parts, number) => ({

@@ -3,7 +3,7 @@
  * refused.
  */
 import Database from 'better-sqlite3';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { escape } from 'mysql2';
 import { expect, test } from 'vitest';
 import { misreadValue } from '../../../src/sql/native/client-escapes.ts';
@@ -40,7 +40,7 @@ const own = fc.constantFrom(
   "1 AS [it's]",
 );
 
-test.each(schemes)('%s', (_, quote, clientName) => {
+test.each(schemes)('%s', async (_, quote, clientName) => {
   const database = new Database(':memory:');
   let accepted = 0;
   const property = fc.property(
@@ -59,7 +59,7 @@ test.each(schemes)('%s', (_, quote, clientName) => {
       accepted++;
     },
   );
-  fc.assert(property, { seed: 1, numRuns: 3_000 });
+  await fc.assert(property, { seed: 1, numRuns: 3_000 });
   database.close();
   expect(accepted).toBeGreaterThan(100);
 });
@@ -104,8 +104,9 @@ test('values that mysql2 escapes are refused before anything runs, and bound one
     ['INSERT INTO note VALUES (?, 2)', 'two\nlines'],
     ['UPDATE note SET n = n-? WHERE 0', -1],
   ];
+  // These are the texts of a release of mysql2 that does not follow NO_BACKSLASH_ESCAPES.
   for (const [sql, each] of refused)
-    await expect(client.query(sql, [each])).rejects.toThrow(/SQLite dialect/);
+    await expect(client.query(sql.replace('?', () => escape(each)))).rejects.toThrow(/SQLite dialect/);
   await client.execute('INSERT INTO note VALUES (?, 2)', ["it's\n\\"]);
   expect(await rowsOf(client, 'SELECT * FROM note')).toEqual([
     ['a', 1],

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { capability, command, packetPartBytes } from '../../../src/mysql/wire-constants.ts';
 import { rootPassword, startTestFrontEnd, type TestFrontEnd } from '../../support/front-end.ts';
@@ -32,7 +32,7 @@ async function stillServes(): Promise<void> {
 test('any bytes instead of a login close the connection, with an error packet or none', async () => {
   const noise = fc.uint8Array({ minLength: 1, maxLength: 300 });
   await fc.assert(
-    fc.asyncProperty(noise, async bytes => {
+    fc.property(noise, async bytes => {
       const client = new WireClient(server.port);
       await client.next();
       client.socket.end(bytes);
@@ -56,7 +56,7 @@ test('any command packet is answered, refused, or closes the connection', async 
   const code = fc.oneof(fc.integer({ min: 0, max: 255 }), fc.constantFrom(...Object.values(command)));
   const body = fc.uint8Array({ maxLength: 60 });
   await fc.assert(
-    fc.asyncProperty(fc.array(fc.tuple(code, body), { maxLength: 6 }), async commands => {
+    fc.property(fc.array(fc.tuple(code, body), { maxLength: 6 }), async commands => {
       const client = await loggedIn();
       for (const [first, rest] of commands) client.command(first, rest);
       client.command(command.ping);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import type { Cell, Column } from '../../../src/base/cell.ts';
 import { ObError } from '../../../src/base/errors.ts';
@@ -59,8 +59,8 @@ function sameText(received: WireCell, sent: Cell): boolean {
   return String(received) === String(sent);
 }
 
-test('any result reads back as it was, in the text protocol', () => {
-  fc.assert(
+test('any result reads back as it was, in the text protocol', async () => {
+  await fc.assert(
     fc.property(table, ({ columns, rows }) => {
       const writer = new PacketWriter().start(1);
       encodeResultSet(writer, { columns, rows }, 'text', frame);
@@ -76,8 +76,8 @@ test('any result reads back as it was, in the text protocol', () => {
   );
 });
 
-test('any result reads back as it was, in the binary protocol', () => {
-  fc.assert(
+test('any result reads back as it was, in the binary protocol', async () => {
+  await fc.assert(
     fc.property(table, ({ columns, rows }) => {
       const writer = new PacketWriter().start(1);
       encodeResultSet(writer, { columns, rows }, 'binary', frame);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import type { Cell } from '../../../src/base/cell.ts';
 import { isObError } from '../../../src/base/errors.ts';
@@ -80,8 +80,8 @@ function encode(parameters: readonly Bound[]): Buffer {
 
 const none = new Map<number, Uint8Array[]>();
 
-test('bound parameters arrive as they were bound', () => {
-  fc.assert(
+test('bound parameters arrive as they were bound', async () => {
+  await fc.assert(
     fc.property(fc.array(parameter, { minLength: 1, maxLength: 20 }), parameters => {
       const reader = new ByteReader(encode(parameters));
       const { values } = decodeParameters(reader, parameters.length, [], none);
@@ -91,9 +91,9 @@ test('bound parameters arrive as they were bound', () => {
   );
 });
 
-test('a packet cut anywhere is malformed', () => {
+test('a packet cut anywhere is malformed', async () => {
   const strict = parameter.filter(one => one.type !== type.null);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(strict, { minLength: 1, maxLength: 6 }), fc.nat(), (parameters, at) => {
       const whole = encode(parameters);
       const cut = whole.subarray(0, at % whole.length);
@@ -108,8 +108,8 @@ test('a packet cut anywhere is malformed', () => {
   );
 });
 
-test('any bytes are parameters or a malformed packet', () => {
-  fc.assert(
+test('any bytes are parameters or a malformed packet', async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 80 }), fc.integer({ min: 0, max: 9 }), (bytes, count) => {
       try {
         decodeParameters(new ByteReader(Buffer.from(bytes)), count, [], none);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import type { LogPosition, LogReader, ProposalEra } from '../../../src/base/log-access.ts';
 import { logStreamId, lsn, nodeId, proposalId, scn } from '../../../src/base/scalars.ts';
@@ -71,7 +71,7 @@ test('only what both remember is compared', () => {
   expect(firstEraConflict([], [era(1, 0)], lsn(600))).toBeUndefined();
 });
 
-test('a prefix of a history never conflicts with it, and a changed era below the end always does', () => {
+test('a prefix of a history never conflicts with it, and a changed era below the end always does', async () => {
   const history = fc.array(fc.integer({ min: 1, max: 50 }), { minLength: 1, maxLength: 8 }).map(steps => {
     let start = 0;
     return steps.map((step, index) => {
@@ -80,7 +80,7 @@ test('a prefix of a history never conflicts with it, and a changed era below the
       return result;
     });
   });
-  fc.assert(
+  await fc.assert(
     fc.property(history, fc.integer({ min: 1, max: 400 }), fc.nat(7), (eras, end, which) => {
       const prefix = eras.filter(({ startLsn }) => startLsn < end);
       expect(firstEraConflict(eras, prefix, lsn(end))).toBeUndefined();

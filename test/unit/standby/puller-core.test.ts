@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import type { LogChunk, LogPosition } from '../../../src/base/log-access.ts';
 import { roleEpoch, scn, scnUnlimited, wallMicros } from '../../../src/base/scalars.ts';
@@ -419,7 +419,7 @@ test('without a source it does nothing and says so', () => {
   expect(bench.count('connect')).toBe(1);
 });
 
-test('whatever happens in whatever order, what is written is a prefix of the source', () => {
+test('whatever happens in whatever order, what is written is a prefix of the source', async () => {
   const event = fc.oneof(
     fc.constant('next' as const),
     fc.constant('repeat' as const),
@@ -437,7 +437,7 @@ test('whatever happens in whatever order, what is written is a prefix of the sou
     fc.constant('stop' as const),
     fc.constant('start' as const),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(event, { maxLength: 80 }), events => {
       const bench = new Bench({ sources: { addresses: 2, archive: true } });
       bench.step({ kind: 'start', end: logStart });

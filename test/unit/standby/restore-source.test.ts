@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { isObError } from '../../../src/base/errors.ts';
 import {
@@ -92,7 +92,7 @@ test('the text for people hides passwords and keys', () => {
   expect(text).toBe('SERVICE=a:1 USER=u@t PASSWORD=****** LOCATION=s3://b/p?region=x');
 });
 
-test('what is printed reads back as it was, once the password is put in', () => {
+test('what is printed reads back as it was, once the password is put in', async () => {
   const source = fc.record({
     service: fc.option(
       fc.record({
@@ -111,7 +111,7 @@ test('what is printed reads back as it was, once the password is put in', () => 
     location: fc.constant('file:///mnt/a b'.replace(' ', '_')),
     delayMs: fc.nat(1_000_000),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(source, value => {
       const password = restoreSourceItem('PASSWORD', value.service?.password ?? '');
       const text = restoreSourceText(value).replace('PASSWORD=******', () => password);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import {
   flattenReplies,
@@ -108,16 +108,16 @@ function cross(message: WorkerMessage): WorkerMessage {
 const joined = (one: WorkerReply): object =>
   one.kind === 'captured' ? { ...one, body: Buffer.concat(one.body) } : one;
 
-test('requests arrive as they were sent, in their order', () => {
-  fc.assert(
+test('requests arrive as they were sent, in their order', async () => {
+  await fc.assert(
     fc.property(fc.array(request), requests => {
       expect(unflattenRequests(structuredClone(flattenRequests(requests)))).toEqual(requests);
     }),
   );
 });
 
-test('replies arrive as they were sent, in their order, with every byte of a body', () => {
-  fc.assert(
+test('replies arrive as they were sent, in their order, with every byte of a body', async () => {
+  await fc.assert(
     fc.property(fc.boolean(), fc.array(reply), (finished, replies) => {
       const arrived = cross({ finished, replies });
       expect(arrived.finished).toBe(finished);

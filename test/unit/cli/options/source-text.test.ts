@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, expect, test, vi } from 'vitest';
 import { sourceText } from '../../../../src/cli/options/source-text.ts';
 import { parseRestoreSource } from '../../../../src/standby/restore-source.ts';
@@ -7,14 +7,14 @@ afterEach(() => {
   vi.unstubAllEnvs();
 });
 
-test('the server reads the user, the password and the location that were given, whatever is in them', () => {
+test('the server reads the user, the password and the location that were given, whatever is in them', async () => {
   const given = fc.record({
     user: fc.string({ minLength: 1 }),
     // An environment variable ends at a NUL.
     password: fc.string().filter(text => !text.includes('\0')),
     location: fc.option(fc.stringMatching(/^file:\/\/\/[!-~]+$/), { nil: undefined }),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(given, ({ user, password, location }) => {
       vi.stubEnv('OBSTANDBY_PASSWORD', password);
       const options = { from: '10.0.0.1:2882;db:2882', user: `${user}@orders`, delay: '10m' };

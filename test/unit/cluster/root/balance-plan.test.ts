@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { type NodeId, nodeId } from '../../../../src/base/scalars.ts';
 import { type BalancedTenant, planBalance } from '../../../../src/cluster/root/balance-plan.ts';
@@ -46,14 +46,14 @@ test.each([
   },
 );
 
-test('every move of a plan is possible and keeps the locality, and a second plan is empty', () => {
+test('every move of a plan is possible and keeps the locality, and a second plan is empty', async () => {
   const all = nodes('a1 a2 a3 a4 b1 b2 c1');
   const drawn = fc.tuple(
     fc.shuffledSubarray(all, { minLength: 1, maxLength: 4 }),
     fc.boolean(),
     fc.boolean(),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(drawn, { maxLength: 40, size: 'max' }), rows => {
       const tenants = rows.map(([hosts, isBusy, prefers], at) => ({
         name: String(at),

@@ -3,7 +3,7 @@
  * random statements.
  */
 import Database from 'better-sqlite3';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { changedRows, digestOf, TableTree } from '../../../../src/columnstore/store/table-tree.ts';
 
@@ -97,7 +97,7 @@ const onlyIn = (rows: Map<bigint, string>, others: Map<bigint, string>) =>
   [...rows].flatMap(([id, value]) => (others.get(id) === value ? [] : [id]));
 
 test('exactly the changed rows are derived', async () => {
-  const property = fc.asyncProperty(history, async ({ batches, ...settings }) => {
+  const property = fc.property(history, async ({ batches, ...settings }) => {
     const db = open(settings);
     const follower = new Follower(db);
     let before = rowsOf(db);
@@ -114,7 +114,7 @@ test('exactly the changed rows are derived', async () => {
 });
 
 test('the digest of a table without a rowid changes exactly when its rows do', async () => {
-  const property = fc.asyncProperty(history, async ({ batches, ...settings }) => {
+  const property = fc.property(history, async ({ batches, ...settings }) => {
     const db = open(settings, 'WITHOUT ROWID');
     const follower = new Follower(db);
     let before = { rows: '', digest: 0n };

@@ -1,10 +1,10 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { RankedSet } from '../../../../src/ops/jobs/ranked-set.ts';
 
-test('after any changes, items leave in the order of a stable sort by rank', () => {
+test('after any changes, items leave in the order of a stable sort by rank', async () => {
   const changes = fc.array(fc.tuple(fc.nat(40), fc.option(fc.nat(10))), { size: 'medium' });
-  fc.assert(
+  await fc.assert(
     fc.property(changes, all => {
       const [set, model] = [new RankedSet(), new Map()];
       for (const [item, rank] of all) {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test, vi } from 'vitest';
 import type { JobKind, JobRun, JobSchedule } from '../../../../src/api/cluster/job-types.ts';
 import { must } from '../../../../src/base/assert.ts';
@@ -360,9 +360,9 @@ test('a clock that was a year ahead does not suspend the jobs', () => {
   expect(site.history).toHaveLength(4);
 });
 
-test('under any order of events, no occurrence runs twice, the limit holds, and every job catches up', () => {
+test('under any order of events, no occurrence runs twice, the limit holds, and every job catches up', async () => {
   const event = fc.tuple(fc.constantFrom('time', 'begin', 'success', 'outage', 'leader'), fc.nat(30));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(event, { maxLength: 200, size: 'max' }), events => {
       const site = new Site({ tenants: 4, concurrency: 2 });
       site.schedule('10s', { jitterMs: 15_000 });

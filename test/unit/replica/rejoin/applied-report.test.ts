@@ -1,7 +1,7 @@
 /** The script of `reinstate`, run by the shell at a tenant that lacks the changes, gives exactly those back. */
 import { copyFileSync } from 'node:fs';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { createConnection } from 'mysql2/promise';
 import { afterAll, expect, onTestFinished, test } from 'vitest';
 import { createOutput } from '../../../../src/cli/output.ts';
@@ -190,7 +190,10 @@ test.each([
 ])('any lost writes come back in a tenant with the dialect %s', async (dialect, schema, write) => {
   const { recover } = await startPair(dialect, schema);
   let changedRows = 0;
-  for (const writes of fc.sample(fc.array(write, { minLength: 4, maxLength: 12 }), { seed: 1, numRuns: 20 }))
+  for (const writes of await fc.sample(fc.array(write, { minLength: 4, maxLength: 12 }), {
+    seed: 1,
+    numRuns: 20,
+  }))
     changedRows += await recover(writes, true);
   expect(changedRows).toBeGreaterThan(100);
 });

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import {
   locationPromisedTo,
@@ -122,7 +122,7 @@ test('a promise that a site made before its upgrade is released while a copy is 
   expect(standing(sites)).toEqual([suspected, suspected]);
 });
 
-test('a site never relies on a promise that the other one has dropped', () => {
+test('a site never relies on a promise that the other one has dropped', async () => {
   const step = fc.record({
     at: fc.constantFrom(0, 1),
     asks: fc.boolean(),
@@ -131,7 +131,7 @@ test('a site never relies on a promise that the other one has dropped', () => {
     finds: fc.constantFrom(true, true, true, true, true, false, null),
   });
   let reliances = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { minLength: 60, maxLength: 100 }), steps => {
       const { sites, ask, review } = pair();
       for (const { at, asks, own, canPromise, finds } of steps) {

@@ -1,5 +1,5 @@
 /** Control requests and replies between sites: what is sent is what is read, and nothing else is accepted. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { isObError } from '../../../../src/base/errors.ts';
 import { lsn, roleEpoch, scn } from '../../../../src/base/scalars.ts';
@@ -126,21 +126,21 @@ const reply: fc.Arbitrary<ControlReply> = fc.oneof(
 
 const wire = (value: unknown): unknown => JSON.parse(JSON.stringify(value));
 
-test('requests and replies survive the wire', () => {
-  fc.assert(
+test('requests and replies survive the wire', async () => {
+  await fc.assert(
     fc.property(request, value => {
       expect(decodeControlRequest(wire(value))).toEqual(value);
     }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(reply, value => {
       expect(decodeControlReply(wire(value))).toEqual(value);
     }),
   );
 });
 
-test('a request with a field missing, added or of another type is refused by name, never half read', () => {
-  fc.assert(
+test('a request with a field missing, added or of another type is refused by name, never half read', async () => {
+  await fc.assert(
     fc.property(request, fc.nat(), fc.jsonValue(), (value, pick, foreign) => {
       const names = Object.keys(value);
       const name = names[pick % names.length] ?? 'op';
@@ -162,8 +162,8 @@ test('a request with a field missing, added or of another type is refused by nam
   );
 });
 
-test('any foreign value is refused with an error of the catalogue', () => {
-  fc.assert(
+test('any foreign value is refused with an error of the catalogue', async () => {
+  await fc.assert(
     fc.property(fc.jsonValue(), value => {
       for (const read of [decodeControlRequest, decodeControlReply]) {
         try {

@@ -307,14 +307,14 @@ test('an error names the statement of a later stage, and never its literals', ()
   );
 });
 
-test('no error of a broken statement shows a password', () => {
+test('no error of a broken statement shows a password', async () => {
   const secret = 'hunter2secret';
   const statements = [
     `CREATE STANDBY TENANT s LOG_RESTORE_SOURCE = 'SERVICE=h:1 USER=u@t PASSWORD=${secret}'`,
     `ALTER SYSTEM SET LOG_RESTORE_SOURCE = 'SERVICE=h:1 USER=u@t PASSWORD=${secret}' TENANT = s`,
     `CREATE TENANT t ROOT_PASSWORD = '${secret}'`,
   ];
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.constantFrom(...statements),
       fc.nat(200),

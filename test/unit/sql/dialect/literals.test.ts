@@ -38,7 +38,7 @@ const choices = fc.array(fc.boolean(), { minLength: 1, maxLength: 16 });
 test('a string literal keeps its value, however it was escaped', async () => {
   const session = new DialectSession();
   await fc.assert(
-    fc.asyncProperty(text, fc.constantFrom("'", '"'), choices, async (value, quote, how) => {
+    fc.property(text, fc.constantFrom("'", '"'), choices, async (value, quote, how) => {
       const { rows } = await session.run(`SELECT ${literal(value, quote, how)} AS v, 1 AS one`);
       expect(rows).toEqual([[value, 1]]);
     }),
@@ -49,7 +49,7 @@ test('a string literal keeps its value, however it was escaped', async () => {
 test('without backslash escapes only the quote is doubled', async () => {
   const session = new DialectSession({ noBackslashEscapes: true });
   await fc.assert(
-    fc.asyncProperty(text, fc.constantFrom("'", '"'), async (value, quote) => {
+    fc.property(text, fc.constantFrom("'", '"'), async (value, quote) => {
       const { rows } = await session.run(
         `SELECT ${quote}${value.replaceAll(quote, quote + quote)}${quote} AS v`,
       );
@@ -64,7 +64,7 @@ test('a literal in a WHERE clause cannot end the string it stands in', async () 
   await session.run('CREATE TABLE t (v VARCHAR(100))');
   await session.run("INSERT INTO t (v) VALUES ('secret')");
   await fc.assert(
-    fc.asyncProperty(text, choices, async (value, how) => {
+    fc.property(text, choices, async (value, how) => {
       const { rows } = await session.run(`SELECT v FROM t WHERE v = ${literal(value, "'", how)}`);
       expect(rows).toEqual(value === 'secret' ? [['secret']] : []);
     }),
@@ -75,7 +75,7 @@ test('a literal in a WHERE clause cannot end the string it stands in', async () 
 test('bytes that are UTF-8 are text and all others are a blob', async () => {
   const session = new DialectSession({ textIsBytes: true });
   await fc.assert(
-    fc.asyncProperty(fc.uint8Array({ maxLength: 40 }), async bytes => {
+    fc.property(fc.uint8Array({ maxLength: 40 }), async bytes => {
       const raw = Buffer.from(bytes).toString('latin1');
       const { rows } = await session.run(`SELECT ${literal(raw, "'", [true])} AS v`);
       const decoded = Buffer.from(bytes).toString('utf8');
@@ -89,7 +89,7 @@ test('bytes that are UTF-8 are text and all others are a blob', async () => {
 test('_binary literals are blobs of exactly their bytes', async () => {
   const session = new DialectSession({ textIsBytes: true });
   await fc.assert(
-    fc.asyncProperty(fc.uint8Array({ maxLength: 40 }), async bytes => {
+    fc.property(fc.uint8Array({ maxLength: 40 }), async bytes => {
       const raw = Buffer.from(bytes).toString('latin1');
       const { rows } = await session.run(`SELECT _binary ${literal(raw, "'", [true])} AS v`);
       expect(rows).toEqual([[Buffer.from(bytes)]]);
@@ -138,7 +138,7 @@ test('a long sum is read in one pass, whatever stands in it', async () => {
 test('names in backticks may hold anything, quotes included', async () => {
   const session = new DialectSession();
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.string({ minLength: 1, unit: 'grapheme' }).filter(name => !name.includes('\0')),
       async name => {
         const { columns } = await session.run(`SELECT 1 AS \`${name.replaceAll('`', '``')}\``);
@@ -220,18 +220,14 @@ test('no text makes the dialect throw or hang', async () => {
     'END',
   );
   await fc.assert(
-    fc.asyncProperty(
-      fc.array(piece, { maxLength: 30 }),
-      fc.constantFrom(' ', ''),
-      async (pieces, between) => {
-        const statement = pieces.join(between);
-        for (const session of sessions)
-          for (const part of session.dialect.splitStatements(statement, session.context)) {
-            session.dialect.countParameters(part, session.context);
-            await session.plans(part);
-          }
-      },
-    ),
+    fc.property(fc.array(piece, { maxLength: 30 }), fc.constantFrom(' ', ''), async (pieces, between) => {
+      const statement = pieces.join(between);
+      for (const session of sessions)
+        for (const part of session.dialect.splitStatements(statement, session.context)) {
+          session.dialect.countParameters(part, session.context);
+          await session.plans(part);
+        }
+    }),
     { numRuns: 3_000 },
   );
 });

@@ -85,7 +85,7 @@ test('any sequence of tokens that the fast path takes means the same when it is 
   );
   const first = fc.constantFrom('i = 7', 'i <', "s >= '7'", 'id BETWEEN 1 AND 2');
   const parts = fc.tuple(head, first, fc.array(piece, { maxLength: 3 }), fc.constantFrom(' ', ''));
-  const samples = fc.sample(parts, { numRuns: 20_000, seed: 20_240_131 });
+  const samples = await fc.sample(parts, { numRuns: 20_000, seed: 20_240_131 });
   await session.run('SELECT 1 FROM t, native');
   const plain = samples
     .map(([start, condition, pieces, between]) => `${start} WHERE ${[condition, ...pieces].join(between)}`)

@@ -1,5 +1,5 @@
 /** Seeded properties of the lexer and the rewriter. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { lex } from '../../../../src/sql/dialect/lex/lexer.ts';
 import { DialectSession } from '../../../support/dialect-session.ts';
@@ -7,9 +7,9 @@ import { DialectSession } from '../../../support/dialect-session.ts';
 const runs = { seed: 20_240_131, numRuns: 300 };
 const session = new DialectSession();
 
-test('the tokens of any text are in order, inside it, and never overlap', () => {
+test('the tokens of any text are in order, inside it, and never overlap', async () => {
   const unit = fc.constantFrom(...'\'"`\\/*!-#@?;.() \n0xeb_é'.split(''));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.string({ unit, maxLength: 40 }), text => {
       const bounds = lex(text, session.context).tokens.flatMap(({ start, end }) => [start, end]);
       expect([0, ...bounds, text.length]).toEqual([0, ...bounds, text.length].toSorted((a, b) => a - b));
@@ -18,11 +18,11 @@ test('the tokens of any text are in order, inside it, and never overlap', () => 
   );
 });
 
-test('comments and spaces between tokens change no token', () => {
+test('comments and spaces between tokens change no token', async () => {
   const token = fc.constantFrom('a', '`b;`', "'-- x'", '"/*"', '1.5', '?', '<=', '(', '@v', "x'00'");
   const gap = fc.constantFrom(' ', '\n', " /* ' */ ", ' -- ;\n', ' # "\n');
   const read = (text: string) => lex(text, session.context).tokens.map(({ kind, text }) => [kind, text]);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.tuple(token, gap)), parts => {
       expect(read(parts.flat().join(''))).toEqual(read(parts.map(([text]) => text).join(' ')));
     }),
@@ -64,7 +64,7 @@ const { expression } = fc.letrec<{ expression: Expression }>(self => ({
 
 test('nested rewrites keep every parameter in its place', async () => {
   await fc.assert(
-    fc.asyncProperty(expression, async ({ text, parameters, value }) => {
+    fc.property(expression, async ({ text, parameters, value }) => {
       expect((await session.run(`SELECT ${text} AS v`, parameters)).rows).toEqual([[value]]);
     }),
     runs,

@@ -1,14 +1,14 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { ReplyGate } from '../../../../src/tenant/main/reply-gate.ts';
 
-test('an answer leaves exactly when its commit is kept, or is undone with it, once', () => {
+test('an answer leaves exactly when its commit is kept, or is undone with it, once', async () => {
   const operation = fc.oneof(
     fc.record({ kind: fc.constant('wait' as const), ahead: fc.nat(6) }),
     fc.record({ kind: fc.constant('commit' as const), by: fc.nat(3) }),
     fc.record({ kind: fc.constant('undo' as const), keep: fc.nat(3) }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(operation, { maxLength: 60 }), operations => {
       const gate = new ReplyGate<{ release: () => void; undone: (taken: number) => void }>();
       const waiting = new Map<number, number>();

@@ -1,5 +1,5 @@
 import { crc32 } from 'node:zlib';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { DeltaRanges } from '../../../../src/codec/page-delta.ts';
 import { wordBuffer } from '../../../../src/codec/word-buffer.ts';
@@ -7,9 +7,9 @@ import { crcChange } from '../../../../src/tenant/pages/crc-change.ts';
 
 const edits = fc.array(fc.tuple(fc.oneof(fc.constantFrom(0, 65_535), fc.nat(65_535)), fc.uint8Array()));
 
-test("the derived checksum is zlib's, at every page size", () => {
+test("the derived checksum is zlib's, at every page size", async () => {
   const ranges = new DeltaRanges();
-  fc.assert(
+  await fc.assert(
     fc.property(fc.constantFrom(512, 4_096, 65_536), edits, edits, (pageBytes, first, second) => {
       const edited = (all: typeof first) => {
         const page = wordBuffer(pageBytes);

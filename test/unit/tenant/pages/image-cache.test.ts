@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { RedoEncoder } from '../../../../src/codec/redo.ts';
 import { wordBuffer } from '../../../../src/codec/word-buffer.ts';
@@ -6,7 +6,7 @@ import { ImageCache } from '../../../../src/tenant/pages/image-cache.ts';
 
 const pageBytes = 4_096;
 
-test('an image that is changed in place is the new image, whatever differs', () => {
+test('an image that is changed in place is the new image, whatever differs', async () => {
   const cache = new ImageCache();
   const encoder = new RedoEncoder();
   const frames = wordBuffer(24 + pageBytes);
@@ -14,7 +14,7 @@ test('an image that is changed in place is the new image, whatever differs', () 
   const key = cache.newKey();
   cache.put(key, 7, frames.bytes, 24, pageBytes);
   const piece = fc.tuple(fc.nat(pageBytes - 1), fc.uint8Array({ minLength: 1, maxLength: 300 }));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(piece, { maxLength: 40 }), pieces => {
       for (const [offset, bytes] of pieces) page.set(bytes.subarray(0, pageBytes - offset), offset);
       const found = cache.find(key, 7);

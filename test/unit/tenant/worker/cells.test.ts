@@ -1,5 +1,5 @@
 import Database from 'better-sqlite3';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import type { Cell } from '../../../../src/base/cell.ts';
 import { bindable, exact, mayHaveLostDigits, shrinkIntegers } from '../../../../src/tenant/worker/cells.ts';
@@ -17,8 +17,8 @@ const through = (value: Cell): { value: Cell; type: string } => {
   return { value: rows[0]?.[0] as Cell, type: String(rows[0]?.[1]) };
 };
 
-test('every value of 64-bit integers comes back exactly and as INTEGER', () => {
-  fc.assert(
+test('every value of 64-bit integers comes back exactly and as INTEGER', async () => {
+  await fc.assert(
     fc.property(fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n }), value => {
       expect(through(value)).toEqual({ value: exact(value), type: 'integer' });
     }),
@@ -32,8 +32,8 @@ test('whole numbers are bound as INTEGER and fractions as REAL', () => {
   expect(through(2 ** 60)).toEqual({ value: 2 ** 60, type: 'real' });
 });
 
-test('doubles, texts, blobs and null come back as they are', () => {
-  fc.assert(
+test('doubles, texts, blobs and null come back as they are', async () => {
+  await fc.assert(
     fc.property(
       fc.oneof(
         fc.double({ noNaN: true, noDefaultInfinity: true }).filter(number => !Object.is(number, -0)),

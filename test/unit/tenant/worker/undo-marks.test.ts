@@ -1,17 +1,17 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { undoMarksMax } from '../../../../src/tenant/limits.ts';
 import { UndoMarks } from '../../../../src/tenant/worker/undo-marks.ts';
 
 const markOf = (sequence: number) => ({ salt1: 1, salt2: 2, frame: sequence, databasePages: 1 });
 
-test('the first commit that is still there is found, however many were taken back before it', () => {
+test('the first commit that is still there is found, however many were taken back before it', async () => {
   const operation = fc.oneof(
     fc.record({ kind: fc.constant('commit' as const), count: fc.integer({ min: 1, max: 3 }) }),
     fc.record({ kind: fc.constant('commit' as const), count: fc.nat(undoMarksMax) }),
     fc.record({ kind: fc.constant('undo' as const), count: fc.integer({ min: 1, max: 5 }) }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(operation, { maxLength: 12 }), operations => {
       const marks = new UndoMarks();
       const there: number[] = [];
