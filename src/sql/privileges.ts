@@ -3,7 +3,7 @@
  * privileges, so the right to create users does not lead to root access.
  */
 import { ObError } from '../base/errors.ts';
-import { backquoted } from '../base/sqlite-script.ts';
+import { backquoted, firstToken, sqliteTokens } from '../base/sqlite-script.ts';
 import { accountOf } from './accounts.ts';
 import type { EnginePlan, Privilege } from './plan.ts';
 
@@ -55,14 +55,24 @@ const covers = (held: PrivilegeSet, wanted: readonly Privilege[]): boolean =>
 /** Throws OBS_SQL_PRIVILEGE. A change of the schema that its dialect has not classified needs all of DDL. */
 export function mustAllow(
   held: PrivilegeSet,
-  plan: Pick<EnginePlan, 'class' | 'schemaNeeds' | 'alsoNeeds'>,
+  plan: Pick<EnginePlan, 'class' | 'schemaNeeds' | 'alsoNeeds'> & { readonly sql?: string },
 ): void {
   if (plan.class === 'ddl') for (const privilege of plan.schemaNeeds ?? ['DDL']) mustHold(held, privilege);
-  else if (plan.class !== 'savepoint' && plan.class !== 'show') mustHold(held, privilegeOfClass[plan.class]);
+  else if (plan.class === 'select') {
+    if (!holds(held, 'SELECT') && !selectsOnlyValues(plan.sql ?? '')) mustHold(held, 'SELECT');
+  } else if (plan.class !== 'savepoint' && plan.class !== 'show')
+    mustHold(held, privilegeOfClass[plan.class]);
   if (plan.alsoNeeds !== undefined) for (const privilege of plan.alsoNeeds) mustHold(held, privilege);
 }
 
-const privilegeOfClass = { select: 'SELECT', insert: 'INSERT', update: 'UPDATE', delete: 'DELETE' } as const;
+/**
+ * Drivers and pools send `SELECT 1` and read variables by themselves, whoever the user is. `IN` can name a
+ * table, and a function can read one.
+ */
+const selectsOnlyValues = (sql: string): boolean =>
+  firstToken(sql) === 'select' && !sqliteTokens(sql).some(({ text }) => ['from', 'in', '('].includes(text));
+
+const privilegeOfClass = { insert: 'INSERT', update: 'UPDATE', delete: 'DELETE' } as const;
 
 /**
  * The parts of DDL that a change of the schema needs in MySQL. `words` are its keywords in lower case and its

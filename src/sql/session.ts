@@ -361,6 +361,7 @@ export class Session {
   }
 
   async #runLock(plan: LockPlan, parameters: readonly Cell[]): Promise<StatementAnswer> {
+    this.#mustHold('SELECT');
     const { tenant, purpose } = this.owner;
     // A lock on a replica or a standby would exclude none of the primary's clients.
     if (purpose === 'replica') throw new ObError('OBS_TENANT_READ_ONLY', { tenant: tenant.name });

@@ -7,7 +7,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type Connection, createConnection } from 'mysql2/promise';
+import { type Connection, createConnection, escape } from 'mysql2/promise';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { must } from '../../src/base/assert.ts';
 import { BenchLoad } from '../../src/lab/bench/bench-tenant.ts';
@@ -118,7 +118,7 @@ test('a session reports the SCN of its result, binds values, and cannot write', 
   ])
     await expect(session.query(sql), sql).rejects.toThrow(/the columnstore does not allow/);
   await session.query('ROLLBACK');
-  await expect(session.query('FROM sales WHERE region IN [?]', ["'] OR true --"])).rejects.toThrow(
+  await expect(session.query(`FROM sales WHERE region IN [${escape("'] OR true --")}]`)).rejects.toThrow(
     /prepared statement/,
   );
   await expect(session.query("SET GLOBAL ob_sql_dialect = 'duckdb'")).rejects.toThrow(/does not allow/);

@@ -18,7 +18,8 @@ const classes: ReadonlyMap<string, StatementClass> = new Map([
 ]);
 
 function planOf(text: string): Plan {
-  const trimmed = text.trim();
+  // mysql2 asks for it after a reset.
+  const trimmed = text.trim().replace('@@character_set_client', "'utf8mb4'");
   const word = /^\w+/.exec(trimmed)?.[0].toUpperCase() ?? '';
   const statementClass = classes.get(word);
   if (statementClass !== undefined) {

@@ -179,3 +179,31 @@ test('a statement for another host of a user names the account that exists', asy
     "'root'@'localhost': the user does not exist, but 'root'@'%' does",
   );
 });
+
+test.each(['mysql', 'sqlite'])(
+  'a user without SELECT reads values but no table, in the %s dialect',
+  async dialect => {
+    const own = await startWholeFrontEnd();
+    onTestFinished(() => own.stop());
+    const logIn = async (user: string, password: string) => {
+      const connection = await createConnection({ host: '127.0.0.1', port: own.port, user, password });
+      onTestFinished(() => connection.destroy());
+      return connection;
+    };
+    const owner = await logIn('root@acme', rootPassword);
+    await owner.query('CREATE TABLE t (a INT)');
+    await owner.query("CREATE USER writer IDENTIFIED BY 'pw'");
+    await owner.query('GRANT INSERT ON *.* TO writer');
+    const writer = await logIn('writer@acme', 'pw');
+    await writer.reset();
+    await writer.query(`SET ob_sql_dialect = '${dialect}'`);
+    await writer.query('SET NAMES utf8mb4');
+    expect(await rowOf(writer, 'SELECT 1, @@character_set_client')).toEqual([1, 'utf8mb4']);
+    expect(await rowOf(writer, 'SELECT 1')).toEqual([1]);
+    const reads = ['SELECT a FROM t', 'SELECT (SELECT max(a) FROM t)', 'SELECT 1 UNION SELECT a FROM t'];
+    for (const sql of dialect === 'sqlite'
+      ? [...reads, 'SELECT 1 IN t', 'PRAGMA table_info = t']
+      : [...reads, "DO GET_LOCK('a', 0)"])
+      await expect(writer.query(sql), sql).rejects.toMatchObject({ errno: 1227 });
+  },
+);
