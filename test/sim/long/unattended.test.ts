@@ -36,8 +36,10 @@ const { tenants, stride, outageDay, calmDay, levelDay, lastDay, switchoverDays }
   'a known form',
 );
 const isDaily = stride === 1;
-/** Sign-ups and monthly use repeat after this, so a day's figure is the mean of such a period. */
+/** Sign-ups and monthly use repeat after this. */
 const monthDays = 28;
+/** A day's figure is the mean of this period. Manifests are pruned in batches, about that far apart. */
+const meanDays = 2 * monthDays;
 /** The manual publishes what an unused tenant costs a day. Most of that is its check every four weeks. */
 const unusedRequestsMax = 11;
 
@@ -120,7 +122,7 @@ class Year {
   }
 
   #figures(): Figures {
-    return { ...meanOf(this.#days.slice(-monthDays / stride)), ...heldByProcess() };
+    return { ...meanOf(this.#days.slice(-meanDays / stride)), ...heldByProcess() };
   }
 
   async #step(): Promise<void> {
