@@ -97,8 +97,9 @@ test.concurrent.each(inShards('to-primary', both(stepsToKillAt('to-primary'))))(
         }
         if (end === 'rollback') {
           await expectRefused(rollback(b), ['OBS_ROLE_ROLLBACK_REFUSED', 'OBS_ROLE_NOTHING_TO_DO']);
-          // Not from the other side either: the chain belongs to the new primary.
-          await expectRefused(rollback(a), ['OBS_ROLE_CLAIM_LOST']);
+          // Not from the other side either: the chain belongs to the new primary. The old one may notice that
+          // by itself while the command runs.
+          await expectRefused(rollback(a), ['OBS_ROLE_CLAIM_LOST', 'OBS_ROLE_ROW_CHANGED']);
         }
         await toPrimary(b);
         await follow(sites, a, b);

@@ -64,7 +64,7 @@ test('N9: a mass wake ends, and without its slots it pauses the busy tenants muc
   timeout: 3_000_000,
 }, async () => {
   const [paced, mutant] = await trials(
-    '--faults mass-wake --fleet 5,1,0,40 --cores 2 --without open-client-slots',
+    '--faults mass-wake --fleet 5,1,0,80 --cores 2 --without open-client-slots',
   );
   expect(paced.shippedMs).toBeLessThan(Number.POSITIVE_INFINITY);
   expect(mutant.longestMs).toBeGreaterThan(1.5 * paced.longestMs);
