@@ -1,7 +1,7 @@
 #!/usr/bin/env node
 /**
  * The `obstandby` command; `bin/obstandby` is a symbolic link to this file. It checks the version of Node
- * before it loads anything that an older one would fail over with a message of its own.
+ * first, because an older one would reject the other modules with an obscure error.
  */
 import { refuse } from './refuse.js';
 

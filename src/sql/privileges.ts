@@ -66,8 +66,8 @@ export function mustAllow(
 }
 
 /**
- * Drivers and pools send `SELECT 1` and read variables by themselves, whoever the user is. `IN` can name a
- * table, and a function can read one.
+ * Drivers and pools send `SELECT 1` and read variables for every user, so such a query needs no privilege.
+ * `IN` and calls are excluded, because `IN` can name a table and a function can read one.
  */
 const selectsOnlyValues = (sql: string): boolean =>
   firstToken(sql) === 'select' && !sqliteTokens(sql).some(({ text }) => ['from', 'in', '('].includes(text));

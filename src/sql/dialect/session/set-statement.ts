@@ -37,7 +37,7 @@ export function planSet(
   return { plan: warnings.length === 0 ? plan : { ...plan, warnings }, expressions };
 }
 
-/** These variables and modes change MySQL's results, and are not implemented. Each has its way round. */
+/** These variables and modes would change MySQL's results, so they are refused, each with an alternative. */
 const refusedSettings: ReadonlyMap<string, string> = new Map([
   ['auto_increment_increment', 'supply the ids in INSERT'],
   ['auto_increment_offset', 'use ALTER TABLE … AUTO_INCREMENT'],
