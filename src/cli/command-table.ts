@@ -5,6 +5,7 @@ type AddCommands = (program: CliCommand) => void;
 type Row = readonly [neededBy: readonly string[], load: () => Promise<AddCommands>];
 
 const table: readonly Row[] = [
+  [['dev'], async () => (await import('./commands/dev.ts')).addDev],
   [['init'], async () => (await import('./commands/init.ts')).addInit],
   [['server'], async () => (await import('./commands/server.ts')).addServer],
   [['adopt'], async () => (await import('./commands/adopt.ts')).addAdopt],

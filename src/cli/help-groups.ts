@@ -2,7 +2,7 @@
 import type { Command } from 'commander';
 
 const groups: Readonly<Record<string, readonly string[]>> = {
-  'First steps:': ['init', 'server', 'adopt', 'status', 'dashboard', 'doctor', 'demo'],
+  'First steps:': ['init', 'server', 'adopt', 'status', 'dashboard', 'doctor', 'dev', 'demo'],
   'Use tenants:': ['tenant', 'sql', 'token', 'proxy'],
   'Add sites and servers:': ['invite', 'join', 'standby', 'protection', 'cluster', 'arbiter', 'observer'],
   'Change roles:': [

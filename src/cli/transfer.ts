@@ -35,8 +35,14 @@ const printWarning = (text: string): void => printAboveLiveLine(`warning: ${prin
 
 const temporaryDirectories = new Set<string>();
 
-function interrupted(signal: NodeJS.Signals): void {
+function removeTemporaryDirectories(): void {
   for (const directory of temporaryDirectories) rmSync(directory, { recursive: true, force: true });
+}
+
+process.on('exit', removeTemporaryDirectories);
+
+function interrupted(signal: NodeJS.Signals): void {
+  removeTemporaryDirectories();
   process.kill(process.pid, signal);
 }
 

@@ -92,8 +92,8 @@ export interface RunningServer {
 
 export interface StartOptions {
   readonly config: ServerConfig;
-  /** The server watches this file for changes of reloadable keys. */
-  readonly configPath: string | null;
+  /** The file that the server reloads. With null it reloads only variables, and without this key nothing. */
+  readonly configPath?: string | null;
   /** The lock of the data directory, if it has been taken. */
   readonly lock?: EarlyLock | undefined;
   /** Called as the server starts waiting for a cluster, with only the HTTP API open. `giveUp` aborts that. */
@@ -206,24 +206,25 @@ async function start(
   // A server that has just joined must have the site's keys on disk before it reports success.
   if (joined?.http) await parts.site.keys.refresh();
   await directory.announce({ ...addresses, ...httpAnnouncement(config.http, httpAddress) });
-  shutdown.add(
-    'configuration watch',
-    watchConfig(
-      options.configPath,
-      options.config,
-      logger,
-      next => {
-        context.listeners.sql?.changeLimits(reloadableLimits(next));
-        Object.assign(parts.host.settings, reloadableSettings(next));
-        context.listeners.peer?.holdLess();
-        logger.setLevel(next.logLevel);
-        parts.settings.reload(next);
-      },
-      why => {
-        parts.settings.unapplied = why;
-      },
-    ),
-  );
+  if (options.configPath !== undefined)
+    shutdown.add(
+      'configuration watch',
+      watchConfig(
+        options.configPath,
+        options.config,
+        logger,
+        next => {
+          context.listeners.sql?.changeLimits(reloadableLimits(next));
+          Object.assign(parts.host.settings, reloadableSettings(next));
+          context.listeners.peer?.holdLess();
+          logger.setLevel(next.logLevel);
+          parts.settings.reload(next);
+        },
+        why => {
+          parts.settings.unapplied = why;
+        },
+      ),
+    );
   logger.info(
     { ...addresses, site: directory.siteId, tenants: parts.registry.userTenants.length },
     'server is ready',

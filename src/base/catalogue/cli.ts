@@ -2,6 +2,10 @@
 import type { CatalogueRow } from '../error-kind.ts';
 
 export const cliErrors = {
+  OBS_CLI_DEV_FILE: {
+    message: 'the server has stopped, because {path} was not adopted: {why}',
+    hint: 'Correct the file, or leave it out with --exclude.',
+  },
   OBS_CLI_USAGE: { kind: 'invalid', message: '{what}', hint: 'Run the command with --help.' },
   OBS_CLI_NO_PASSWORD: {
     message: 'no password was given for {user}',

@@ -1,6 +1,6 @@
 /** Adopts many files concurrently and reports each outcome. A refused file does not stop the others. */
 import type { TenantPlacement } from '../../api/cluster/cluster-types.ts';
-import { type ActionResult, runBatch } from '../../api/tenant-batch.ts';
+import { type ActionResult, runBatch, type TenantOutcome } from '../../api/tenant-batch.ts';
 import type { StepReport } from '../../api/tenant-types.ts';
 import { isObError, ObError } from '../../base/errors.ts';
 import { hasOrigin } from '../../base/origin-mark.ts';
@@ -29,10 +29,9 @@ export interface AdoptionRules {
   readonly plan?: boolean | undefined;
 }
 
-export function tenantSettings(
-  { output }: CommandContext,
-  options: AdoptOptions,
-): Omit<Parameters<typeof adopt>[2], 'name'> {
+type TenantSettings = Omit<Parameters<typeof adopt>[2], 'name'>;
+
+export function tenantSettings({ output }: CommandContext, options: AdoptOptions): TenantSettings {
   const rootPassword = passwordFrom(options) ?? '';
   if (rootPassword === '')
     output.note(
@@ -51,15 +50,19 @@ export async function takenNames({ api }: CommandContext): Promise<Map<string, s
   return new Map(listed.map(({ name, incarnation }) => [name, incarnation]));
 }
 
-/** Returns the exit code. */
-export async function adoptAll(
+interface Adoptions {
+  readonly tenants: readonly (TenantOutcome & { readonly file: string | undefined; readonly ok: boolean })[];
+  readonly warnings: readonly string[];
+}
+
+/** Prints only progress and warnings. */
+export async function adoptEach(
   context: CommandContext,
   files: readonly FolderFile[],
-  options: AdoptOptions,
+  settings: TenantSettings,
   { ifExists, parallel, plan = false }: AdoptionRules,
-): Promise<number> {
+): Promise<Adoptions> {
   const { api, output } = context;
-  const settings = tenantSettings(context, options);
   const incarnations = await takenNames(context);
   const warnings: string[] = [];
   let outage: ObError | undefined;
@@ -115,6 +118,19 @@ export async function adoptAll(
     file: files[index]?.file,
     ok: each.state !== 'failed',
   }));
+  return { tenants, warnings };
+}
+
+/** Returns the exit code. */
+export async function adoptAll(
+  context: CommandContext,
+  files: readonly FolderFile[],
+  options: AdoptOptions,
+  rules: AdoptionRules,
+): Promise<number> {
+  const { output } = context;
+  const { plan = false } = rules;
+  const { tenants, warnings } = await adoptEach(context, files, tenantSettings(context, options), rules);
   const count = (wanted: string): number => tenants.filter(({ state }) => state === wanted).length;
   const failed = tenants.filter(each => !each.ok);
   const lines = [

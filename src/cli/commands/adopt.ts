@@ -22,16 +22,18 @@ const addPattern = (pattern: string, earlier: readonly string[] = []): string[] 
   pattern.replaceAll(/^\.\/|\/$/g, ''),
 ];
 
+export const excludeOption = (): Option =>
+  new Option(
+    '--exclude <pattern>',
+    "leave out the paths below the folder that match, such as 'old' or '*.bak'; may be repeated",
+  ).argParser(addPattern);
+
 export function addAdopt(program: CliCommand): void {
   withPlacement(withTarget(program.command('adopt')))
     .argument('<folder>', 'its subfolders are searched too: customers/42/app.db becomes customers_42_app')
     .option('--plan', 'only list the files with their tenant names')
     .option('--prefix <text>', 'put this before every name')
-    .option(
-      '--exclude <pattern>',
-      "leave out the paths below the folder that match, such as 'old' or '*.bak'; may be repeated",
-      addPattern,
-    )
+    .addOption(excludeOption())
     .addOption(
       new Option(
         '--dialect <name>',

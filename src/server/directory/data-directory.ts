@@ -23,7 +23,7 @@ import { parseJson } from '../../codec/json-bytes.ts';
 import type { Disk } from '../../platform/disk.ts';
 import type { Random } from '../../platform/random.ts';
 import { type DirectoryLock, serverLockName, takeLock } from './directory-lock.ts';
-import { entriesOf, makeDirectory, makePrivate, unwritable } from './private-directory.ts';
+import { devTokensName, entriesOf, makeDirectory, makePrivate, unwritable } from './private-directory.ts';
 
 /** Version 2 added the node id. */
 const siteFormatVersion = 2;
@@ -72,6 +72,7 @@ export interface DataDirectory {
 
 /** The files that an interrupted first start may have left, and a token that the operator has chosen. */
 const leftOfFirstStart: ReadonlySet<string> = new Set([
+  devTokensName,
   'http.token',
   'server.lock',
   'server.lock-journal',

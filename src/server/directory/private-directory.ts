@@ -6,6 +6,9 @@ import { codeOf } from '../../platform/disk.ts';
 /** Created by the file system itself. */
 const volumeEntries: ReadonlySet<string> = new Set(['lost+found', '.snapshot', '.snapshots', '.zfs']);
 
+/** Marks the data directory of `obstandby dev`, which writes it before the first start. */
+export const devTokensName = 'dev.tokens';
+
 export const entriesOf = (path: string): string[] =>
   readdirSync(path).filter(name => !volumeEntries.has(name));
 
