@@ -45,6 +45,7 @@ const external = [
   'ioredis',
   'mysql2',
   'playwright-core',
+  'sqlite-vec',
 ];
 
 /**

@@ -35,6 +35,19 @@ export function virtualTableOf(sql: string): VirtualTable | null {
   return { module: module.toLowerCase(), head, columns, options };
 }
 
-/** False if reinserting its rows would not restore it: it is computed, or a contentless full-text index. */
-export const storesRows = ({ module, options }: VirtualTable): boolean =>
-  storingModules.has(module) && options.get('content') !== '';
+/**
+ * False if reinserting its rows would not restore it: it is computed, a contentless full-text index, or has
+ * vectors that sqlite-vec would take for floats.
+ */
+export const storesRows = ({ module, columns, options }: VirtualTable): boolean =>
+  module === 'vec0'
+    ? !columns.some(column => /\b(int8|i8|bit)\s*\[/i.test(column))
+    : storingModules.has(module) && options.get('content') !== '';
+
+/** Of a row of `sqlite_schema`. */
+export const isVec0Sql = "lower(sql) GLOB 'create virtual table *using[^a-z]*vec0[^a-z0-9_]*'";
+
+/** True if the table `name` has the vectors of a `vec0` table. sqlite-vec does not mark it as a shadow. */
+export const isVectorChunksSql = (name: string, schema = 'main'): string =>
+  `(${name} GLOB '*_vector_chunks[0-9][0-9]' AND substr(${name}, 1, length(${name}) - 16) IN
+    (SELECT name FROM ${schema}.sqlite_schema WHERE ${isVec0Sql}))`;

@@ -12,3 +12,8 @@ export const likeStepsMax = 1e8;
 
 /** Words and operators of one full-text query. */
 export const searchTermsMax = 200;
+
+/** As in libSQL. */
+export const vectorDimensionsMax = 65_536;
+/** Characters of the one text whose vector a thread remembers. */
+export const parsedTextCachedMax = 262_144;

@@ -28,10 +28,14 @@ export const libsqlErrors = {
     hint: 'Remove syncUrl, and give this http:// or https:// address as the url. For a local copy, run obstandby tenant export.',
   },
   OBS_SQL_LIBSQL_VECTOR: {
-    message:
-      "{name} belongs to libSQL's vector search, which is not supported; store vectors as blobs, and compare them in the application",
-    hint: 'Tenants run SQLite without extensions.',
+    message: 'vector search does not support {what}; {instead}',
+    hint: 'docs/reference/sqlite.md lists the limits of vector search.',
     mysql: { number: 1305, sqlState: '42000' },
+  },
+  OBS_SQL_VECTOR: {
+    message: '{sqliteMessage}',
+    hint: "A vector is a text such as '[1, 2]', or a blob from vector32() or its relatives. An indexed one needs the type and length of its column, such as F32_BLOB(2).",
+    mysql: { number: 1210, sqlState: 'HY000' },
   },
   OBS_SQL_LIBSQL_ALTER: {
     message:

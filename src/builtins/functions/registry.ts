@@ -1,13 +1,15 @@
 /**
  * Registers the JavaScript functions on a connection. Replication is physical, so a replica never evaluates
  * them. Other programs lack them, so the statement guard keeps them out of tables and indexes, except those
- * of collations.
+ * of collations. The vector functions keep the names that they have in libSQL.
  */
 import type { Database } from 'better-sqlite3';
 import type { Cell } from '../../base/cell.ts';
 import { decimalFunctions } from '../values/decimal-arithmetic.ts';
 import { collationFunctions } from '../values/sort-keys.ts';
 import { valueFunctions } from '../values/value-functions.ts';
+import { registerVectorFunctions } from '../vectors/functions.ts';
+import { registerVectorSearch } from '../vectors/search.ts';
 import { clientFunctions } from './client-functions.ts';
 import { type Accumulator, type FunctionTable, functionPrefix } from './definition.ts';
 import { statisticalAggregates } from './statistics.ts';
@@ -33,6 +35,8 @@ const tables: readonly FunctionTable[] = [
 ];
 
 export function registerFunctions(connection: Database): void {
+  registerVectorFunctions(connection);
+  registerVectorSearch(connection);
   const options = { varargs: true, safeIntegers: true };
   for (const [name, definition] of tables.flatMap(table => Object.entries(table))) {
     if ('scalar' in definition) {

@@ -8,6 +8,7 @@
 import Database from 'better-sqlite3';
 import { assert } from '../../base/assert.ts';
 import { registerFunctions } from '../../builtins/functions/registry.ts';
+import { loadSqliteVec } from '../../builtins/vectors/sqlite-vec.ts';
 import { DatabaseFiles } from '../../tenant/pages/database-files.ts';
 import {
   frameHeaderBytes,
@@ -31,6 +32,7 @@ export class Snapshot implements Pages {
 
   constructor(path: string) {
     this.connection = new Database(path, { readonly: true, fileMustExist: true });
+    loadSqliteVec(this.connection);
     let files: DatabaseFiles | undefined;
     try {
       this.connection.exec('BEGIN');

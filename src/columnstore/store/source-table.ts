@@ -1,6 +1,7 @@
 /** The SQLite side of a columnstore: which tables it copies, and their rows as DuckDB values. */
 import type { DuckDBValue } from '@duckdb/node-api';
 import type Database from 'better-sqlite3';
+import { isVectorChunksSql } from '../../base/virtual-table.ts';
 import { assert, must } from '../../base/assert.ts';
 import type { Cell } from '../../base/cell.ts';
 import { doubleQuoted } from '../../base/sqlite-script.ts';
@@ -40,7 +41,8 @@ export function sourceTables(connection: Database.Database): SourceTable[] {
     listed.filter(({ type }) => type === 'table').map(({ name, wr }) => [name, wr === 0]),
   );
   const stored = connection.prepare<[], Omit<SourceTable, 'hasRowid'>>(
-    "SELECT name, sql, rootpage AS rootPage FROM sqlite_schema WHERE type = 'table' AND rootpage > 0",
+    `SELECT name, sql, rootpage AS rootPage FROM sqlite_schema
+     WHERE type = 'table' AND rootpage > 0 AND NOT ${isVectorChunksSql('name')}`,
   );
   return stored.all().flatMap(table => {
     const hasRowid = ordinary.get(table.name);

@@ -4,7 +4,8 @@
  */
 import Database from 'better-sqlite3';
 import { backquoted } from '../../base/sqlite-script.ts';
-import { storesRows, virtualTableOf } from '../../base/virtual-table.ts';
+import { isVectorChunksSql, storesRows, virtualTableOf } from '../../base/virtual-table.ts';
+import { SqlConnection } from '../../tenant/worker/sql-connection.ts';
 import { comment, failIf, textLiteral } from './report-text.ts';
 import { SchemaChanges, type SchemaObject } from './schema-changes.ts';
 import { type ComparedTable, TableChanges } from './table-changes.ts';
@@ -32,7 +33,7 @@ const opening = [
 
 /** Calls `write` with each line of the report, and returns the number of changed rows. */
 export function reportRows({ before, after, isExact }: ReportOrder, write: (line: string) => void): number {
-  const db = new Database(after, { readonly: true });
+  const db = SqlConnection.openReader(after).connection;
   try {
     db.prepare('ATTACH ? AS base').run(before);
     const schema = new SchemaChanges(schemaOf(db, 'base'), schemaOf(db, 'main'), isExact);
@@ -59,12 +60,13 @@ const schemaOf = (db: Database.Database, schema: string): SchemaObject[] =>
       `SELECT type, name, tbl_name AS "table", sql FROM ${schema}.sqlite_schema
        WHERE sql NOT NULL AND tbl_name NOT GLOB 'sqlite_*' AND tbl_name NOT GLOB '__obs_*'
        AND tbl_name NOT IN (SELECT name FROM pragma_table_list WHERE schema = '${schema}' AND type = 'shadow')
-       ORDER BY rowid`,
+       AND NOT ${isVectorChunksSql('tbl_name', schema)} ORDER BY rowid`,
     )
     .all();
 
 /**
- * `indexes` are the full-text tables without rows of their own that have changed, and that no trigger fills.
+ * `indexes` are the full-text tables without rows of their own that have changed, and that no trigger fills,
+ * and the `vec0` tables whose values a literal cannot restore.
  */
 function changedTables(
   db: Database.Database,
@@ -72,7 +74,8 @@ function changedTables(
 ): Record<'changed' | 'internal' | 'indexes', ComparedTable[]> {
   const tables = db
     .prepare<[], { name: string; type: string; wr: number; sql: string }>(
-      `SELECT name, l.type, wr, sql FROM pragma_table_list AS l JOIN main.sqlite_schema AS s USING (name)
+      `SELECT name, iif(${isVectorChunksSql('name')}, 'shadow', l.type) AS type, wr, sql
+       FROM pragma_table_list AS l JOIN main.sqlite_schema AS s USING (name)
        WHERE schema = 'main' AND s.type = 'table' AND name NOT GLOB 'sqlite_*' ORDER BY name`,
     )
     .all()
@@ -86,7 +89,10 @@ function changedTables(
       tables.some(each => each.type === 'shadow' && each.name.startsWith(`${name}_`) && differs(each)),
   );
   const isInternal = ({ name }: ComparedTable): boolean => name.startsWith('__obs_');
-  const isIndex = ({ sql }: ComparedTable): boolean => virtualTableOf(sql)?.options.has('content') === true;
+  const isIndex = ({ sql }: ComparedTable): boolean => {
+    const table = virtualTableOf(sql);
+    return table !== null && (table.options.has('content') || !storesRows(table));
+  };
   return {
     changed: [...ordinary.filter(each => !isInternal(each)), ...virtual.filter(each => !isIndex(each))],
     internal: ordinary.filter(isInternal),
@@ -104,6 +110,10 @@ function writeChanges(db: Database.Database, table: ComparedTable, write: (line:
 
 function rebuild({ name, sql }: ComparedTable): string {
   const table = virtualTableOf(sql);
+  if (table?.module === 'vec0')
+    return comment(
+      `The vec0 table ${name} has changed too. Its vectors are no floats, so they are not here.`,
+    );
   return table !== null && storesRows(table)
     ? `INSERT INTO ${backquoted(name)} (${backquoted(name)}) VALUES ('rebuild');`
     : comment(`The full-text table ${name} has changed too. It stores no text, so its changes are not here.`);

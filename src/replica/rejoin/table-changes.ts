@@ -40,8 +40,8 @@ function columnsOf(db: Database.Database, schema: string, table: ComparedTable):
     )
     .all(table.name, schema);
   if (!table.isVirtual || columns.length === 0) return columns;
-  // The first column of an R*Tree is its row id.
-  return /\busing\W+rtree/i.test(table.sql)
+  // The first column of an R*Tree or a `vec0` table is its key.
+  return /\busing\W+(rtree|vec0)/i.test(table.sql)
     ? columns.map((column, at) => ({ ...column, pk: Number(at === 0) }))
     : [{ name: 'rowid', type: 'INTEGER', pk: 1, initial: null }, ...columns];
 }

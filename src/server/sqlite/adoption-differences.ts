@@ -4,6 +4,7 @@ import { isObError, ObError } from '../../base/errors.ts';
 import { withNestedJson } from '../../sql/native/json-subqueries.ts';
 import { createZoneSql, usesLocalTime, zoneOfProcess } from '../../sql/native/local-zone.ts';
 import { refuseStoredCounters } from '../../sql/native/session-counters.ts';
+import { refuseStoredSearch } from '../../sql/native/vector-searches.ts';
 import { editSchema, schemaOf, serverTablesOf } from './closed-database.ts';
 
 /** A warning names this many objects, and counts the others. */
@@ -23,6 +24,7 @@ export function adaptDefinitions(copy: Database.Database, source: string): void 
   const adapted = native.map(object => {
     try {
       refuseStoredCounters(object.sql);
+      refuseStoredSearch(object.sql);
       return { ...object, sql: withNestedJson(object.sql) };
     } catch (error) {
       if (!isObError(error)) throw error;

@@ -1,5 +1,6 @@
 /** Opens and edits a database file that no other connection uses. */
 import Database from 'better-sqlite3';
+import { loadSqliteVec } from '../../builtins/vectors/sqlite-vec.ts';
 
 export interface SchemaObject {
   readonly type: string;
@@ -10,6 +11,7 @@ export interface SchemaObject {
 export function withDatabase<Result>(path: string, use: (database: Database.Database) => Result): Result {
   const database = new Database(path);
   try {
+    loadSqliteVec(database);
     database.pragma('synchronous = OFF');
     return use(database);
   } finally {

@@ -1,6 +1,6 @@
 /**
  * Removes the remains of deleted data from a database file. SQLite leaves them in free pages, in the unused
- * parts of other pages, in the samples of ANALYZE, and in full-text and R-tree indexes.
+ * parts of other pages, in the samples of ANALYZE, and in full-text, R-tree and `vec0` tables.
  *
  * Must never change a rowid. VACUUM renumbers the rows of a table without any index; VACUUM INTO does not.
  */
@@ -10,6 +10,7 @@ import { doubleQuoted, sqliteTokens, tokenName } from '../../base/sqlite-script.
 import { type VirtualTable, virtualTableOf } from '../../base/virtual-table.ts';
 import { registerFunctions } from '../../builtins/functions/registry.ts';
 import { editSchema, type SchemaObject, schemaOf, withDatabase } from './closed-database.ts';
+import { clearUnusedSlots } from './vec0-chunks.ts';
 
 /**
  * Rewrites the file without unused space. Every table keeps its content, also those of virtual tables. Needs
@@ -36,6 +37,7 @@ export function forgetDeletedRows(database: Database.Database): void {
     if (virtual === null) continue;
     if (/^fts[345]$/.test(virtual.module)) rebuildFullText(database, name, virtual);
     else if (/^(rtree|geopoly)/.test(virtual.module)) clearUnusedCells(database, name, virtual);
+    else if (virtual.module === 'vec0') clearUnusedSlots(database, name);
   }
 }
 

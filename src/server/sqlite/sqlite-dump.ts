@@ -6,11 +6,19 @@ import { createReadStream } from 'node:fs';
 import { DatabaseSync } from 'node:sqlite';
 import { isObError, ObError } from '../../base/errors.ts';
 import { firstToken, sqliteTokens, tokenName } from '../../base/sqlite-script.ts';
+import { registerVectorFunctions } from '../../builtins/vectors/functions.ts';
+import { loadSqliteVec } from '../../builtins/vectors/sqlite-vec.ts';
 import { decodeScript } from '../../sql/scripts/script-decoder.ts';
 import { ScriptReader } from '../../sql/scripts/script-reader.ts';
 
-const openLenient = (path: string): DatabaseSync =>
-  new DatabaseSync(path, { enableDoubleQuotedStringLiterals: true, defensive: false });
+function openLenient(path: string): DatabaseSync {
+  const options = { enableDoubleQuotedStringLiterals: true, defensive: false, allowExtension: true };
+  const database = new DatabaseSync(path, options);
+  registerVectorFunctions(database);
+  loadSqliteVec(database);
+  database.enableLoadExtension(false);
+  return database;
+}
 
 /**
  * Rewrites "text" as 'text' where the schema means a string, so that its views and triggers run. SQLite does

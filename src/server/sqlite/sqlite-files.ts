@@ -24,6 +24,8 @@ import { dropUnusedSpace, forgetDeletedRows } from './living-rows.ts';
 import { loadDump, requoteStrings } from './sqlite-dump.ts';
 import { checkSchema } from './sqlite-schema-check.ts';
 import { copySource, headerOf } from './sqlite-source.ts';
+import { renumberVec0Chunks } from './vec0-chunks.ts';
+import { adoptVectorIndexes, exportVectorIndexes } from './vector-indexes.ts';
 
 const headerBytes = 100;
 const digestReadBytes = 1_048_576;
@@ -109,6 +111,8 @@ export function prepareCopy(
       // SQLite takes an empty file for a database, but an empty dump is the output of a command that failed.
       const isEmpty = source.endsWith('.sql') && schemaOf(database).length === 0;
       if (foreignKeys === undefined) mustNeedNoChoice(database, source);
+      adoptVectorIndexes(database, source);
+      renumberVec0Chunks(database);
       const ofSettings = settleForAdoption(database, dialect);
       if (foreignKeys !== undefined) database.exec(storeForeignKeysSql(foreignKeys));
       // A tenant's own file brings its users with it; the new tenant gets its own.
@@ -147,6 +151,10 @@ export function finishExport(path: string, isSalvage = false): string[] {
     dropServerTables(database, 'export');
     rewriteSchema(database, withoutCollated);
   });
+  return [...cleanExport(path, isSalvage), ...indexExport(path, isSalvage)];
+}
+
+function cleanExport(path: string, isSalvage: boolean): string[] {
   try {
     withDatabase(path, forgetDeletedRows);
     dropUnusedSpace(path);
@@ -158,6 +166,16 @@ export function finishExport(path: string, isSalvage = false): string[] {
       `its deleted rows could not be removed (${messageOf(error)}); to keep the file with them, add --salvage`,
       { cause: error },
     );
+  }
+}
+
+function indexExport(path: string, isSalvage: boolean): string[] {
+  try {
+    return withDatabase(path, exportVectorIndexes);
+  } catch (error) {
+    const why = `its vector indexes could not be built for libSQL (${messageOf(error)})`;
+    if (isSalvage) return [`${why}; drop and create them there`];
+    throw new Error(`${why}; to keep the file without them, add --salvage`, { cause: error });
   }
 }
 

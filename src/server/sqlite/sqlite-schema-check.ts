@@ -4,8 +4,9 @@
  */
 import Database from 'better-sqlite3';
 import { ObError } from '../../base/errors.ts';
-import { storesRows, virtualTableOf } from '../../base/virtual-table.ts';
+import { isVectorChunksSql, storesRows, virtualTableOf } from '../../base/virtual-table.ts';
 import { registerFunctions } from '../../builtins/functions/registry.ts';
+import { loadSqliteVec } from '../../builtins/vectors/sqlite-vec.ts';
 import { quoteName } from '../../sql/dialect/print/fragment.ts';
 
 interface SchemaObject {
@@ -16,7 +17,8 @@ interface SchemaObject {
 
 /** Tables come first, because the others are created on them. */
 const objectsSql = `SELECT coalesce(l.type, s.type) AS type, s.name, s.sql FROM sqlite_schema AS s LEFT JOIN pragma_table_list AS l USING (name)
-  WHERE s.type <> 'trigger' AND l.type IS NOT 'shadow' AND s.name NOT GLOB 'sqlite_*' ORDER BY l.type IS NOT 'table', s.rowid`;
+  WHERE s.type <> 'trigger' AND l.type IS NOT 'shadow' AND s.name NOT GLOB 'sqlite_*'
+  AND NOT ${isVectorChunksSql('s.name')} ORDER BY l.type IS NOT 'table', s.rowid`;
 
 /** SQLite's message, or null. */
 function failureOf(action: () => unknown): string | null {
@@ -34,12 +36,12 @@ function failureOf(action: () => unknown): string | null {
 export function checkSchema(copy: Database.Database, source: string): string[] {
   const warnings: string[] = [];
   const refusals: string[] = [];
-  const objects = copy.prepare<[], SchemaObject>(objectsSql).all();
   const empty = new Database(':memory:');
   try {
+    loadSqliteVec(empty);
     // A file that was exported from a tenant may call the server's functions.
     for (const database of [copy, empty]) registerFunctions(database);
-    for (const object of objects) {
+    for (const object of copy.prepare<[], SchemaObject>(objectsSql).all()) {
       const { type, name, sql } = object;
       const why =
         failureOf(() => empty.prepare(sql).run()) ??
@@ -88,7 +90,10 @@ function limitsOf(copy: Database.Database, { type, name, sql }: SchemaObject): s
   if (type === 'index') return [];
   const virtual = virtualTableOf(sql);
   if (virtual !== null) {
-    const isLossy = virtual.options.has('content') ? !storesRows(virtual) : virtual.options.has('languageid');
+    const isLossy =
+      virtual.options.has('content') || virtual.module === 'vec0'
+        ? !storesRows(virtual)
+        : virtual.options.has('languageid');
     return isLossy ? [`mysqldump cannot carry the whole index of ${name}; tenant export can`] : [];
   }
   const table = quoteName(name);

@@ -19,6 +19,7 @@ import { refuseStoredClock } from './local-zone.ts';
 import { planSessionPragma, readPragma } from './pragmas.ts';
 import { refuseStoredCounters, withSessionCounters } from './session-counters.ts';
 import { dialectVariable } from './tenant-dialect.ts';
+import { refuseStoredSearch, withVectorSearches } from './vector-searches.ts';
 
 const schemaVerbs = new Set(['create', 'drop', 'alter']);
 const schemaObjects = new Set([
@@ -120,7 +121,10 @@ function planOf(sql: string, words: readonly string[], context: DialectContext):
     case 'replace':
     case 'update':
     case 'delete': {
-      const ofSession = withSessionPragmas(withSessionCounters(withNestedJson(sql), context), context);
+      const ofSession = withSessionPragmas(
+        withSessionCounters(withNestedJson(withVectorSearches(sql)), context),
+        context,
+      );
       return dataPlan(withoutHiddenObjects(ofSession), words);
     }
     case 'explain':
@@ -129,7 +133,8 @@ function planOf(sql: string, words: readonly string[], context: DialectContext):
     case 'alter':
       refuseStoredClock(sql);
       refuseStoredCounters(sql);
-      return schemaPlan(withNestedJson(sql), words);
+      refuseStoredSearch(sql);
+      return schemaPlan(withNestedJson(withVectorSearches(sql)), words);
     case 'drop':
     case 'reindex':
     case 'analyze':

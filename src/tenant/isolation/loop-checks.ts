@@ -205,6 +205,7 @@ class LoopChecks {
     const alias = aliasAt === undefined ? ownName : this.#text(aliasAt, aliasAt + 1);
     const implicitAlias = aliasAt === undefined ? ` AS ${ownName}` : '';
 
+    if (end > sourceEnd) this.#walk(sourceEnd + 1, end - 1, scope);
     let isQuery = isSubquery;
     if (isSubquery) {
       this.#walk(at + 1, sourceEnd - 1, scope);

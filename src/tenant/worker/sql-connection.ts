@@ -7,6 +7,7 @@ import { isDeepStrictEqual } from 'node:util';
 import Database from 'better-sqlite3';
 import { assert } from '../../base/assert.ts';
 import { ObError } from '../../base/errors.ts';
+import { loadSqliteVec } from '../../builtins/vectors/sqlite-vec.ts';
 import type { PlannedSchema } from '../engine.ts';
 import { CheckedTriggers } from '../isolation/checked-triggers.ts';
 import { readerCacheKibibytes, writerCacheKibibytesMin } from '../limits.ts';
@@ -15,6 +16,7 @@ import { bindable } from './cells.ts';
 import { RowCursor } from './row-cursor.ts';
 import { SizeLimit } from './size-limit.ts';
 import { type PreparedStatement, StatementCache } from './statement-cache.ts';
+import { withVectorIndexes } from './vector-indexes.ts';
 import type { StatementKind } from '../statement-guard.ts';
 import { pragmaChanges } from '../write-pragmas.ts';
 
@@ -76,6 +78,7 @@ export class SqlConnection {
   /** Closes the connection if setup fails, or it would keep its locks and files until garbage collection. */
   static #prepared(connection: Connection, prepare: (connection: Connection) => void): SqlConnection {
     try {
+      loadSqliteVec(connection);
       prepare(connection);
       return new SqlConnection(connection);
     } catch (error) {
@@ -121,7 +124,8 @@ export class SqlConnection {
   /** The connection runs nothing else until `closeCursor`. */
   openCursor(sql: string, bound: readonly unknown[], rowsMax: number): RowCursor {
     assert(this.#cursor === undefined, 'a connection has one cursor');
-    this.#cursor = new RowCursor(this.connection.prepare(sql), bound, rowsMax);
+    const statement = this.connection.prepare(withVectorIndexes(this.connection, sql));
+    this.#cursor = new RowCursor(statement, bound, rowsMax);
     return this.#cursor;
   }
 

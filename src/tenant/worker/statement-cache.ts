@@ -38,7 +38,8 @@ import {
 } from '../../builtins/values/trigger-context.ts';
 import { refusingFunction } from '../../builtins/values/refusal-function.ts';
 import { LocalTime } from './local-time.ts';
-import { VirtualTables } from './virtual-tables.ts';
+import { withVectorIndexes } from './vector-indexes.ts';
+import { refuseVec0Damage, VirtualTables } from './virtual-tables.ts';
 
 /** Writes that give a row id: only their results carry one, since the connection is shared. */
 const insertingWords = new Set(['INSERT', 'REPLACE', 'WITH']);
@@ -420,9 +421,10 @@ export class StatementCache {
       this.#kept.set(sql, kept);
       return kept;
     }
+    if (kind !== 'read') refuseVec0Damage(this.#connection, sql);
     const statement = new PreparedStatement(
       this.#connection,
-      sql,
+      withVectorIndexes(this.#connection, sql),
       kind,
       this.#remembered,
       this.#virtualTables,

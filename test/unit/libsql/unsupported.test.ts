@@ -46,10 +46,7 @@ test('an embedded replica is refused with the reason', async () => {
 const alterColumn = 'ALTER TABLE `t` ALTER COLUMN "a" TO "a" text NOT NULL';
 
 test.each([
-  ["SELECT vector32('[1]')", /vector search.* blobs/],
-  ['SELECT vector_distance_cos(a, a) FROM t', /vector search/],
-  ["SELECT * FROM vector_top_k('i', '[1]', 3)", /vector search/],
-  ['CREATE INDEX i ON t (libsql_vector_idx(a))', /vector search/],
+  ["CREATE VIEW v AS SELECT * FROM vector_top_k('i', '[1]', 3)", /in a view or a trigger; call it/],
   ['SELECT * FROM vector', /no such table: vector$/],
   [alterColumn, /drizzle-kit .* 'sqlite'/],
 ])('%s fails with %s', (sql, message) =>

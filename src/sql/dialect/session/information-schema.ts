@@ -3,6 +3,7 @@
  * a subquery over SQLite's schema, so any query works, including joins, and sees the statement's snapshot.
  * Hidden system tables are omitted.
  */
+import { isVec0Sql } from '../../../base/virtual-table.ts';
 import { listedCollations } from '../../../base/collations.ts';
 import { functionPrefix } from '../../../builtins/functions/definition.ts';
 import { reservedWords } from '../parse/parser.ts';
@@ -78,7 +79,8 @@ const columnRows: string =
   `coalesce(${ofColumn('comment')}, '') AS comment, ${declaredText(ofColumn('generated'))} AS expression ` +
   `FROM ${objects} AS t, pragma_table_xinfo(t.name) AS c WHERE c.hidden <> 1 ` +
   // Dumps name a table's columns if one is invisible, and so keep the ids that link its rows to others.
-  `UNION ALL SELECT t.name, 'rowid', (SELECT count(*) + 1 FROM pragma_table_info(t.name)), NULL, 'NO', 'bigint', 'bigint', NULL, 'PRI', 'INVISIBLE', NULL, '', '' FROM ${objects} AS t WHERE ${isFullTextSql}`;
+  // A `vec0` table has a visible key.
+  `UNION ALL SELECT t.name, 'rowid', (SELECT count(*) + 1 FROM pragma_table_info(t.name)), NULL, 'NO', 'bigint', 'bigint', NULL, 'PRI', 'INVISIBLE', NULL, '', '' FROM ${objects} AS t WHERE ${isFullTextSql} AND NOT ${isVec0Sql}`;
 
 const isTextColumn = "data_type LIKE '%char%' OR data_type LIKE '%text%' OR data_type IN ('enum', 'set')";
 

@@ -2,16 +2,23 @@ import { copyFileSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import Database from 'better-sqlite3';
+import { load } from 'sqlite-vec';
 import { expect, onTestFinished, test } from 'vitest';
 import { reportRows } from '../../../../src/replica/rejoin/row-report.ts';
+
+function open(path: string): Database.Database {
+  const database = new Database(path);
+  load(database);
+  return database;
+}
 
 function report(setUp: string, change: string, isExact = true): string[] {
   const directory = mkdtempSync(join(tmpdir(), 'obs-report-'));
   onTestFinished(() => rmSync(directory, { recursive: true }));
   const [before, after] = [join(directory, 'before'), join(directory, 'after')];
-  new Database(before).exec(setUp).close();
+  open(before).exec(setUp).close();
   copyFileSync(before, after);
-  new Database(after).exec(change).close();
+  open(after).exec(change).close();
   const lines: string[] = [];
   reportRows({ before, after, isExact }, line => lines.push(line));
   return lines.filter(line => !/^(SET |BEGIN;|COMMIT;)/.test(line));
@@ -81,4 +88,23 @@ test('it warns first of writes that a proxy may have run again', () => {
     /^-- Some of these changes came through a proxy/,
   );
   expect(report(setUp, 'INSERT INTO Log VALUES (1)')).toEqual(['INSERT INTO `Log` (`v`) VALUES (1);']);
+});
+
+test.each(['', 'id integer primary key,'])('the changes of a vec0 table (%s …) can be applied', key => {
+  const setUp = `CREATE VIRTUAL TABLE v USING vec0(${key} e float[1], n integer, +note text);
+    INSERT INTO v VALUES (1, '[1]', 1, 'a'), (2, '[2]', 2, 'b'), (3, '[3]', 3, 'c')`;
+  const change = `DELETE FROM v WHERE n = 1; UPDATE v SET e = '[7]' WHERE n = 2; INSERT INTO v VALUES (4, '[4]', 4, 'd');
+    CREATE VIRTUAL TABLE w USING vec0(e float[1]); INSERT INTO w VALUES (5, '[5]')`;
+  const [applied, wanted] = [report(setUp, change).join('\n'), change].map(script => {
+    const database = open(':memory:').exec(setUp).exec(script);
+    onTestFinished(() => void database.close());
+    return ['v', 'w'].map(table => database.prepare(`SELECT * FROM ${table} ORDER BY 1`).all());
+  });
+  expect(applied).toEqual(wanted);
+});
+
+test('a vec0 table of other vectors than floats is named', () => {
+  expect(
+    report('CREATE VIRTUAL TABLE v USING vec0(e int8[1])', "INSERT INTO v VALUES (1, vec_int8('[1]'))"),
+  ).toEqual([expect.stringMatching(/^-- The vec0 table v has changed/)]);
 });

@@ -183,7 +183,7 @@ function applicationFile(schema: string, edit: readonly [string, string] = ['', 
 }
 
 test.each<[string, string, [string, string]?]>([
-  ['virtual table v (no such module: vec0)', 'CREATE VIRTUAL TABLE v USING fts5(a)', ['fts5', 'vec0']],
+  ['virtual table v (no such module: vss0)', 'CREATE VIRTUAL TABLE v USING fts5(a)', ['fts5', 'vss0']],
   ['no such tokenizer: icu', 'CREATE VIRTUAL TABLE v USING fts5(a, tokenize = ascii)', ['ascii', 'icu']],
   ['table t (no such collation sequence: own)', 'CREATE TABLE t (a COLLATE rtrim UNIQUE)', ['rtrim', 'own']],
   ['index i (no such function: mine)', 'CREATE TABLE t (a); CREATE INDEX i ON t (mine(a))'],
