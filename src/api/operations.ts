@@ -741,6 +741,8 @@ export const internalRoutes = {
   storeTenantToken: { runsAt: 'tenant-leader', arity: 3, repeatable: false },
   createFromTemplate: { runsAt: 'root', arity: 1, repeatable: true },
   stageTemplate: { runsAt: 'tenant-leader', arity: 2, repeatable: true },
+  createBranch: { runsAt: 'root', arity: 1, repeatable: true },
+  stageBranch: { runsAt: 'tenant-leader', arity: 3, repeatable: true },
   memberCommand: { runsAt: 'tenant-leader', arity: 3, repeatable: false, wakes: 'leading' },
   memberStandbys: { runsAt: 'tenant-leader', arity: 2, repeatable: true, wakes: 'followed' },
 } as const satisfies { [M in keyof InternalCalls]: ForwardedRoute<Parameters<InternalCalls[M]>['length']> };
@@ -759,11 +761,14 @@ export type OperationsAt<Place> = Pick<
 >;
 
 export type RootOperations = OperationsAt<'root'> &
-  Pick<InternalCalls, 'jobPage' | 'arbitrationFacts' | 'serverEvents' | 'createFromTemplate'>;
+  Pick<
+    InternalCalls,
+    'jobPage' | 'arbitrationFacts' | 'serverEvents' | 'createFromTemplate' | 'createBranch'
+  >;
 export type LeaderOperations = OperationsAt<'tenant-leader'> &
   Pick<
     InternalCalls,
-    'openTenant' | 'storeTenantToken' | 'stageTemplate' | 'memberCommand' | 'memberStandbys'
+    'openTenant' | 'storeTenantToken' | 'stageTemplate' | 'stageBranch' | 'memberCommand' | 'memberStandbys'
   >;
 
 export const isOperationName = (text: string): text is OperationName => Object.hasOwn(operations, text);

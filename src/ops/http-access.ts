@@ -125,11 +125,11 @@ const beyondSignUp = ({ name, template }: Token): ObError =>
 
 /**
  * Any other template could be a customer. A tenant's root could change its role and where its log goes.
- * Throws OBS_SIGN_UP_SCOPE.
+ * An earlier state has what was deleted from the template. Throws OBS_SIGN_UP_SCOPE.
  */
-export function checkSignUp(token: Token, { template, rootPassword }: SignUpRequest): void {
-  if (token.scope === 'sign-up' && (template !== token.template || rootPassword !== undefined))
-    throw beyondSignUp(token);
+export function checkSignUp(token: Token, { template, rootPassword, untilScn }: SignUpRequest): void {
+  const asksForMore = rootPassword !== undefined || untilScn !== undefined;
+  if (token.scope === 'sign-up' && (template !== token.template || asksForMore)) throw beyondSignUp(token);
 }
 
 /** Browsers send Origin with every POST. They do not let another origin read the response to a GET. */

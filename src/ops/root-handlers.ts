@@ -22,7 +22,7 @@ import type { ParameterName } from '../api/cluster/parameters.ts';
 import type { AutoFailoverOperations } from '../api/site/auto-failover-types.ts';
 import type { SiteFinding, SiteOperations } from '../api/site/site-types.ts';
 import type { ReinstateOutcome } from '../api/site/rejoin-types.ts';
-import type { SignUpCalls, TemplateCopy } from '../api/sign-up.ts';
+import type { TemplateCopy, TemplateStager } from '../api/sign-up.ts';
 import type { Progress } from '../api/tenant-types.ts';
 import { isObError, isSurvivable, ObError } from '../base/errors.ts';
 import { hasOrigin, withOrigin } from '../base/origin-mark.ts';
@@ -57,7 +57,7 @@ export interface RootHandlersOptions {
   readonly opening: () => SiteOpening;
   readonly autoFailover: () => AutoFailoverOperations;
   readonly groups: () => Pick<GroupControl, 'refuseLeftMember'>;
-  readonly stageTemplate: SignUpCalls['stageTemplate'];
+  readonly templates: TemplateStager;
   readonly setSysPassword: (password: string) => Promise<void>;
 }
 
@@ -120,12 +120,14 @@ export class RootHandlers
     await this.#copy(name, place, { kind: 'adopt', ...upload, rootPassword, foreignKeys }, progress, origin);
   }
 
+  readonly createBranch: RootOperations['createBranch'] = (...all) => this.createFromTemplate(...all);
+
   async createFromTemplate(
-    { name, template, origin, credentials }: TemplateCopy,
+    { name, template, origin, credentials, untilScn }: TemplateCopy,
     progress: Progress = () => {},
   ): Promise<void> {
     const { tenants, rootState } = this.#root;
-    const { load, random, pageBytes, stageTemplate } = this.#options;
+    const { load, random, pageBytes, templates } = this.#options;
     checkTenantName(name);
     checkTenantName(template);
     await tenants.clearName(name);
@@ -157,7 +159,9 @@ export class RootHandlers
     await load?.admit('new tenants');
     const stage = async (): Promise<CopyRequest> => ({
       kind: 'adopt',
-      ...(await stageTemplate(template, credentials)),
+      ...(await (untilScn === undefined
+        ? templates.stageTemplate(template, credentials)
+        : templates.stageBranch(template, credentials, untilScn, progress))),
       rootPassword: credentials.rootPassword,
     });
     const incarnation = withOrigin(random.uuid(), origin);

@@ -313,7 +313,7 @@ export class Router extends Forwarder implements ServerOperations {
 
   readonly signUp: ServerOperations['signUp'] = async (request, progress) => {
     const { copy, token } = planSignUp(request, this.#options.random);
-    await this.#call('createFromTemplate', copy, progress);
+    await this.#call(copy.untilScn === undefined ? 'createFromTemplate' : 'createBranch', copy, progress);
     return { tenant: request.name, token };
   };
 
@@ -389,6 +389,7 @@ export class Router extends Forwarder implements ServerOperations {
   }
 
   readonly stageTemplate: InternalCalls['stageTemplate'] = (...all) => this.#call('stageTemplate', ...all);
+  readonly stageBranch: InternalCalls['stageBranch'] = (...all) => this.#call('stageBranch', ...all);
   readonly memberCommand: InternalCalls['memberCommand'] = (...all) => this.#call('memberCommand', ...all);
   readonly memberStandbys: InternalCalls['memberStandbys'] = (...all) => this.#call('memberStandbys', ...all);
 

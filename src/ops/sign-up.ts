@@ -13,11 +13,12 @@ const tokenName = 'app';
 
 /** Uses no key of the site, so that a call which is repeated after a failover returns the same token. */
 export function planSignUp(
-  { name, template, secret, rootPassword }: SignUpRequest,
+  { name, template, secret, rootPassword, untilScn }: SignUpRequest,
   random: Random,
 ): { readonly copy: TemplateCopy; readonly token: string } {
+  const request = [name, template, secret, ...(untilScn === undefined ? [] : [untilScn])];
   const derived = (purpose: string): string =>
-    hash('sha256', JSON.stringify([`obstandby sign-up ${purpose}`, name, template, secret]), 'base64url');
+    hash('sha256', JSON.stringify([`obstandby sign-up ${purpose}`, ...request]), 'base64url');
   const credentials = {
     // An empty password would admit everyone on the server's machine.
     rootPassword: rootPassword ?? randomHex(random),
@@ -25,7 +26,7 @@ export function planSignUp(
     tokenSecret: derived('token'),
   };
   return {
-    copy: { name, template, origin: derived('origin'), credentials },
+    copy: { name, template, origin: derived('origin'), credentials, untilScn },
     token: tenantTokenText({ tenant: name, name: tokenName, secret: credentials.tokenSecret }),
   };
 }

@@ -86,6 +86,7 @@ export interface TenantHandlersOptions {
   readonly columnstores?: ColumnstorePort | null;
   readonly tokens?: TenantTokenStore;
   readonly stageTemplate: SignUpCalls['stageTemplate'];
+  readonly stageBranch: SignUpCalls['stageBranch'];
   readonly host: TenantHost;
   readonly registry: TenantRegistry;
 }
@@ -95,6 +96,7 @@ const silent: Progress = () => {};
 export class TenantHandlers implements LocalOperations {
   readonly whileAwake: WhileAwake;
   readonly stageTemplate: SignUpCalls['stageTemplate'];
+  readonly stageBranch: SignUpCalls['stageBranch'];
   readonly verifier: Verifier;
   readonly restoreTests: RestoreTests;
   readonly drills: Drills;
@@ -109,6 +111,7 @@ export class TenantHandlers implements LocalOperations {
   constructor(options: TenantHandlersOptions) {
     this.whileAwake = wakeGate(options.host, options.registry);
     this.stageTemplate = options.stageTemplate;
+    this.stageBranch = options.stageBranch;
     this.verifier = new Verifier(options.host);
     this.#host = options.host;
     this.#registry = options.registry;

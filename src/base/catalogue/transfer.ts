@@ -57,7 +57,8 @@ export const transferErrors = {
     hint: 'No tenant was created. Run obstandby failover --all, and repeat the call.',
   },
   OBS_SIGN_UP_SCOPE: {
-    message: "token '{name}' can only sign up tenants from template '{template}', without a root password",
+    message:
+      "token '{name}' can only sign up tenants from template '{template}', without a root password or an earlier time",
     hint: 'Nothing was changed. For anything else, use a token with the scope read or operate. If OBSTANDBY_PASSWORD is set, unset it.',
   },
   OBS_EXPORT_FAILED: {

@@ -22,14 +22,16 @@ import { table } from '../output.ts';
 import { type ForeignKeys, foreignKeysOption } from '../options/foreign-keys.ts';
 import { placementOf, withPlacement } from '../options/placement.ts';
 import { readSecretFile } from '../options/target.ts';
+import { type UntilOptions, untilReport, untilScnOf } from '../options/times.ts';
 import { makeOutputPrivate } from '../private-output.ts';
+import { restoreWarnings } from '../text/restore-warnings.ts';
 import { addTenantData } from './tenant-data.ts';
 import { addExport, adoptFiles } from './tenant-files.ts';
 import { addTenantMigrations } from './tenant-migrations.ts';
 import { addOpen } from './tenant-open.ts';
 import { addRemoval, listDropped } from './tenant-removal.ts';
 
-interface CreateOptions extends CommonOptions, TenantPlacement {
+interface CreateOptions extends CommonOptions, TenantPlacement, UntilOptions {
   readonly ifNotExists?: boolean;
   readonly pageBytes?: string;
   readonly template?: string;
@@ -70,10 +72,18 @@ async function signUp(
   const { secretFile } = options;
   const secret = secretFile === undefined ? randomUUID() : readSecretFile('--secret-file', secretFile).trim();
   const rootPassword = passwordFrom(options) || undefined;
+  const untilScn = untilScnOf(options);
+  const past = untilScn === undefined ? undefined : untilReport(untilScn);
+  const warnings = restoreWarnings(output);
   makeOutputPrivate();
-  const made = await api.call('tenant-sign-up', { name, template, secret, rootPassword });
-  output.note(`Tenant ${name} is ready. Its token for libSQL clients:`);
-  output.result({ ok: true, ...made }, made.token);
+  const request = { name, template, secret, rootPassword, untilScn };
+  const made = await api.call('tenant-sign-up', request, past && warnings.progress);
+  const state = past === undefined ? '' : `, as ${template} was at ${past.text}`;
+  output.note(`Tenant ${name} is ready${state}. Its token for libSQL clients:`);
+  output.result(
+    { ok: true, ...made, untilScn, untilTime: past?.untilTime, ...warnings.fields() },
+    made.token,
+  );
   return exitCodes.done;
 }
 
@@ -115,6 +125,11 @@ export function addTenant(program: CliCommand): void {
       '--secret-file <file>',
       'with --template: a file with a random secret; repeating the command with it prints the same token',
     )
+    .option(
+      '--until-time <time>',
+      'with --template: copy its state at this time, e.g. 2026-12-18T15:13:00Z; needs an archive',
+    )
+    .option('--until-scn <scn>', 'with --template: copy its state at this SCN; needs an archive')
     .option('--if-not-exists', 'succeed if the tenant already exists')
     .option('--page-bytes <n>', 'SQLite page size: a power of two from 512 to 65536')
     .option('--auto-vacuum', 'shrink the database file on each commit that frees pages')
@@ -132,12 +147,15 @@ export function addTenant(program: CliCommand): void {
     .description('Create a primary tenant, empty, from a SQLite database or from a template')
     .addHelpText(
       'after',
-      "\nExamples:\n  OBSTANDBY_PASSWORD=s3cret obstandby tenant create orders --config site-a.yaml\n  obstandby tenant create acme --template starter > acme.token\n  obstandby tenant create orders --locality 'F@zone1,F@zone2,F@zone3' --primary-zone zone1 --config server-1.yaml",
+      "\nExamples:\n  OBSTANDBY_PASSWORD=s3cret obstandby tenant create orders --config site-a.yaml\n  obstandby tenant create acme --template starter > acme.token\n  obstandby tenant create staging --template acme --until-time 2026-12-18T15:13:00Z > staging.token\n  obstandby tenant create orders --locality 'F@zone1,F@zone2,F@zone3' --primary-zone zone1 --config server-1.yaml",
     )
     .hook('preAction', command => {
-      const { fromSqlite, foreignKeys, template, secretFile } = command.opts<CreateOptions>();
-      if (secretFile !== undefined && template === undefined)
-        command.error('error: --secret-file requires --template');
+      const { fromSqlite, foreignKeys, template, secretFile, untilTime, untilScn } =
+        command.opts<CreateOptions>();
+      const ofTemplate = { '--secret-file': secretFile, '--until-time': untilTime, '--until-scn': untilScn };
+      for (const [option, value] of Object.entries(ofTemplate))
+        if (value !== undefined && template === undefined)
+          command.error(`error: ${option} requires --template`);
       if (fromSqlite !== undefined) return;
       if (command.args.length === 0) command.error("error: missing required argument 'name'");
       if (foreignKeys !== undefined)

@@ -118,7 +118,7 @@ export class ClusterComponents implements Service {
             ...options,
             scheduler: () => this.jobs.scheduler(),
             opening: () => must(this.#opening, 'the opening of a root service'),
-            stageTemplate: this.operations.stageTemplate,
+            templates: this.operations,
           }),
           { ...this.fleets.operations, ...options.site().catalogue.operations },
           options.groups().operations,

@@ -151,8 +151,8 @@ export class TenantComponents {
         settings: config.columnstore,
       });
     this.columnstores = columnstores;
-    const stageTemplate = templateStager(host, registry, this.transfers.staging);
-    this.local = new TenantHandlers({ host, registry, tokens: tenantTokens, columnstores, stageTemplate });
+    const templates = templateStager(host, registry, this.transfers.staging);
+    this.local = new TenantHandlers({ host, registry, tokens: tenantTokens, columnstores, ...templates });
     this.events = new EventLog({ ...this.host, address, topology: () => this.control.node.topology });
     this.tokens = new ApiTokens({
       ...this.host,

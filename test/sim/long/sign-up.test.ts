@@ -89,6 +89,43 @@ test('only the same secret gets the token again, at either site, and a revoked t
     expect(await signUp(world, b)).toEqual(first);
   }));
 
+test('a branch has the rows of its time, takes writes, and has only credentials of its own', () =>
+  play({ hasArchive: true, sizes: [3, 1] }, async world => {
+    const { a } = world;
+    const rowsOf = async name =>
+      (
+        await withInternalSession(engineOf(a, name), {}, each => firstRow(each, 'SELECT count(*) FROM list'))
+      )[0];
+    await world.call(a, 'tenant-token-create', { tenant: 't0', name: 'old' });
+    await world.call(a, 'backup', { name: 't0' });
+    await world.mustWrite(a, 't0');
+    const [untilScn, rows] = [engineOf(a, 't0').state().readableScn, await rowsOf('t0')];
+    await writeInternally(engineOf(a, 't0'), session => firstRow(session, 'DELETE FROM list'));
+
+    const first = await signUp(world, a, { untilScn });
+    expect([rows > 0, await rowsOf('acme'), await rowsOf('t0')]).toEqual([true, rows, 0]);
+    expect((await usersOf(a, 'acme')).map(({ name }) => name)).toEqual(['__obs_token_app', 'root']);
+    expect(votersOf(world, 'acme')).toBe(3);
+    await world.mustWrite(a, 'acme');
+    expect(await signUp(world, a, { untilScn })).toEqual(first);
+    for (const other of [{}, { untilScn: untilScn + 1 }])
+      await expect(signUp(world, a, other)).rejects.toMatchObject({ code: 'OBS_SERVER_TENANT_EXISTS' });
+
+    for (const outside of [1, untilScn + 86_400e6])
+      await expect(signUp(world, a, { name: 'other', untilScn: outside })).rejects.toMatchObject({
+        code: expect.stringMatching(/^OBS_ARCHIVE_/),
+      });
+    await signUp(world, a, { name: 'other', untilScn: engineOf(a, 't0').state().readableScn });
+    expect(await rowsOf('other')).toBe(0);
+  }));
+
+test('a template without an archive gives no branch', () =>
+  play({}, world =>
+    expect(signUp(world, world.a, { untilScn: 1 })).rejects.toMatchObject({
+      code: 'OBS_ARCHIVE_NOT_CONFIGURED',
+    }),
+  ));
+
 /** Adopts a file that `sql` has filled. */
 async function adopt(world, name, sql) {
   const path = join(world.directory, `${name}.db`);

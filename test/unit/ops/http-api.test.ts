@@ -140,7 +140,7 @@ test('a sign-up token can copy its template, and do nothing else', async () => {
     });
   expect([await signUp('backend'), await signUp('reader')]).toEqual([200, 403]);
   expect(await signUp('backend', { secret: 'guessable' })).toBe(400);
-  for (const changes of [{ template: 'customer' }, { rootPassword: 'mine' }])
+  for (const changes of [{ template: 'customer' }, { rootPassword: 'mine' }, { untilScn: 1 }])
     expect([await signUp('backend', changes), await signUp(token, changes)]).toEqual([403, 200]);
 
   const verbs = Object.keys(operations).filter(verb => verb !== 'tenant-sign-up');
