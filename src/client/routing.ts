@@ -71,6 +71,10 @@ export function findTarget(
   return identity !== undefined && others.length === 0 ? { identity, copy: null } : 'ambiguous';
 }
 
+/** As `awaitsTenants` of a server, and like it independent of the tenant that a client names. */
+export const awaitsRoutes = ({ sites, tenants }: RouteTable): boolean =>
+  sites.some(({ isReceiving }) => isReceiving) || tenants.every(({ name }) => name === 'sys');
+
 export interface Member {
   /** A unique key. */
   readonly key: string;

@@ -36,11 +36,15 @@ const isTransient = ({ kind, code }: ObError): boolean =>
 const concernsOneSite = ({ code }: ObError): boolean =>
   code === 'OBS_API_UNAUTHORIZED' || code === 'OBS_SERVER_NO_SUCH_TENANT';
 
-/** An unknown outcome must not be hidden. A standby's refusal says the least, and then a lost server. */
+/**
+ * An unknown outcome must not be hidden. A standby's refusal says little. That a site does not know the token
+ * says the least, because a standby site has it only after a role change.
+ */
 const mostTelling = (errors: readonly ObError[]): ObError | undefined =>
   errors.find(({ kind }) => kind === 'unknown') ??
   errors.find(({ code }) => code === 'OBS_SIGN_UP_NOT_RECOVERED' || code === 'OBS_SITE_TAKING_OVER') ??
-  errors.find(({ code }) => code !== 'OBS_SIGN_UP_NOT_PRIMARY') ??
+  errors.find(({ code }) => code !== 'OBS_SIGN_UP_NOT_PRIMARY' && code !== 'OBS_API_UNAUTHORIZED') ??
+  errors.find(({ code }) => code !== 'OBS_API_UNAUTHORIZED') ??
   errors[0];
 
 export async function attemptSignUp<Result>(options: SignUpAttempts<Result>): Promise<Result> {

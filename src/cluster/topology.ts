@@ -67,12 +67,25 @@ const topologySchema = z.object({
   bindsIntegers: z.literal(true).optional(),
   /** Until 0.9: without this, a server of 0.7.0 expects another winner of a first election. */
   spreadsFirstLeaders: z.literal(true).optional(),
+  /** `tenants`: a restore or a failover is running. `standbys`: only new standbys are being copied. */
+  receives: z.enum(['tenants', 'standbys']).optional(),
   arbitration: arbitrationSettingsSchema.default(noArbitration as z.output<typeof arbitrationSettingsSchema>),
   servers: z.array(serverEntrySchema),
   /** The tenants are ordered by id. */
   tenants: z.array(tenantEntrySchema),
 });
 export type Topology = Readonly<z.output<typeof topologySchema>>;
+
+/** Whether a tenant has been created here, or has arrived. */
+const hasTenants = ({ tenants }: Topology): boolean =>
+  tenants.some(({ name, status }) => name !== 'sys' && status === 'NORMAL');
+
+/**
+ * Whether a credential that this site does not know may belong to a tenant that is still on its way. It must
+ * not depend on the tenant that a client names, or the error would show which tenants exist.
+ */
+export const awaitsTenants = (topology: Topology | null): boolean =>
+  topology === null || topology.receives !== undefined || !hasTenants(topology);
 
 export const isNewer = (one: Revision, other: Revision): boolean =>
   one.epoch !== other.epoch ? one.epoch > other.epoch : one.number > other.number;

@@ -52,6 +52,8 @@ export interface HttpApiBackend extends ProbeBackend {
   readonly transfers?: Transfers;
   /** `operations` with audit records; absent until the server is serving. */
   readonly operationsFor?: (caller: Caller) => ServerOperations;
+  /** Whether a sign-up token that is unknown now may still arrive with its template. */
+  readonly awaitsTenants?: () => boolean;
   readonly tokens?: Pick<ApiTokens, 'current'>;
   /** Responds to an invited proxy, given the name and the hash of its token. */
   readonly pairedSites?: (name: string, hash: string, known: readonly string[]) => Promise<object>;
@@ -188,6 +190,9 @@ export class HttpApi {
         throw new ObError('OBS_API_FORBIDDEN', { why: 'the peer port serves only routes and sign-ups' });
       // Fastify would read the body before it calls the handler of unknown routes.
       if (request.is404) return this.#refuseUnknown(request, reply);
+      const isEarlySignUp = request.url === signUpPath && this.#backend.awaitsTenants?.() === true;
+      if (isEarlySignUp && request.headers.authorization && this.#access.credentialOf(request) === null)
+        throw new ObError('OBS_SQL_LOGIN_UNDECIDED');
       admission.admit(request, reply);
       done();
     });

@@ -189,7 +189,9 @@ export class RootHandlers
       throw new ObError('OBS_SERVER_TENANT_EXISTS', { tenant: name });
     }
     await this.#options.groups().refuseLeftMember(name);
-    await this.#copy(name, placeOf(options), { kind: 'standby', source }, progress);
+    await this.#root.rootState.whileCopyingStandby(name, () =>
+      this.#copy(name, placeOf(options), { kind: 'standby', source }, progress),
+    );
   }
 
   async restore(options: Parameters<RootOperations['restore']>[0], progress: Progress): Promise<void> {
@@ -201,7 +203,9 @@ export class RootHandlers
     // A restore of the whole site, which passes an origin, takes its names from the archive's catalogue.
     const supersedes = options.origin === undefined ? await this.#claim(name, { continues }) : null;
     const place = { ...placeOf(options), supersedes: supersedes ?? [] };
-    await this.#copy(name, place, { kind: 'restore', from, untilScn }, progress, options.origin);
+    await this.#root.rootState.whileReceiving(() =>
+      this.#copy(name, place, { kind: 'restore', from, untilScn }, progress, options.origin),
+    );
   }
 
   async reinstate(

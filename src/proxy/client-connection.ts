@@ -4,7 +4,9 @@
  */
 import type { Socket } from 'node:net';
 import { isLoopback } from '../base/address.ts';
+import { catalogue } from '../base/catalogue.ts';
 import { isObError, ObError } from '../base/errors.ts';
+import { isTokenUser } from '../base/tenant-token.ts';
 import { classifiedBytesMax, classify, ofKind } from '../client/retry-rules.ts';
 import type { Target } from '../client/routing.ts';
 import { encodeError, errorNumberOf } from '../mysql/answers.ts';
@@ -46,6 +48,8 @@ export interface ConnectionHost {
   readonly handshake: HandshakeOptions;
   /** Undefined: there is no such tenant. Throws OBS_PROXY_AMBIGUOUS_TENANT. */
   find(tenant: string, cluster: string | null): Promise<Target | undefined>;
+  /** Whether a login that is refused now may be valid for a tenant that is still on its way. */
+  awaitsTenants(): boolean;
   watch(identity: string): TenantWatch;
   /** Called when a session has left the watch. */
   unwatch(watch: TenantWatch): void;
@@ -151,14 +155,17 @@ export class ClientConnection {
     const { clock, writer } = this.#host.options;
     const handshake = new ServerHandshake(this.#channel, writer, this.#host.handshake);
     const timer = clock.after(loginTimeoutMs, () => this.destroy('the login timed out'));
+    let refusal = (packet: Buffer): Buffer => packet;
     try {
       const attempt = await begin(handshake).finally(() => timer.cancel());
+      if (attempt !== undefined) refusal = this.#refusalOf(attempt);
       const session = attempt === undefined ? undefined : await this.#enter(attempt);
       if (attempt === undefined || session === undefined) return false;
       const opening = this.#open(session, attempt);
       const early = await earlyLogin(this.#host.options, session, opening);
       if (early !== undefined) this.#channel.payloadBytesMax = early.statementBytesMax;
-      const { failed, packet } = early === undefined ? await opening : { ...early, failed: false };
+      const { failed, packet: response } = early === undefined ? await opening : { ...early, failed: false };
+      const packet = failed ? refusal(response) : response;
       if (failed) this.#endReason ??= `the login failed with error ${errorNumberOf(packet)}`;
       else await handshake.confirm(attempt);
       packet[3] = handshake.nextSequence;
@@ -166,11 +173,26 @@ export class ClientConnection {
       if (!failed) this.#host.loggedIn(this);
       return early === undefined ? !failed : await this.#finishLogin(opening, packet);
     } catch (error) {
-      const packet = this.#encodeError(error, handshake.nextSequence);
+      const packet = refusal(this.#encodeError(error, handshake.nextSequence));
+      packet[3] = handshake.nextSequence;
       this.#endReason ??= `the login failed with error ${errorNumberOf(packet)}`;
       this.#channel.end(packet);
       return false;
     }
+  }
+
+  /**
+   * Call as a login begins. While tenants are awaited, the proxy's own denial and a server's become the same
+   * transient error, so that it does not show whether the tenant exists.
+   */
+  #refusalOf({ name }: LoginAttempt): (packet: Buffer) => Buffer {
+    const wasAwaiting = this.#host.awaitsTenants();
+    return packet =>
+      errorNumberOf(packet) === catalogue.OBS_SQL_ACCESS_DENIED.mysql.number &&
+      parseLoginName(name).tenant !== 'sys' &&
+      (wasAwaiting || this.#host.awaitsTenants())
+        ? this.#encodeError(new ObError('OBS_SQL_LOGIN_UNDECIDED'), 0)
+        : packet;
   }
 
   /**
@@ -214,7 +236,7 @@ export class ClientConnection {
     const { user, tenant, cluster } = parseLoginName(attempt.name);
     const { remoteAddress: address, encrypted } = this.#channel;
     // No password gives a longer scramble, and the session would keep it.
-    const target = attempt.scramble.length > 32 ? undefined : await this.#host.find(tenant, cluster);
+    const target = attempt.scramble.length > 32 ? undefined : await this.#find(user, tenant, cluster);
     if (target === undefined) throw accessDenied(attempt, address);
     const isProxyOwner = isEmptyScramble(attempt.scramble) && isLoopback(address) && (await this.#isOwner());
     if (this.#channel.closed) return undefined;
@@ -247,6 +269,16 @@ export class ClientConnection {
       login,
     );
     return this.session;
+  }
+
+  /** A libSQL client shows every denial as a wrong token, but an ambiguous name says nothing of that. */
+  async #find(user: string, tenant: string, cluster: string | null): Promise<Target | undefined> {
+    try {
+      return await this.#host.find(tenant, cluster);
+    } catch (error) {
+      if (!isTokenUser(user) || !isObError(error, 'OBS_PROXY_AMBIGUOUS_TENANT')) throw error;
+      throw new ObError('OBS_SQL_LOGIN_UNDECIDED', {}, error);
+    }
   }
 
   /** A server that trusts the proxy's process without a password may trust such a client too. */

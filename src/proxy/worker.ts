@@ -5,7 +5,7 @@ import type { RouteSource } from '../api/proxy/route-types.ts';
 import { ObError } from '../base/errors.ts';
 import { sysTenantId } from '../base/scalars.ts';
 import { changedTenants } from '../client/route-lookup.ts';
-import { findTarget, leaderFor, type Target } from '../client/routing.ts';
+import { awaitsRoutes, findTarget, leaderFor, type Target } from '../client/routing.ts';
 import { encodeEarlyError } from '../mysql/answers.ts';
 import { PacketWriter } from '../mysql/packet-writer.ts';
 import type { HandshakeOptions } from '../mysql/server-handshake.ts';
@@ -228,6 +228,10 @@ class Worker implements ProxyWorker, ConnectionHost {
       routes.refresh();
       await sleep(clock, unknownTenantPollMs);
     }
+  }
+
+  awaitsTenants(): boolean {
+    return awaitsRoutes(this.options.routes.table());
   }
 
   watch(identity: string): TenantWatch {

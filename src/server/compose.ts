@@ -12,6 +12,7 @@ import type { ServerOperations } from '../api/operations.ts';
 import { addressText } from '../base/address.ts';
 import { must } from '../base/assert.ts';
 import type { MonoMs } from '../base/scalars.ts';
+import { awaitsTenants } from '../cluster/topology.ts';
 import { twoPrimariesOf } from '../ops/config-server/proxy-list.ts';
 import { audited } from '../ops/events/audit.ts';
 import { HttpApi, type HttpApiBackend } from '../ops/http-api.ts';
@@ -578,6 +579,7 @@ async function createHttpBackend(
     isDiskHung: () => parts.isDiskHung,
     state: 'SERVING',
     tokens: parts.tokens,
+    awaitsTenants: () => awaitsTenants(parts.control.node.topology),
     pairedSites: (...request) => parts.site.pairedSites(...request),
     operationsFor,
     operations,

@@ -7,6 +7,7 @@ import type { LeaderReport } from '../api/status/tenant-state.ts';
 import type { TenantInfo } from '../api/tenant-types.ts';
 import { ObError } from '../base/errors.ts';
 import { type NodeId, roleEpoch, sysTenantId, type TenantId, tenantId, wallMicros } from '../base/scalars.ts';
+import { awaitsTenants } from '../cluster/topology.ts';
 import { wakeWaitMsMax } from '../mysql/limits.ts';
 import { noReplica, type ReplicaReport } from '../mysql/proxy-frames.ts';
 import type { NodeEndpoints, TenantHost } from '../replica/host.ts';
@@ -74,6 +75,7 @@ export function sqlDirectory(parts: Parts): TenantDirectory {
       await registry.whenAwake(name);
     },
     noteVisit: name => registry.find(name)?.noteVisit(),
+    awaitsTenants: () => awaitsTenants(parts.control.node.topology),
     failoverMs: () => host.siteLease.failoverMs,
     waking(name) {
       const replica = registry.replica(name);

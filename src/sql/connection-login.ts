@@ -60,20 +60,40 @@ export async function authenticate(
   attempt: LoginAttempt,
 ): Promise<LoggedIn> {
   const name = parseLoginName(attempt.name);
-  await options.directory.wake?.(name.tenant);
+  const { directory } = options;
+  const isInDoubt = (): boolean => name.tenant !== 'sys' && directory.awaitsTenants?.() === true;
+  // The last tenant may arrive between the lookup and the refusal.
+  const wasInDoubt = isInDoubt();
+  await directory.wake?.(name.tenant);
   const tenant = tenantOf(options, name);
   const proof = directProof(channel, attempt);
-  const user = accountFor(await lookUp(options, tenant, name.user), name.user, proof.address);
-  const verdict = judgeLogin(user, proof);
-  if (tenant === undefined || user === undefined) throw accessDenied(attempt, proof.address);
-  const allowed =
-    verdict === 'allowed' ||
-    (user.name === rootUser && redeemOperatorLogin(tenant.engine, proof, options.clock)) ||
-    (verdict === 'owner-only' &&
-      (await isOwner(options, channel, proof, { tenant, user, mayBeOwner: true })));
-  if (!allowed) throw accessDenied(attempt, proof.address);
-  options.directory.noteVisit?.(name.tenant);
-  return loggedIn(tenant, user, proof);
+  const check = async (): Promise<LoggedIn | undefined> => {
+    const user = accountFor(await lookUp(options, tenant, name.user), name.user, proof.address);
+    const verdict = judgeLogin(user, proof);
+    if (tenant === undefined || user === undefined) return undefined;
+    const allowed =
+      verdict === 'allowed' ||
+      (user.name === rootUser && redeemOperatorLogin(tenant.engine, proof, options.clock)) ||
+      (verdict === 'owner-only' &&
+        (await isOwner(options, channel, proof, { tenant, user, mayBeOwner: true })));
+    return allowed ? loggedIn(tenant, user, proof) : undefined;
+  };
+  const entered = (await check()) ?? ((await hasJustOpened(tenant)) ? await check() : undefined);
+  if (entered === undefined)
+    throw wasInDoubt || isInDoubt()
+      ? new ObError('OBS_SQL_LOGIN_UNDECIDED')
+      : accessDenied(attempt, proof.address);
+  directory.noteVisit?.(name.tenant);
+  return entered;
+}
+
+/** Waits for a new leader that is still applying its log, which may have the user. */
+async function hasJustOpened(tenant: TenantAccess | undefined): Promise<boolean> {
+  const status = tenant?.status('watch');
+  const opening = status?.leads && status.primary ? tenant?.admit() : undefined;
+  // Why it cannot open is not told to a client that has not logged in.
+  await Promise.allSettled([opening]);
+  return opening !== undefined;
 }
 
 const directProof = (channel: PacketChannel, attempt: LoginAttempt): LoginProof => ({

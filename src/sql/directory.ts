@@ -67,6 +67,8 @@ export interface TenantDirectory {
   noteVisit?(tenantName: string): void;
   /** Returns the tenant during its wake here, and the restart check that follows. It begins no wake. */
   waking?(tenantName: string): WakingTenant | undefined;
+  /** Whether a login that is refused now may be valid for a tenant that is still on its way. */
+  awaitsTenants?(): boolean;
   /** The time from the loss of a site until its automatic failover begins, if this site is enrolled. */
   failoverMs?(): number | undefined;
 }

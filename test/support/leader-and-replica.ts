@@ -13,7 +13,7 @@ import type { TcpProxy } from './tcp-proxy.ts';
 import { rowOf, startTestProxy, tableOf } from './test-proxy.ts';
 import { startWholeFrontEnd, type WholeFrontEnd } from './whole-front-end.ts';
 
-const proxyKey = 'the key';
+export const proxyKey = 'the key';
 
 export async function runOn({ site }: WholeFrontEnd, sql: string): Promise<readonly (readonly unknown[])[]> {
   const session = site.engine.openSession();

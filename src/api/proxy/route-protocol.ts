@@ -24,6 +24,7 @@ const siteSchema: z.ZodType<SiteRecord> = z.object({
   revision: z.tuple([count, count]),
   configServers: urls,
   pin: pinSchema.optional(),
+  isReceiving: z.literal(true).optional(),
   signed: z.object({ urls, key: text, signature: text }).optional(),
   servers: z
     .array(

@@ -7,6 +7,13 @@ export const sqlErrors = {
     hint: 'Check user@tenant and the password.',
     mysql: { number: 1045, sqlState: '28000' },
   },
+  OBS_SQL_LOGIN_UNDECIDED: {
+    kind: 'unavailable',
+    message:
+      'the login cannot be checked now: the site has no tenants yet, or they are still arriving, as in a restore or a failover',
+    hint: 'Nothing was changed. Try again with the same token or password. An operator can see the cause with obstandby status.',
+    mysql: { number: 4038, sqlState: 'HY000' },
+  },
 
   // --- front-end: connections, packets, login ---
   OBS_SQL_MALFORMED_PACKET: {

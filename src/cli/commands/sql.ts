@@ -45,6 +45,8 @@ async function endpointOf(
 }
 
 const accessDenied = 1045;
+/** A site that is receiving tenants gives this in place of a denial. */
+const loginUndecided = 4038;
 
 /** Without a password, root logs in by the API token. A wrong password stays an error. */
 async function connect(name: string, options: SqlOptions): Promise<Connection> {
@@ -66,8 +68,8 @@ async function connect(name: string, options: SqlOptions): Promise<Connection> {
     return await logIn(password);
   } catch (error) {
     const { errno, message } = error as { errno?: number; message: string };
-    if (errno !== accessDenied || options.user !== 'root' || options.address !== undefined)
-      throwSqlError(error);
+    const isRefused = errno === accessDenied || (errno === loginUndecided && password === '');
+    if (!isRefused || options.user !== 'root' || options.address !== undefined) throwSqlError(error);
     const denied = (advice: string): ObError =>
       new ObError('OBS_CLI_SQL', { number: errno, why: `${message}. ${advice}` }, error);
     if (name === 'sys') throw denied('To replace a forgotten password, run obstandby cluster reset-password');

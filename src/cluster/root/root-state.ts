@@ -73,6 +73,10 @@ export class RootState {
   readonly #loads = new Map<NodeId, number>();
   /** The parts whose last read failed. */
   readonly #stale = new Set<Part>();
+  /** The number of running restores and failovers. */
+  #takeovers = 0;
+  /** The requests for new standbys that are running. */
+  readonly #newStandbys = new Set<{ readonly name: string }>();
   readonly #refresh = coalesced((parts: readonly Part[]) => this.#read(parts), tenantRowsBatchMax);
 
   constructor(options: RootStateOptions) {
@@ -91,6 +95,40 @@ export class RootState {
 
   refreshTenant(id: TenantId): Promise<void> {
     return this.#refresh(id);
+  }
+
+  /** Tells all servers, until `work` has ended, that tenants with credentials of their own are arriving. */
+  async whileReceiving<Result>(work: () => Promise<Result>): Promise<Result> {
+    this.#takeovers += 1;
+    this.#publish([]);
+    try {
+      return await work();
+    } finally {
+      this.#takeovers -= 1;
+      this.#publish([]);
+    }
+  }
+
+  /** The same for one standby. The revisions that add and complete its row carry the news. */
+  async whileCopyingStandby(name: string, work: () => Promise<void>): Promise<void> {
+    const request = { name };
+    this.#newStandbys.add(request);
+    try {
+      await work();
+    } finally {
+      this.#newStandbys.delete(request);
+      this.#publish([]);
+    }
+  }
+
+  #receives(): Topology['receives'] {
+    if (this.#takeovers > 0) return 'tenants';
+    const names = new Set([...this.#newStandbys].map(({ name }) => name));
+    const isCopied = (id: TenantId): boolean => {
+      const tenant = this.withId(id);
+      return tenant?.status === 'CREATING' && names.has(tenant.name);
+    };
+    return names.size > 0 && [...this.#inProgress].some(isCopied) ? 'standbys' : undefined;
   }
 
   async retryFailedReads(): Promise<void> {
@@ -350,11 +388,13 @@ export class RootState {
 
   #head(): Omit<Topology, 'revision' | 'tenants'> {
     const { clusterId, self, watch } = this.#options;
+    const receives = this.#receives();
     return {
       clusterId,
       root: self,
       ...(this.parameters.some(({ name }) => name === 'binds_integers') && { bindsIntegers: true }),
       spreadsFirstLeaders: true,
+      ...(receives && { receives }),
       arbitration: this.#arbitrationSettings(),
       servers: this.servers.map(server => {
         const leaseMs = watch.leaseMs(server.nodeId);

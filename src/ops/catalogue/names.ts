@@ -39,11 +39,19 @@ export class Names {
   readonly #ports: CataloguePorts;
   readonly #sites: SiteExchange;
   readonly #archives: ArchiveExchange;
+  /** Takes over the API tokens that have come with the tenants. */
+  readonly #inherit: () => Promise<void>;
   /** The running commands that bring another site's tenants here, with their kinds. */
   readonly #takeovers = new Map<Promise<unknown>, string>();
   #successors = { number: -1, index: new Successors([]) };
 
-  constructor(ports: CataloguePorts, sites: SiteExchange, archives: ArchiveExchange) {
+  constructor(
+    ports: CataloguePorts,
+    sites: SiteExchange,
+    archives: ArchiveExchange,
+    inherit: () => Promise<void>,
+  ) {
+    this.#inherit = inherit;
     this.#ports = ports;
     this.#sites = sites;
     this.#archives = archives;
@@ -72,9 +80,13 @@ export class Names {
     return (entry !== undefined && endedIn(entry.record) !== null) || !!this.successorOf(incarnation);
   }
 
-  /** Makes new primaries wait until `work` has ended. */
+  /** Makes new primaries wait until `work` has ended. Until then, no credential is called wrong. */
   async holdDuring<Result>(kind: 'failover' | 'restore', work: () => Promise<Result>): Promise<Result> {
     const { promise, resolve } = Promise.withResolvers<void>();
+    const { root, onFatal } = this.#ports;
+    root()
+      .rootState.whileReceiving(() => promise.then(this.#inherit))
+      .catch(onFatal);
     this.#takeovers.set(promise, kind);
     try {
       return await work();

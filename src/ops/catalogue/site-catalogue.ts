@@ -128,7 +128,9 @@ export class SiteCatalogue {
     this.archives = new ArchiveExchange(ports, this.windows, this.strangers);
     this.#silent = new SilentSites(ports, this.archives);
     this.#erasure = new Erasure(ports, this.sites, this.archives);
-    this.names = new Names(ports, this.sites, this.archives);
+    this.names = new Names(ports, this.sites, this.archives, async () => {
+      if (await this.#tryUpdate()) await within(ports.clock, refreshWaitMs, this.#chores.settle());
+    });
     this.#chores = new Chores(ports, this.#erasure, this.names);
     this.#revocations = new Revocations(ports, this.sites, this.archives);
     this.#recovery = new Recovery(ports);

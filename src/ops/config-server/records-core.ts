@@ -29,6 +29,8 @@ export function siteRecordOf(topology: Topology, clusterName: string, scheme: 'h
       .flatMap(server => reachable(server.httpAddress, server) ?? [])
       .map(address => `${scheme}://${address}`)
       .filter(url => URL.canParse(url)),
+    // A new standby does not concern a proxy, which finds the tenant at its primary.
+    ...(topology.receives === 'tenants' && { isReceiving: true }),
     servers: servers.map(server => ({
       id: server.nodeId,
       sqlAddress: reachable(server.sqlAddress, server),

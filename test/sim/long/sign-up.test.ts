@@ -9,6 +9,7 @@ import { ClusterNode } from '../../../src/cluster/cluster-node.ts';
 import { RootStore } from '../../../src/cluster/root/root-store.ts';
 import { RootTenants } from '../../../src/cluster/root/root-tenants.ts';
 import { RootTasks } from '../../../src/cluster/root/root-tasks.ts';
+import { awaitsTenants } from '../../../src/cluster/topology.ts';
 import { LogStream } from '../../../src/logstream/log-stream.ts';
 import { doubleHash } from '../../../src/mysql/scrambles.ts';
 import { PalfCore } from '../../../src/palf/core.ts';
@@ -18,6 +19,8 @@ import { firstRow, withInternalSession, writeInternally } from '../../../src/sql
 import { readTenantDialect } from '../../../src/sql/native/tenant-dialect.ts';
 import { usersWithPrefix } from '../../../src/sql/users.ts';
 import { createTable } from '../clusters/clients.ts';
+import { SimObserver } from '../clusters/observer.ts';
+import { enable, protect, untilArmed } from '../clusters/protected-runs.ts';
 import { SiteRoles } from '../clusters/site-roles.ts';
 
 const request = { name: 'acme', template: 't0', secret: 'a secret of this sign-up' };
@@ -125,6 +128,26 @@ test('a template without an archive gives no branch', () =>
       code: 'OBS_ARCHIVE_NOT_CONFIGURED',
     }),
   ));
+
+test('from its first promotion, an automatic failover awaits tenants until it has their sign-up token', () =>
+  play({ hasArchive: true, sizes: [1, 3] }, async world => {
+    const { a, b, scheduler } = world;
+    new SimObserver(scheduler);
+    await world.call(a, 'token-create', { name: 'backend', scope: 'sign-up', template: 't0' });
+    await protect(world, 'maximum-availability');
+    await enable(world);
+    await untilArmed(world, b);
+    const servers = b.servers.map(({ serving }) => serving.parts);
+    const awaits = ({ control }) => awaitsTenants(control.node.topology);
+    const hasToken = async () => (await servers[0].tokens.list()).length > 0;
+    expect([servers.some(awaits), await hasToken()]).toEqual([false, false]);
+    world.kill(a);
+    while (!replicasOf(b, 't0').some(({ engine }) => engine.leads)) await scheduler.sleep(5);
+    // A sign-up asks every server, and goes on while one gives a transient error.
+    expect(servers.some(awaits)).toBe(true);
+    while (servers.some(awaits)) await scheduler.sleep(1);
+    expect(await hasToken()).toBe(true);
+  }));
 
 /** Adopts a file that `sql` has filled. */
 async function adopt(world, name, sql) {

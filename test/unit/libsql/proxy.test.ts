@@ -7,7 +7,13 @@ import { nodeClock } from '../../../src/platform/clock.ts';
 import { nodeRandom } from '../../../src/platform/random.ts';
 import { tenantTokens } from '../../../src/sql/libsql/tokens.ts';
 import { makeCertificate } from '../../support/certificate.ts';
-import { loseResponseTo, runOn, startProxyFor, startServer } from '../../support/leader-and-replica.ts';
+import {
+  loseResponseTo,
+  proxyKey,
+  runOn,
+  startProxyFor,
+  startServer,
+} from '../../support/leader-and-replica.ts';
 import { createToken, startLibsql } from '../../support/libsql-port.ts';
 import { startTestProxy, tableOf } from '../../support/test-proxy.ts';
 import type { WholeFrontEnd } from '../../support/whole-front-end.ts';
@@ -36,6 +42,39 @@ async function start() {
 const insert = (entry: string): string => `INSERT INTO log (entry) VALUES ('${entry}')`;
 const countOf = async (entry: string): Promise<unknown> =>
   (await runOn(a, `SELECT count(*) FROM log WHERE entry = '${entry}'`))[0]?.[0];
+
+test('a proxy that awaits tenants calls no token wrong, whether or not its tenant exists', async () => {
+  const site = { cluster: 'a', addresses: [`127.0.0.1:${a.port}`], tenants: { acme: 'acme' } };
+  let table = tableOf({ ...site, tenants: { sys: 'sys' } });
+  const routes = { table: () => table, onChange: () => () => {}, refresh() {} };
+  const proxy = await startTestProxy(table, { a: proxyKey }, {}, { routes });
+  const port = await startLibsql(proxy.port);
+  onTestFinished(() => port.stop().then(() => proxy.stop()));
+  const outcome = async (token: string): Promise<string> => {
+    const headers = { authorization: `Bearer ${token}` };
+    const response = await fetch(`${port.url}/v2/pipeline`, {
+      method: 'POST',
+      headers,
+      body: '{"requests":[]}',
+    });
+    return response.ok ? 'OK' : `${response.status} ${await response.text()}`;
+  };
+  const strangers = () =>
+    Promise.all([`obt.acme.app.${'x'.repeat(43)}`, `obt.absent.app.${'x'.repeat(43)}`].map(outcome));
+  const undecided = await outcome(authToken);
+  expect(undecided).toMatch(/^503 .*NO_LEADER/);
+
+  const whole = tableOf(site);
+  table = { ...whole, sites: whole.sites.map(each => ({ ...each, isReceiving: true })) };
+  expect(await strangers()).toEqual([undecided, undecided]);
+  table = tableOf(site, { cluster: 'b', addresses: [], tenants: { acme: 'unrelated' } });
+  expect(await outcome(authToken)).toBe(undecided);
+
+  table = whole;
+  const [wrong, absent] = await strangers();
+  expect([wrong, absent]).toEqual([expect.stringMatching(/^401 .*UNAUTHORIZED/), wrong]);
+  expect(await outcome(authToken)).toBe('OK');
+});
 
 test('a read whose response is lost runs again, and a write or a COMMIT does not', async () => {
   const { proxy, client } = await start();

@@ -43,6 +43,7 @@ test.each([
   const rootState = {
     runningJob: () => (job.status === 'INPROGRESS' ? job : undefined),
     named: () => undefined,
+    whileReceiving: work => work(),
     tenant: () => ({ id: 7 }),
     seenServers: () => [
       { zone: 'z1', takes: true },

@@ -286,7 +286,7 @@ describe('a tenant without a primary', () => {
     a.report.leads = false;
     const login = proxy.root();
     await expect.poll(() => proxy.worker.stats().held).toBe(1);
-    proxy.publish({});
+    proxy.publish({ other: 'other' });
     await expect(login).rejects.toMatchObject({ errno: 1045 });
   });
 

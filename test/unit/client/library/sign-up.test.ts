@@ -39,6 +39,15 @@ test('at the deadline, an unknown outcome is reported even if that server has re
   await expect(signUp({ ...options, timeoutMs: 600 })).rejects.toBe(lost);
 });
 
+test('a standby that lacks the token does not speak for a primary that is down', async () => {
+  const down = new ObError('OBS_API_UNREACHABLE', { url: 'primary' });
+  vi.spyOn(ApiClient.prototype, 'call').mockImplementation(function () {
+    return Promise.reject(this.url.endsWith(':21') ? unauthorized : down);
+  });
+  const sites = [21, 22].map(port => ({ urls: [`http://127.0.0.1:${port}`], token: 'token' }));
+  await expect(signUp({ ...options, sites, timeoutMs: 600 })).rejects.toBe(down);
+});
+
 test('silent servers do not use up the deadline, and the next call begins where the last one succeeded', async () => {
   const call = vi.spyOn(ApiClient.prototype, 'call').mockImplementation(function () {
     return this.url.endsWith(':14') ? Promise.resolve(made) : new Promise(() => {});
