@@ -22,6 +22,9 @@ export const stepsPerTurn = 256;
  */
 export const wholeBytesMax = 524_288;
 export const wholeOptionsBytes = 128;
+/** Any other transaction travels in pieces. One of fewer statements would save less than it costs. */
+export const pieceStatementsMin = 3;
+export const pieceStatementsMax = 1_000;
 export const conditionDepthMax = 32;
 /** Unused sessions are kept this long, because a client opens a new stream for each statement. */
 export const spareSessionMs = 10_000;

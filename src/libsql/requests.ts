@@ -105,16 +105,19 @@ export function parseBody<Body>(schema: z.ZodType<Body>, bytes: Buffer): Body {
   throw new ObError('OBS_LIBSQL_REQUEST', { what: `${issue?.path.join('.') || 'body'}: ${issue?.message}` });
 }
 
-/** `outcomes` has an entry for each earlier step: null if it was skipped. */
+/** Null if the step was skipped. */
+export type StepOutcome = { readonly type: 'ok' | 'error' } | null;
+
+/** `outcomes` has an entry for each earlier step. */
 export function holds(
   condition: Condition,
-  outcomes: readonly ({ readonly type: 'ok' | 'error' } | null)[],
+  outcomes: { at(step: number): StepOutcome | undefined },
   isAutocommit: boolean,
 ): boolean {
   switch (condition.type) {
     case 'ok':
     case 'error':
-      return outcomes[condition.step]?.type === condition.type;
+      return outcomes.at(condition.step)?.type === condition.type;
     case 'not':
       return !holds(condition.cond, outcomes, isAutocommit);
     case 'and':

@@ -11,10 +11,16 @@ import { setImmediate } from 'node:timers/promises';
 import { ObError } from '../base/errors.ts';
 import { lastUseMark } from '../base/last-use.ts';
 import { firstToken, splitInSteps } from '../base/sqlite-script.ts';
-import { type LibsqlOptions, sessionClosed, unauthorized, wholeSeparator } from '../mysql/libsql-command.ts';
-import { wholeTransactionLength } from '../mysql/whole-transaction.ts';
+import {
+  failureMark,
+  type LibsqlFailure,
+  type LibsqlOptions,
+  sessionClosed,
+  unauthorized,
+} from '../mysql/libsql-command.ts';
 import type { SavedStream } from './baton.ts';
-import { batonTextsMax, stepsPerTurn, storedTextsMax, wholeBytesMax, wholeOptionsBytes } from './limits.ts';
+import { type JointCommand, nextPiece, nextWhole, pieceLengthAfter } from './joint-steps.ts';
+import { batonTextsMax, pieceStatementsMax, stepsPerTurn, storedTextsMax, wholeBytesMax } from './limits.ts';
 import {
   type Batch,
   controlOf,
@@ -86,6 +92,9 @@ export class Stream {
   /** Counts the current response's memory, until it has been sent. */
   #hold: Hold = () => {};
   #steps = 0;
+  /** The server's limit for a command, once this stream has asked. */
+  #commandBytesMax: number | undefined;
+  #pieceLength = pieceStatementsMax;
   /** The statements of the current request whose effect would end with the stream, unused. */
   #unused: ReadonlySet<string> = new Set();
 
@@ -242,9 +251,8 @@ export class Stream {
       await this.#nextStep();
       try {
         const runs = condition === null || holds(condition, outcomes, !this.#inTransaction);
-        if (runs)
-          outcomes.push(...((await this.#executeWhole(steps, outcomes)) ?? [await this.#execute(stmt)]));
-        else outcomes.push(null);
+        if (!runs) outcomes.push(null);
+        else if (!(await this.#executeTogether(steps, outcomes))) outcomes.push(await this.#execute(stmt));
       } catch (error) {
         if (this.#broken !== undefined) this.#noteFailed(steps.map(step => step.stmt.sql));
         if (this.#broken !== undefined || this.#isClosed) throw error;
@@ -260,42 +268,48 @@ export class Stream {
   }
 
   /**
-   * If the next step begins a transaction whose steps all run unless one fails, offers it to the server
-   * whole. Returns undefined if nothing has run.
+   * Sends the next steps in one command if it can: a transaction whole, or a piece of the open one. Adds
+   * their results to `outcomes`, and throws the error of the step after those. False if nothing has run.
    */
-  async #executeWhole(steps: Batch['steps'], outcomes: readonly Outcome[]): Promise<Result[] | undefined> {
-    if (this.#inTransaction) return undefined;
-    const textAt = (index: number): string | undefined => {
-      const { sql = null, sql_id: id = null } = steps[index]?.stmt ?? {};
-      return id === null ? (sql ?? undefined) : sql === null ? this.#texts.get(id) : undefined;
-    };
-    const from = outcomes.length;
-    const taken = steps.slice(from, from + wholeTransactionLength(textAt, from));
-    if (taken.length === 0) return undefined;
-    const succeeded: Parameters<typeof holds>[1][number][] = [...outcomes];
-    for (const { condition = null } of taken) {
-      if (condition !== null && !holds(condition, succeeded, succeeded.length === from)) return undefined;
-      succeeded.push({ type: 'ok' });
+  async #executeTogether(steps: Batch['steps'], outcomes: Outcome[]): Promise<boolean> {
+    const isPiece = this.#inTransaction;
+    const textOf = ({ sql = null, sql_id: id = null }: SqlText): string | undefined =>
+      id === null ? (sql ?? undefined) : sql === null ? this.#texts.get(id) : undefined;
+    const select = (bytesMax: number): JointCommand | undefined =>
+      (isPiece ? nextPiece : nextWhole)(
+        steps,
+        outcomes,
+        textOf,
+        Math.min(bytesMax, wholeBytesMax),
+        this.#pieceLength,
+      );
+    let command = select(this.#commandBytesMax ?? wholeBytesMax);
+    if (command === undefined) return false;
+    if (!isPiece || this.#commandBytesMax === undefined) {
+      // A proxy may repeat this question, so a server that was lost earlier causes no unknown outcome.
+      this.#commandBytesMax = Number(await this.#run(isPiece ? 'SELECT 1' : 'BEGIN', { whole: [] }));
+      if (command.bytes > this.#commandBytesMax) command = select(this.#commandBytesMax);
+      if (command === undefined) return false;
     }
-    const texts = taken.map(({ stmt }) => this.#textOf(stmt));
-    if (texts.reduce((sum, text) => sum + text.length, 0) > wholeBytesMax) return undefined;
-    const script = texts.join(wholeSeparator);
-    const whole = taken.map(({ stmt }) => {
-      const { args, named_args, want_rows } = stmt;
-      return { args, named_args, want_rows, length: this.#textOf(stmt).length };
-    });
-    const bytes = Buffer.byteLength(script + JSON.stringify(whole)) + wholeOptionsBytes;
-    if (bytes > wholeBytesMax) return undefined;
-    // A proxy may repeat this question, so a server that was lost earlier causes no unknown outcome.
-    if (bytes > Number(await this.#run('BEGIN', { whole: [] }))) return undefined;
-    try {
-      const text = await this.#run(script, { whole });
-      return text === '' ? undefined : text.split('\n\n').map(each => this.#resultOf(each));
-    } catch (error) {
-      // As after a COMMIT that failed.
+    const text = await this.#run(command.script, { whole: command.whole }).catch((error: unknown) => {
+      // As after a COMMIT that failed. Of a piece, it is unknown which statements have run.
       this.#break(failureOf(error));
       throw error;
+    });
+    const results = text === '' ? [] : text.split('\n\n');
+    if (isPiece) this.#pieceLength = pieceLengthAfter(results.length);
+    for (const each of results) {
+      if (each.startsWith(failureMark)) throw this.#failedInPiece(each.slice(failureMark.length));
+      outcomes.push(this.#resultOf(each));
     }
+    return results.length > 0;
+  }
+
+  #failedInPiece(text: string): Failure {
+    const failure = new Failure(JSON.parse(text) as LibsqlFailure);
+    this.#inTransaction = true;
+    if (failure.inTransaction !== true) this.#break(failure);
+    return failure;
   }
 
   #resultOf(text: string): Result {

@@ -14,6 +14,10 @@
  * their results with an empty line between them, or is empty if nothing has run. An empty `whole` only asks
  * for the size limit of a command.
  *
+ * In an open transaction, `whole` is a piece of it. Its statements run in turn until one fails or the results
+ * grow large, and the response has the results of those that ran. That of a failed one is `failureMark` and a
+ * `LibsqlFailure`. An error packet then means that it is unknown how many ran.
+ *
  * With `savesState`, the response starts with a line of `stateMark` and the session's state.
  */
 import { z } from 'zod';
@@ -25,6 +29,7 @@ import { decodeJson } from './proxy-login.ts';
 
 export const libsqlCommand = 0xf3;
 export const stateMark = '#';
+export const failureMark = '!';
 export const wholeSeparator = ';\n';
 
 /** Unlike `z.array`, this stops at the first invalid item. Describing millions would block the event loop. */
@@ -136,16 +141,20 @@ const failureState = '#HRANA';
 const messageLengthMax = 2_048;
 
 /** Every constraint has the one code that libSQL gives. */
-export function encodeLibsqlFailure(writer: PacketWriter, error: unknown, inTransaction: boolean): void {
+export function libsqlFailureText(error: unknown, inTransaction: boolean): string {
   const { message, code: extended } = libsqlErrorOf(error);
   const code = extended.replace(/^(SQLITE_CONSTRAINT)_.*/, '$1');
   const failure: LibsqlFailure = { message: message.slice(0, messageLengthMax), code, inTransaction };
+  return JSON.stringify(failure);
+}
+
+export function encodeLibsqlFailure(writer: PacketWriter, error: unknown, inTransaction: boolean): void {
   writer
     .begin()
     .u8(0xff)
     .u16(errorFields(error).number)
     .text(failureState)
-    .text(JSON.stringify(failure))
+    .text(libsqlFailureText(error, inTransaction))
     .end();
 }
 

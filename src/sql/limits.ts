@@ -101,6 +101,8 @@ export const translationNiceness = 5;
  * of its lock wait spent on that attempt.
  */
 export const wholeTransactionBytesMax = 262_144;
+/** A piece of a libSQL batch ends after the statement whose result takes it beyond this size. */
+export const pieceResultBytesMax = 262_144;
 export const wholeTransactionWaitShare = 0.1;
 /** A result takes at most this many times its size in the engine when it is encoded for a client. */
 export const encodedResultFactor = 64;

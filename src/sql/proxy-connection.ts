@@ -71,6 +71,10 @@ const lostLeadership: ReadonlySet<ErrorCode> = new Set([
   'OBS_FAILOVER_LEASE_LOST',
 ] as const);
 
+/** Whether a proxy may hide this error of a statement in a transaction, by replaying it at another server. */
+export const mayMoveSession = ({ code }: ObError): boolean =>
+  leaderChanges.has(code) || lostLeadership.has(code) || code === 'OBS_TENANT_READ_ONLY';
+
 const outcomeIdOf = (reader: ByteReader): OutcomeId => ({
   slot: reader.double('slot'),
   sequence: reader.double('sequence number'),

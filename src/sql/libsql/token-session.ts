@@ -2,10 +2,12 @@
  * Serves the command of `mysql/libsql-command.ts` in the session of a tenant token, by SQLite's rules where
  * they differ from MySQL's. A token's session runs no other command.
  */
-import { isObError, ObError } from '../../base/errors.ts';
+import { isFatal, isObError, ObError } from '../../base/errors.ts';
 import { lastUseMark } from '../../base/last-use.ts';
 import {
+  failureMark,
   type LibsqlOptions,
+  libsqlFailureText,
   libsqlOptionsOf,
   libsqlTextOf,
   stateMark,
@@ -13,9 +15,10 @@ import {
 } from '../../mysql/libsql-command.ts';
 import type { Clock } from '../../platform/clock.ts';
 import { exactMark } from '../../tenant/engine.ts';
-import { tokenCheckMs } from '../limits.ts';
+import { pieceResultBytesMax, tokenCheckMs } from '../limits.ts';
 import { dialectVariable } from '../native/tenant-dialect.ts';
 import { mayWrite } from '../plan-writes.ts';
+import { mayMoveSession } from '../proxy-connection.ts';
 import type { Session, StatementAnswer } from '../session.ts';
 import type { SessionHost } from '../session-host.ts';
 import { readUser } from '../users.ts';
@@ -35,14 +38,28 @@ import { isReadOnlyToken } from './tokens.ts';
 
 const noText: NumberedText = { sql: '', names: [], uses: [] };
 
+/** The statements of `whole`, each with the options that it would have alone. */
+function* statementsIn(
+  script: string,
+  { whole = [], bytesMax }: LibsqlOptions,
+): Generator<readonly [string, LibsqlOptions]> {
+  let from = 0;
+  for (const { length, args, named_args, want_rows } of whole) {
+    yield [script.slice(from, from + length), { args, named_args, want_rows, isFirst: false, bytesMax }];
+    from += length + wholeSeparator.length;
+  }
+}
+
 export class TokenSession {
   readonly #session: Session;
   readonly #clock: Clock;
+  readonly #observer: SessionHost['observer'];
   /** As it was at login, like the connection's. */
   readonly #commandBytesMax: number;
   #checkedAt: number;
 
-  constructor(session: Session, { clock, limits }: SessionHost) {
+  constructor(session: Session, { clock, limits, observer }: SessionHost) {
+    this.#observer = observer;
     this.#session = session;
     this.#clock = clock;
     this.#commandBytesMax = limits.statementBytesMax;
@@ -63,8 +80,15 @@ export class TokenSession {
   }
 
   async #run(sql: string, options: LibsqlOptions): Promise<readonly string[]> {
+    if (options.whole?.length === 0) {
+      await this.#session.owner.tenant.admit();
+      return [String(this.#commandBytesMax)];
+    }
+    if (options.whole !== undefined)
+      return this.#session.inTransaction
+        ? this.#executePiece(sql, options)
+        : this.#executeWhole(sql, options);
     const source = { text: sql, textIsBytes: false };
-    if (options.whole !== undefined) return this.#executeWhole(source.text, options);
     const [text = '', second] = await this.#session.translator.split(source);
     if (second !== undefined) throw new ObError('OBS_SQL_ONE_STATEMENT');
     if (options.describes === true) return [JSON.stringify(await this.#describe(text))];
@@ -136,24 +160,41 @@ export class TokenSession {
     return [JSON.stringify(describedColumns(hasRows ? answer.columns : [])), JSON.stringify(counts)];
   }
 
+  /** Runs each statement as its own command would, so a piece saves only the crossings between them. */
+  async #executePiece(script: string, options: LibsqlOptions): Promise<readonly string[]> {
+    const session = this.#session;
+    const results: string[] = [];
+    let bytes = 0;
+    for (const [sql, given] of statementsIn(script, options)) {
+      if (!session.inTransaction || bytes > Math.min(pieceResultBytesMax, options.bytesMax)) break;
+      if (this.#clock.now() - this.#checkedAt >= tokenCheckMs) await this.#checkToken();
+      try {
+        const text = (await this.#run(sql, { ...given, bytesMax: options.bytesMax - bytes })).join('\n');
+        results.push(text);
+        bytes += Buffer.byteLength(text);
+      } catch (error) {
+        if (!isObError(error) || isFatal(error) || session.mustClose) throw error;
+        if (session.owner.purpose !== undefined && mayMoveSession(error)) throw error;
+        this.#observer?.failed(error);
+        results.push(failureMark + libsqlFailureText(error, session.inTransaction));
+        break;
+      }
+    }
+    return [results.join('\n\n')];
+  }
+
   /** Returns no lines if the statements must run one by one. */
   async #executeWhole(script: string, options: LibsqlOptions): Promise<readonly string[]> {
     const { whole = [], bytesMax } = options;
-    if (whole.length === 0) {
-      await this.#session.owner.tenant.admit();
-      return [String(this.#commandBytesMax)];
-    }
     const statements: ClientStatement[] = [];
-    let from = 0;
     try {
-      for (const { length, ...given } of whole) {
-        const source = { text: script.slice(from, from + length), textIsBytes: false };
-        from += length + wholeSeparator.length;
+      for (const [sql, given] of statementsIn(script, options)) {
+        const source = { text: sql, textIsBytes: false };
         const [text = '', second] = await this.#session.translator.split(source);
         if (second !== undefined) return [];
         const control = transactionStatement(text, headOf(text));
         const numbered = control === 'COMMIT' ? { ...noText, sql: control } : await this.#rewrite(text);
-        const parameters = parametersOf(argumentsOf(numbered, { ...options, ...given }));
+        const parameters = parametersOf(argumentsOf(numbered, given));
         statements.push({ text: numbered.sql, textIsBytes: false, parameters });
       }
     } catch (error) {

@@ -152,6 +152,21 @@ export const operations: Readonly<Record<string, Operation>> = {
       return (await libsql.batch(batch, 'write'))[1].lastInsertRowid;
     },
   },
+  'a libSQL batch in pieces': {
+    // The question of the size limit, the offer of the whole, BEGIN, the piece and COMMIT.
+    commands: 5,
+    deposits: true,
+    isInteractive: true,
+    async run({ libsql }, n) {
+      // A statement that reads a counter keeps the batch from running whole.
+      const batch = [
+        'UPDATE account SET balance = balance + 1',
+        { sql: insert, args: [n] },
+        'SELECT changes()',
+      ];
+      return (await libsql.batch(batch, 'write'))[1].lastInsertRowid;
+    },
+  },
   'a libSQL transaction': {
     commands: 5,
     deposits: true,

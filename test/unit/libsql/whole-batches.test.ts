@@ -2,7 +2,9 @@
  * Batches that run whole. The oracle is the same batch with a comment before BEGIN, which runs step by step.
  */
 import { createClient } from '@libsql/client';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
+import { SqlSession } from '../../../src/libsql/sql-session.ts';
 import { frontEndLimits } from '../../../src/sql/front-end-limits.ts';
 import { TenantSession } from '../../../src/tenant/main/engine-session.ts';
 import { createToken, startLibsql, type TestLibsql } from '../../support/libsql-port.ts';
@@ -81,6 +83,67 @@ test.each([
   expect(offers).not.toHaveBeenCalled();
   expect(await responseTo('BEGIN', middle)).toEqual(expected);
   expect(ranWhole()).toBe(isWhole);
+});
+
+/** A comment before a statement keeps it out of a piece. */
+const apart = ({ stmt, condition }) => ({ stmt: { ...stmt, sql: `/**/${stmt.sql}` }, condition });
+
+const anyStep = fc.record({
+  stmt: fc.record({
+    sql: fc.constantFrom(
+      'INSERT INTO t (v) VALUES (NULL)',
+      "INSERT INTO t (v) VALUES ('a;\n\n!😀')",
+      'INSERT INTO t (v) VALUES (last_insert_rowid() + changes()) RETURNING id, v',
+      'INSERT OR FAIL INTO t (v) VALUES (NULL), (1)',
+      'INSERT OR ROLLBACK INTO t (v) VALUES (1)',
+      `INSERT INTO t (v) VALUES (nullif(1, length('${'x'.repeat(statementBytesMax / 3)}') > 0))`,
+      'INSERT INTO t (v) VALUES (?)',
+      'INSERT INTO child VALUES (2)',
+      'INSERT INTO absent VALUES (1)',
+      'UPDATE t SET v = NULL WHERE id > 1',
+      'DELETE FROM t WHERE id = 2; SELECT 1',
+      'SELECT count(*) AS n, total_changes() AS total FROM t',
+      'SAVEPOINT s',
+      'ROLLBACK TO s',
+    ),
+    want_rows: fc.boolean(),
+  }),
+  condition: fc.option(
+    fc.oneof(
+      fc.record({ type: fc.constantFrom('ok', 'error'), step: fc.nat(6) }),
+      fc.constant({ type: 'not', cond: { type: 'is_autocommit' } }),
+    ),
+    { freq: 2 },
+  ),
+});
+
+test('a transaction that travels in pieces has the responses and effects of its single steps', async () => {
+  const answers = fc.asyncProperty(fc.array(anyStep, { minLength: 4, maxLength: 16 }), async middle => {
+    const inPieces = await responseTo('/* not whole */ BEGIN', middle);
+    expect(inPieces).toEqual(await responseTo('/* not whole */ BEGIN', middle.map(apart)));
+  });
+  await fc.assert(answers, { numRuns: 40 });
+});
+
+test('a long batch takes few commands, and its failure names the statement and undoes all', async () => {
+  const client = await reset();
+  const commands = vi.spyOn(SqlSession.prototype, 'run');
+  const rows = Array.from({ length: 1_100 }, (_, n) => ({
+    sql: 'INSERT INTO t (v) VALUES (?)',
+    args: [n + 2],
+  }));
+  await expect(client.batch([...rows, rows[0], rows[1]], 'write')).rejects.toMatchObject({
+    code: 'SQLITE_CONSTRAINT',
+    statementIndex: rows.length,
+  });
+  commands.mockClear();
+  const results = await client.batch(rows, 'write');
+  expect(results.map(({ lastInsertRowid }) => Number(lastInsertRowid))).toEqual(
+    rows.map(({ args }) => args[0]),
+  );
+  // This server's small limit for a command leaves room for about 30 statements.
+  expect(commands.mock.calls.length).toBeLessThan(rows.length / 20);
+  commands.mockRestore();
 });
 
 test("the stock client's batch runs whole", async () => {
