@@ -54,7 +54,7 @@ export function createOutput(json: boolean, isBrief = false): Output {
       } else if (isObError(error)) {
         // A message may quote a tenant's text, whose lines must not pass for the advice.
         const message = error.message.replaceAll('\n', '\n  | ');
-        console.error(printableLines(named(`${error.code}: ${message}\n  → ${error.hint}`)));
+        console.error(printableLines(named(`${error.code}: ${message}\n  → ${printable(error.hint)}`)));
       } else {
         console.error(
           printableLines(error instanceof Error ? (error.stack ?? error.message) : String(error)),
@@ -79,7 +79,7 @@ const progressLine = (report: StepReport): string => {
 
 /** `S3 drain writes and seal the log — detail`. */
 export const stepText = ({ step, title, detail }: Pick<StepReport, 'step' | 'title' | 'detail'>): string =>
-  `${step}${title === undefined ? '' : ` ${title}`}${detail === '' ? '' : ` — ${detail}`}`;
+  printable(`${step}${title === undefined ? '' : ` ${title}`}${detail === '' ? '' : ` — ${detail}`}`);
 
 const bigintText = (_key: string, value: unknown): unknown =>
   typeof value === 'bigint' ? value.toString() : value;

@@ -20,6 +20,7 @@ import { exitCodeOf, exitCodes, usageError } from '../exit-codes.ts';
 import { clearLiveLine, showLiveLine } from '../live-line.ts';
 import { type Output, table } from '../output.ts';
 import { inRounds } from './rounds.ts';
+import { printable } from '../text/printable.ts';
 
 export interface SelectionOptions {
   readonly all?: boolean;
@@ -147,8 +148,7 @@ export function reportOutcomes(
       table(['TENANT', 'RESULT', 'TIME', 'DETAIL'], rows),
       ...rest,
       outcomeSummary(outcomes),
-      ...hints,
-      ...warnings,
+      ...[...hints, ...warnings].map(printable),
     ].join('\n'),
   );
   return batchExitCode(outcomes);

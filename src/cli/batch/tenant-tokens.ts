@@ -7,6 +7,7 @@ import type { CliCommand } from '../cli-command.ts';
 import { exitCodes, usageError } from '../exit-codes.ts';
 import type { Output } from '../output.ts';
 import { inRounds } from './rounds.ts';
+import { printable } from '../text/printable.ts';
 
 export interface TenantOptions {
   readonly tenant?: string;
@@ -51,7 +52,7 @@ export async function forTenants(
         if (!isObError(error)) throw error;
         if (error.code === isDone) skipped.push(name);
         else failed.push({ tenant: name, error: error.toJSON() });
-        output.note(`Skipped ${name}: ${error.message}`);
+        output.note(`Skipped ${name}: ${printable(error.message)}`);
       }
     }
   };
@@ -64,7 +65,7 @@ export async function forTenants(
       tenant: name,
       error: error ?? new ObError('OBS_SERVER_TENANT_BUSY', { tenant: name }).toJSON(),
     });
-    output.note(`Skipped ${name}: ${detail}`);
+    output.note(`Skipped ${name}: ${printable(detail)}`);
   }
   lines.sort((a, b) => (a.text < b.text ? -1 : 1));
   const tokens = lines.map(({ value }) => value);

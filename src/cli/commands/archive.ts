@@ -16,6 +16,7 @@ import { exitCodeOf, usageError } from '../exit-codes.ts';
 import { type Output, table } from '../output.ts';
 import { connectTarget } from '../options/target.ts';
 import { durationMs } from '../options/times.ts';
+import { linesText } from '../text/printable.ts';
 
 export function addArchive(program: CliCommand): void {
   const archive = program
@@ -224,7 +225,7 @@ function printAudit(output: Output, audit: OperationResult<'archive-verify'>): n
   ];
   output.result(
     { ok: error === null, ...summary, ...(error === null ? {} : { error: error.toJSON() }) },
-    lines.join('\n'),
+    linesText(lines),
   );
   if (error === null) return 0;
   if (!output.json) output.error(error);

@@ -15,6 +15,7 @@ import { restoreWarnings } from '../text/restore-warnings.ts';
 import { type UntilOptions, untilReport, untilScnOf } from '../options/times.ts';
 import { drillMany, reinstateMany } from './rejoin.ts';
 import { type FailoverFlags, guardsOf, withFailoverOptions } from './role.ts';
+import { linesText } from '../text/printable.ts';
 
 export function addGroup(program: CliCommand): void {
   const group = program.command('group').description('Give related tenants one role and one recovery point');
@@ -207,14 +208,14 @@ async function changeRole(
   const left = outcome.members.flatMap(({ tenant, steps, error }) =>
     error === undefined
       ? failedSteps(steps).map(step => `  ${tenant} ${stepText(step)}`)
-      : `  ${error.code}: ${error.message}\n    → ${error.hint}`,
+      : [`  ${error.code}: ${error.message}`, `    → ${error.hint}`],
   );
   const ended = [
-    ...(outcome.certificate === undefined ? [] : [groupCertificateText(outcome.certificate)]),
+    ...(outcome.certificate === undefined ? [] : groupCertificateText(outcome.certificate).split('\n')),
     ...(left.length === 0 ? [`Group ${request.name} ${done}`] : ['Some members have not finished:', ...left]),
   ];
   const lines = request.planOnly === true ? planLines(outcome) : ended;
-  output.result({ ok: true, group: request.name, ...outcome }, lines.join('\n'));
+  output.result({ ok: true, group: request.name, ...outcome }, linesText(lines));
   return left.length === 0 ? exitCodes.done : exitCodes.incomplete;
 }
 

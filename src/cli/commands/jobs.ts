@@ -19,6 +19,7 @@ import { type CommonOptions, withTarget } from '../command.ts';
 import { exitCodes, usageError } from '../exit-codes.ts';
 import { type Output, table } from '../output.ts';
 import { durationMs } from '../options/times.ts';
+import { printable } from '../text/printable.ts';
 
 const runPollMs = 200;
 
@@ -96,8 +97,8 @@ export function addJobs(program: CliCommand): void {
       const queued = await api.call('job-run', { kind, tenant });
       const run = options.detach === true ? queued : await untilFinished(api, output, queued);
       const ok = run.state !== 'failed';
-      const hint = ok || run.error === null ? '' : `\n  → ${run.error.hint}`;
-      output.result({ ok, ...run }, `${tenant}: ${kind} run ${run.id} ${resultText(run)}${hint}`);
+      const hint = ok || run.error === null ? '' : `\n  → ${printable(run.error.hint)}`;
+      output.result({ ok, ...run }, `${tenant}: ${kind} run ${run.id} ${printable(resultText(run))}${hint}`);
       return ok ? exitCodes.done : exitCodes.failed;
     });
 
@@ -173,7 +174,7 @@ async function untilFinished(api: ApiClient, output: Output, queued: JobRun): Pr
     const waiting =
       run.state === 'queued' && (await api.call('jobs', { tenant, problemsOnly: true })).queue.problem;
     const why = (waiting || run.error)?.message ?? '';
-    if (why !== '' && why !== noted) output.note(`Run ${id} is waiting: ${why}`);
+    if (why !== '' && why !== noted) output.note(`Run ${id} is waiting: ${printable(why)}`);
     noted = why;
     await sleep(runPollMs);
     run = (await api.call('job-history', { tenant, kind, before: id + 1, limit: 1 }))[0] ?? run;
@@ -214,7 +215,7 @@ function listText(list: JobList): string {
     table(['JOB', 'SITE DEFAULT'], defaults),
     '',
     table(['TENANT', 'JOB', 'SCHEDULE', 'LAST RUN', 'NEXT RUN', 'STATE'], rows),
-    ...jobSteps(list),
+    ...jobSteps(list).map(printable),
   ].join('\n');
 }
 

@@ -15,6 +15,7 @@ import type { CliCommand } from '../cli-command.ts';
 import { type CommandContext, type CommonOptions, withTarget } from '../command.ts';
 import { exitCodes, usageError } from '../exit-codes.ts';
 import { type SourceGiven, sourceText } from '../options/source-text.ts';
+import { printable } from '../text/printable.ts';
 
 type Options = CommonOptions & SelectionOptions;
 
@@ -164,4 +165,4 @@ function drillText({ firstWriteMs, atRisk }: DrillOutcome): string {
 }
 
 const checkText = ({ sql, passed, result }: DrillOutcome['checks'][number]): string =>
-  `${passed ? '✓' : '✗'} ${sql}: ${result}`;
+  `${passed ? '✓' : '✗'} ${sql}: ${printable(result)}`;

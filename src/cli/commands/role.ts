@@ -38,6 +38,7 @@ import { exitCodes, usageError } from '../exit-codes.ts';
 import { stepText } from '../output.ts';
 import { askingIfDown } from '../primary-down.ts';
 import { durationMs } from '../options/times.ts';
+import { printable } from '../text/printable.ts';
 
 /**
  * Runs a role change. A failure partway through is reported as OBS_CLI_ROLE_CHANGE_STOPPED, whatever its
@@ -359,7 +360,7 @@ async function noteNextStep(
   const isDemoted = mayBeDemoted && info.role === 'STANDBY' && info.fenced !== true;
   const why = info.damage?.message ?? (info.settling || isDemoted ? null : whyNotServing(info));
   if (why !== null)
-    output.note(`${name}: ${info.damage === undefined ? 'it takes no writes here: ' : ''}${why}`);
+    output.note(`${name}: ${info.damage === undefined ? 'it takes no writes here: ' : ''}${printable(why)}`);
   if (!info.settling && info.nextStep !== null) output.note(`${name}: ${info.nextStep}`);
   return why !== null;
 }

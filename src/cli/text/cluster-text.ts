@@ -6,6 +6,7 @@ import type { TenantId } from '../../base/scalars.ts';
 import { columnstoreText } from '../../client/columnstore-text.ts';
 import { nextSteps } from '../../server/entry.ts';
 import { table } from '../output.ts';
+import { printable } from './printable.ts';
 
 export function serversText(cluster: ClusterInfo): string {
   const rows = cluster.servers.map(server => {
@@ -41,7 +42,7 @@ export function clusterText(cluster: ClusterInfo): string {
     serversText(cluster),
     '',
     table(['TENANT', 'LOCALITY', 'PRIMARY ZONE', 'LEADER', 'OTHER REPLICAS'], tenants),
-    ...nextSteps(cluster),
+    ...nextSteps(cluster).map(printable),
   ].join('\n');
 }
 

@@ -10,6 +10,9 @@ const escaped = (character: string): string =>
 /** For a value that belongs on one line. The escapes are JSON's, so JSON text keeps its meaning. */
 export const printable = (text: string): string => text.replaceAll(unsafe, escaped);
 
+/** Each entry stays on one line, whatever it quotes. */
+export const linesText = (lines: readonly string[]): string => lines.map(printable).join('\n');
+
 /** Keeps line breaks and tabs. */
 export const printableLines = (text: string): string =>
   text.replaceAll(unsafe, character => ('\n\t'.includes(character) ? character : escaped(character)));

@@ -9,6 +9,7 @@ import { autoFailoverLines } from './auto-failover-lines.ts';
 import { stageText } from './lag-text.ts';
 import { type Output, table } from '../output.ts';
 import { survivalLines } from './survival-lines.ts';
+import { printable } from './printable.ts';
 
 /** A server that takes longer is shown as not responding. */
 const overdueMs = 3_000;
@@ -73,7 +74,7 @@ function overviewText(
   ]);
   const rest = shown.length < tenants.length ? [`… and ${tenants.length - shown.length} more`] : [];
   return [
-    ...head,
+    ...head.map(printable),
     table(
       ['TENANT', 'ROLE', 'DATA AT RISK', 'LAST 5 MINUTES', 'ARCHIVE LAG', 'LAST BACKUP', 'ATTENTION'],
       rows,

@@ -6,6 +6,7 @@ import { bytesText } from '../../base/quantities.ts';
 import { shellWord } from '../../base/shell-word.ts';
 import { rebuildStep } from '../../server/entry.ts';
 import { table } from '../output.ts';
+import { printable } from './printable.ts';
 
 type DifferentCopy = Extract<CopyResult, { state: 'different' }>;
 
@@ -23,7 +24,7 @@ export function verificationText(
     table(['SITE', 'ROLE', 'SERVER', 'RESULT'], rows),
     '',
     `${tenant}: ${summary}`,
-    ...columnstores.map(store => `columnstore on ${store.server}: ${comparisonText(store)}`),
+    ...columnstores.map(store => `columnstore on ${store.server}: ${printable(comparisonText(store))}`),
     ...nextSteps.map(step => `  → ${step}`),
   ].join('\n');
 }
