@@ -67,7 +67,7 @@ export async function auditArchive(
   { store, tenant }: InspectedArchive,
   head: ChainHead,
   backups: BackupObjects,
-): Promise<{ readonly isAsExpected: boolean; readonly requests: number }> {
+): Promise<{ readonly isAsExpected: boolean; readonly hasLoss: boolean; readonly requests: number }> {
   const layout = new TenantLayout(tenant.incarnation);
   const segments = keysOf(head.state.segments);
   const unseen = new Set([layout.format, ...neededManifests(layout, head), ...segments, ...backups.keys]);
@@ -84,7 +84,9 @@ export async function auditArchive(
       key => key >= next && key.length === next.length && key.startsWith(layout.manifests),
     );
   }
-  return { isAsExpected: unseen.size === 0 && records === backups.records && !hasNext, requests };
+  // Another site that extends the chain may also have purged it.
+  const hasLoss = unseen.size > 0 && !hasNext;
+  return { isAsExpected: unseen.size === 0 && records === backups.records && !hasNext, hasLoss, requests };
 }
 
 const neededManifests = (layout: TenantLayout, { state, fullAt }: ChainHead): string[] =>

@@ -15,6 +15,7 @@ import { openHostStore } from '../replica/sites/host-store.ts';
 import { userLogStream } from '../replica/storage/replica-log.ts';
 import type { UserTenant } from '../replica/user-tenant.ts';
 import { listedBackupsMax } from './jobs/limits.ts';
+import { isObError } from '../base/errors.ts';
 
 const archivedTenant = ({ record: { name, incarnation } }: UserTenant) => ({
   name,
@@ -33,6 +34,25 @@ async function withStore<T>(
     return await work(store);
   } finally {
     await store.close();
+  }
+}
+
+export const showsDamage = (error: unknown): boolean =>
+  isObError(error) && error.kind === 'corrupt' && error.code.startsWith('OBS_ARCHIVE_');
+
+/** Tells the archiver if a reader finds damage, so that `status` does not wait for the next audit. */
+export async function asEvidence<Result>(
+  userTenant: UserTenant,
+  reading: Promise<Result>,
+  isDamaged: (result: Result) => boolean = () => false,
+): Promise<Result> {
+  try {
+    const result = await reading;
+    if (isDamaged(result)) userTenant.leadership?.archive.doubt();
+    return result;
+  } catch (error) {
+    if (showsDamage(error)) userTenant.leadership?.archive.doubt();
+    throw error;
   }
 }
 

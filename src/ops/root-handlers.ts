@@ -24,7 +24,7 @@ import type { SiteFinding, SiteOperations } from '../api/site/site-types.ts';
 import type { ReinstateOutcome } from '../api/site/rejoin-types.ts';
 import type { TemplateCopy, TemplateStager } from '../api/sign-up.ts';
 import type { Progress } from '../api/tenant-types.ts';
-import { isObError, isSurvivable, ObError } from '../base/errors.ts';
+import { isObError, isSurvivable, ObError, unlessFailed } from '../base/errors.ts';
 import { hasOrigin, withOrigin } from '../base/origin-mark.ts';
 import { isTenantName } from '../base/tenant-name.ts';
 import { localityWaitMs } from '../cluster/limits.ts';
@@ -43,6 +43,7 @@ import { copyPollMs } from './limits.ts';
 import type { SiteOpening } from './opening/site-opening.ts';
 import { firstProtection } from './site/protection-policy.ts';
 import type { SiteControl } from './site/site-control.ts';
+import { showsDamage } from './archive-maintenance.ts';
 
 export interface RootHandlersOptions {
   readonly clock: Clock;
@@ -203,9 +204,21 @@ export class RootHandlers
     // A restore of the whole site, which passes an origin, takes its names from the archive's catalogue.
     const supersedes = options.origin === undefined ? await this.#claim(name, { continues }) : null;
     const place = { ...placeOf(options), supersedes: supersedes ?? [] };
-    await this.#root.rootState.whileReceiving(() =>
-      this.#copy(name, place, { kind: 'restore', from, untilScn }, progress, options.origin),
-    );
+    try {
+      await this.#root.rootState.whileReceiving(() =>
+        this.#copy(name, place, { kind: 'restore', from, untilScn }, progress, options.origin),
+      );
+    } catch (error) {
+      if (showsDamage(error)) await this.#verifyArchiveOf(source);
+      throw error;
+    }
+  }
+
+  /** `status` goes by that job's result. `source`, a name or an incarnation, may be of another site. */
+  async #verifyArchiveOf(source: string): Promise<void> {
+    const tenant = this.#root.rootState.tenants.find(each => [each.name, each.incarnation].includes(source));
+    // The caller needs the restore's error, and not this one.
+    if (tenant !== undefined) await unlessFailed(this.runJob('archive-verify', tenant.name));
   }
 
   async reinstate(

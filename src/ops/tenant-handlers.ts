@@ -56,7 +56,12 @@ import { isUncounted, isUnfinished, type RoleRow } from '../role/row.ts';
 import { refuseUnfinished } from '../role/transition.ts';
 import { parseArchiveDest } from '../sys/archive-dest.ts';
 import type { StoredArchiveDest } from '../sys/sys-store.ts';
-import { listTenantArchive, purgeTenantArchive, verifyTenantArchive } from './archive-maintenance.ts';
+import {
+  asEvidence,
+  listTenantArchive,
+  purgeTenantArchive,
+  verifyTenantArchive,
+} from './archive-maintenance.ts';
 import type { SignUpCalls } from '../api/sign-up.ts';
 import type { LocalOperations } from './router.ts';
 import { backUpIfRecycled, backUpTenant } from './tenant-backup.ts';
@@ -325,7 +330,8 @@ export class TenantHandlers implements LocalOperations {
 
   async listArchive(name: string): Promise<ArchiveListing> {
     const userTenant = this.#registry.get(name);
-    return listTenantArchive(this.#host, userTenant, readableLocation(userTenant));
+    const listing = listTenantArchive(this.#host, userTenant, readableLocation(userTenant));
+    return asEvidence(userTenant, listing, ({ ranges }) => ranges.length === 0);
   }
 
   async expireCells(name: string): Promise<{ readonly families: number; readonly cells: number }> {
@@ -333,17 +339,19 @@ export class TenantHandlers implements LocalOperations {
   }
 
   async rewindTenant(name: string, request: RewindRequest, progress?: Progress): Promise<RewindOutcome> {
-    return rewindTenant(this.#host, this.rewinds, this.#registry.get(name), request, progress);
+    const userTenant = this.#registry.get(name);
+    return asEvidence(userTenant, rewindTenant(this.#host, this.rewinds, userTenant, request, progress));
   }
 
   async restoreTest(name: string): Promise<RestoreTestOutcome> {
     const userTenant = this.#registry.get(name);
-    return this.restoreTests.run(userTenant.record, readableLocation(userTenant));
+    return asEvidence(userTenant, this.restoreTests.run(userTenant.record, readableLocation(userTenant)));
   }
 
   async verifyArchive(name: string, progress: Progress = silent): Promise<ArchiveAudit> {
     const userTenant = this.#registry.get(name);
-    return verifyTenantArchive(this.#host, userTenant, destOf(userTenant).location, progress);
+    const audit = verifyTenantArchive(this.#host, userTenant, destOf(userTenant).location, progress);
+    return asEvidence(userTenant, audit, ({ problems }) => problems.length > 0);
   }
 
   async purgeArchive(name: string, options: { keepMs: number; planOnly: boolean }): Promise<PurgeOutcome> {

@@ -47,8 +47,10 @@ export interface ArchiverOptions extends ArchiveAccess {
   readonly forkedAt?: LogPosition | undefined;
   /** Called at each inspection that finds an end of the archive which the log does not pass through. */
   readonly onForked?: (end: LogPosition) => void;
-  /** Called when the archive turns out to be an older copy, which may lack other objects too. */
-  readonly onPutBack?: () => void;
+  /** The tenant has been archived here before, so an empty chain is a loss. */
+  readonly expectsChain?: boolean;
+  /** Called when the archive has lost objects or is an older copy, so that it may lack others too. */
+  readonly onLoss?: () => void;
   /** Called when an invariant is violated. The process must exit. */
   readonly onFatal: (error: Error) => void;
 }

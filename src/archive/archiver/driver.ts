@@ -29,6 +29,7 @@ import {
   checkKeptMs,
   idleArchiveMsDefault,
   inlineHintBatches,
+  inspectionMsMax,
   manifestDeletionsMax,
 } from '../limits.ts';
 import { type PooledChunk, readLogRange, readNextChunk } from './log-chunk.ts';
@@ -79,6 +80,7 @@ export class Archiver {
   #quiet: QuietPeriod | null = null;
   /** The position that completed idle periods have recorded in the archive. */
   #quietUntil: { readonly lsn: Lsn; readonly scn: Scn } | null = null;
+  #recheckAt = 0;
   #hintIsBusy = false;
   #isStepping = false;
   readonly #inputs: ArchiverInput[] = [];
@@ -213,6 +215,26 @@ export class Archiver {
     this.#step({ kind: 'inspect' });
   }
 
+  /** A reader has not found what the archive should have. */
+  doubt(): void {
+    this.inspect();
+    this.#reportLoss();
+  }
+
+  /** Another tenant has lost objects. The writer audits its idle tenants a few at a time. */
+  recheck(): void {
+    const { clock, watermark } = this.#options;
+    if (this.#quiet !== null) return watermark?.doubt();
+    if (clock.now() < this.#recheckAt) return;
+    this.#recheckAt = clock.now() + inspectionMsMax;
+    this.inspect();
+  }
+
+  #reportLoss(): void {
+    this.#options.watermark?.doubt();
+    this.#options.onLoss?.();
+  }
+
   /**
    * Archives up to the sealed end and writes the seal: nothing but a claim of a higher epoch can follow in
    * this archive. The same seal again is fine. Rejects as `flushTo` does; after OBS_ARCHIVE_UNAVAILABLE the
@@ -319,7 +341,7 @@ export class Archiver {
         );
         this.#hold?.release();
         this.#hold = this.#options.log.hold('archive', lsn(0));
-        this.#options.onPutBack?.();
+        this.#reportLoss();
         return;
       case 'readChunk':
         return this.#work(effect.generation, () => this.#readChunk(effect));
@@ -398,6 +420,7 @@ export class Archiver {
     const head = await this.#chain.reload(inherited);
     // An emptied store needs its format object again. A missing mount also looks empty, and fails here.
     if (head.state.number < (known?.state.number ?? 0)) await ensureFormat(store, tenant);
+    if (known === null && head.state.number === 0 && this.#options.expectsChain === true) this.#reportLoss();
     await this.#clockSpans?.record(head.state, this.#options.log.state().end.scn);
     return { kind: 'chainLoaded', head };
   }
@@ -468,8 +491,9 @@ export class Archiver {
     const { head, backupObjects } = this.#core.view();
     const chain = must(head, 'a chain');
     await this.#clockSpans?.record(chain.state, this.#options.log.state().end.scn);
-    const { isAsExpected, requests } = await auditArchive(this.#options, chain, backupObjects);
-    if (!isAsExpected) this.inspect();
+    const { isAsExpected, hasLoss, requests } = await auditArchive(this.#options, chain, backupObjects);
+    if (hasLoss) this.doubt();
+    else if (!isAsExpected) this.inspect();
     return requests;
   }
 

@@ -5,7 +5,7 @@
  * Each round lists the writer's own objects, and then renews the watermark. The listing shows notices of
  * claims. It also shows the anchor, an object that is newer than the members' markers: if that is missing,
  * the store was emptied or put back. Between rounds the writer publishes closed tickets for readers that
- * wait, and audits one member at a time.
+ * wait, and audits one member at a time. Once any tenant has lost objects, it audits them all.
  *
  * Must never publish an SCN that was taken after the listing: a reader that follows only the watermark relies
  * on the writer having seen every claim up to that SCN.
@@ -81,6 +81,9 @@ export class WatermarkWriter {
   #roundAt = 0;
   #publishAt = 0;
   #auditAt = 0;
+  /** Some tenant has lost objects since the last audit of all members. */
+  #isDoubted = false;
+  #auditAllAt = 0;
   #sweepAt = 0;
   #timer: Timer | null = null;
   #work: Promise<void> | null = null;
@@ -140,6 +143,12 @@ export class WatermarkWriter {
   withdraw(ticket: number): void {
     this.leave(ticket);
     this.#forget(ticket);
+  }
+
+  /** A tenant at this destination has lost objects. What removed them has rarely spared the others. */
+  doubt(): void {
+    this.#isDoubted = true;
+    if (!this.#isClosed && this.#failure === null) void this.#doChores();
   }
 
   /** What the stored watermark says of an open ticket; 0 if nothing. */
@@ -283,7 +292,12 @@ export class WatermarkWriter {
   async #doChores(): Promise<void> {
     if (this.#isChoreRunning) return;
     this.#isChoreRunning = true;
-    for (const chore of [() => this.#settle(), () => this.#audit(), () => this.#sweep()])
+    for (const chore of [
+      () => this.#settle(),
+      () => this.#audit(),
+      () => this.#auditAll(),
+      () => this.#sweep(),
+    ])
       if (!this.#isClosed) await this.#attempt(chore);
     this.#isChoreRunning = false;
   }
@@ -315,6 +329,18 @@ export class WatermarkWriter {
     const from = Math.max(this.#auditAt, clock.now() - watermarkRoundMs);
     this.#auditAt = from + quietAuditMs;
     this.#auditAt = from + quietAuditMs * Math.max(1, await member.audit());
+  }
+
+  /** The members that it finds damaged raise a doubt too, so the next such audit has to wait. */
+  async #auditAll(): Promise<void> {
+    const { clock } = this.#options;
+    if (!this.#isDoubted || clock.now() < this.#auditAllAt) return;
+    const audits = pipelined([...this.#members], piecesInFlightMax, async ([ticket, member]) =>
+      this.#members.has(ticket) ? member.audit() : 0,
+    );
+    for await (const _requests of audits) if (this.#isClosed) return;
+    this.#isDoubted = false;
+    this.#auditAllAt = clock.now() + quietAuditMs;
   }
 
   async #sweep(): Promise<void> {

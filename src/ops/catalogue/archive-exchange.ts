@@ -125,6 +125,10 @@ export class ArchiveExchange {
     });
   }
 
+  get losses(): number {
+    return this.#ports.store.archiveLosses;
+  }
+
   /** Compares the archives' catalogues with this site's at the next update, and not only once a day. */
   auditSoon(): void {
     this.#ports.store.wasArchivePutBack = true;

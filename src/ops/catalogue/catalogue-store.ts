@@ -49,6 +49,8 @@ export interface CatalogueStoreOptions {
   readonly clusterName: string;
   readonly clock: Clock;
   readonly logger: Logger;
+  /** Called when an archiver has reported that its archive lost objects. */
+  readonly onArchiveLoss?: () => void;
   /** The names of the tokens of invited proxies. */
   readonly proxyTokens: () => readonly string[];
   readonly site: () => Pick<SiteState, 'pairings' | 'defaultArchive'>;
@@ -115,6 +117,8 @@ export class CatalogueStore {
   wasRecovered = false;
   /** An archive may have been replaced by an older copy since the catalogues were last compared. */
   wasArchivePutBack = false;
+  /** Grows when an archiver reports that its archive has lost objects. */
+  archiveLosses = 0;
   readonly #options: CatalogueStoreOptions;
   readonly #turns = new SerialQueue();
   readonly #entries = new Map<string, StoredEntry>();
@@ -301,7 +305,11 @@ export class CatalogueStore {
       this.#scanned ?? 0,
     );
     let ids = parsed<number[]>(changes, 'ids');
-    this.wasArchivePutBack ||= ids.includes(putBackId);
+    if (ids.includes(putBackId)) {
+      this.wasArchivePutBack = true;
+      this.archiveLosses += 1;
+      this.#options.onArchiveLoss?.();
+    }
     if (isFirst) {
       await this.#load();
       const [all] = await session.query('SELECT json_group_array(id) AS ids FROM __obs_tenant');

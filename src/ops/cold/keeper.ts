@@ -5,7 +5,6 @@
 import { isRetried, isSurvivable, ObError } from '../../base/errors.ts';
 import { sysTenantId } from '../../base/scalars.ts';
 import { isSilence } from '../../base/silence.ts';
-import type { Topology } from '../../cluster/topology.ts';
 import { BackgroundWork } from '../../platform/background-work.ts';
 import { within } from '../../platform/clock.ts';
 import { Periodic } from '../../platform/periodic.ts';
@@ -29,11 +28,11 @@ import { SitePoll } from './site-poll.ts';
 import { coldVoters, speakerOf } from './placement.ts';
 import { ColdWatermarks, type ColdWatermarksOptions } from './watermarks.ts';
 
-export interface ColdKeeperOptions extends Pick<ColdWatermarksOptions, 'heedFailover' | 'store'> {
+export interface ColdKeeperOptions
+  extends Pick<ColdWatermarksOptions, 'heedFailover' | 'store' | 'losses' | 'topology'> {
   readonly host: TenantHost;
   readonly table: ColdTable;
   readonly view: ColdView;
-  readonly topology: () => Topology | null;
   readonly pairings: () => readonly Pairing[];
   readonly client: Pick<PairedSiteClient, 'ask' | 'siteAt' | 'disconnect'>;
   /** The name of the requests about cold tenants. */

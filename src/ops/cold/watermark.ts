@@ -7,14 +7,16 @@
  * records of the open tickets were not standing at (Z5).
  */
 import type { Destination } from '../../archive/destination-pool.ts';
-import { WriterLayout } from '../../archive/layout.ts';
+import { TenantLayout, WriterLayout } from '../../archive/layout.ts';
 import {
   archiverInterruptedMs,
   crowdedPublishGapMs,
   crowdedRenewRounds,
   crowdedTenants,
   deletedNoticesMax,
+  piecesInFlightMax,
   publishGapMs,
+  quietAuditMs,
   watermarkRetryMs,
   watermarkRoundMs,
 } from '../../archive/limits.ts';
@@ -30,6 +32,7 @@ import {
 import { readWatermark } from '../../archive/watermark/quiet-markers.ts';
 import { isSurvivable } from '../../base/errors.ts';
 import { type Scn, scn, type TenantId } from '../../base/scalars.ts';
+import type { Topology } from '../../cluster/topology.ts';
 import type { Clock } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/logger.ts';
 import type { ObjectStore } from '../../platform/object-store.ts';
@@ -40,6 +43,7 @@ import { asClaimed } from '../../role/deferred.ts';
 import { type ColdArchive, type ColdEntry, watermarkKeyOf } from '../../sys/cold-record.ts';
 import type { ColdTable } from '../../sys/cold-table.ts';
 import { pagesOf } from '../role-change/cold-standby.ts';
+import { pipelined } from '../../archive/store/pipeline.ts';
 
 export interface ColdWatermarkOptions {
   readonly clock: Clock;
@@ -55,6 +59,9 @@ export interface ColdWatermarkOptions {
   readonly open: (tenant: TenantId, access: 'existing' | 'write') => Promise<Destination | null>;
   /** Stops the primaries that a notice names. True once none of them is left. */
   readonly heedFailover: (notice: FailoverNotice) => Promise<boolean>;
+  /** Grows when a warm tenant's archive turns out to have lost objects. */
+  readonly losses: () => number;
+  readonly topology: () => Topology | null;
 }
 
 /**
@@ -85,6 +92,8 @@ export class ColdWatermark {
   #troubledSince: number | null = null;
   #trouble: Pick<ColdArchive, 'problem' | 'errorCode'> = { problem: null };
   #work: Promise<void> | null = null;
+  /** The losses that the last search has covered, and when the next one may begin. */
+  #searched = { losses: 0, nextAt: 0 };
 
   constructor(options: ColdWatermarkOptions) {
     this.#options = options;
@@ -170,6 +179,7 @@ export class ColdWatermark {
     if (now >= this.#roundAt) {
       this.#lateRoundsLeft -= 1;
       await this.wakeUnarchived(members);
+      await this.#wakeRemoved(store, members);
       this.#roundAt = now + watermarkRoundMs;
     }
     this.#stepAt = now + (isCrowded ? crowdedPublishGapMs : publishGapMs);
@@ -182,6 +192,25 @@ export class ColdWatermark {
   wakeUnarchived(members: readonly ColdEntry[]): Promise<void> {
     const owing = members.filter(({ owes, isDue, isPending }) => owes?.archive && !isDue && !isPending);
     return this.#options.table.flag(owing, { isDue: true });
+  }
+
+  /** After one tenant's loss, wakes the primaries whose directories are gone. Their archivers refill them. */
+  async #wakeRemoved(store: ObjectStore, members: readonly ColdEntry[]): Promise<void> {
+    const { clock, table, topology } = this.#options;
+    const losses = this.#options.losses();
+    if (losses === this.#searched.losses || clock.now() < this.#searched.nextAt) return;
+    const incarnations = new Map(topology()?.tenants.map(each => [each.tenantId, each.incarnation]));
+    const resting = members.filter(({ role, isDue }) => role === 'PRIMARY' && isDue !== true);
+    const removed = await Array.fromAsync(
+      pipelined(resting, piecesInFlightMax, async entry => {
+        const incarnation = incarnations.get(entry.id);
+        if (incarnation === undefined) return [];
+        const keys = await store.list(new TenantLayout(incarnation).manifests, { max: 1 });
+        return keys.length === 0 ? [entry] : [];
+      }),
+    );
+    await table.flag(removed.flat(), { isDue: true });
+    this.#searched = { losses, nextAt: clock.now() + quietAuditMs };
   }
 
   /**

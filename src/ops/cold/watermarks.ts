@@ -13,7 +13,8 @@ import { watermarkKeyOf } from '../../sys/cold-record.ts';
 import type { SysTables } from '../../sys/sys-tables.ts';
 import { ColdWatermark, type ColdWatermarkOptions } from './watermark.ts';
 
-export interface ColdWatermarksOptions extends Pick<ColdWatermarkOptions, 'table' | 'view' | 'heedFailover'> {
+export interface ColdWatermarksOptions
+  extends Pick<ColdWatermarkOptions, 'table' | 'view' | 'heedFailover' | 'losses' | 'topology'> {
   readonly host: TenantHost;
   readonly store: Pick<SysTables, 'primaryArchives'>;
   readonly isPaired: () => boolean;

@@ -160,6 +160,17 @@ export class TenantArchive implements ArchiveFence {
     this.#archiver?.inspect();
   }
 
+  /** A reader has found the archive damaged or empty. That is news only while it counts as restorable. */
+  doubt(): void {
+    const status = this.status();
+    if (status?.fault === null && status.restorableFromScn !== null) this.#archiver?.doubt();
+  }
+
+  /** Another tenant's archive has lost objects. */
+  recheck(): void {
+    this.#archiver?.recheck();
+  }
+
   get holdsLogBack(): boolean {
     return this.status()?.holdsLogBack === true;
   }
@@ -469,7 +480,8 @@ export class TenantArchive implements ArchiveFence {
       forkedAt: dest.forkedAt,
       onForked: end => void this.#noteFork(end).catch(host.onFatal),
       onFenced: () => void this.#tellFenced(),
-      onPutBack: () => void this.#tellPutBack().catch(host.onFatal),
+      expectsChain: this.#options.hasBeenCold === true && !newRound,
+      onLoss: () => void this.#tellLoss().catch(host.onFatal),
       onFatal: host.onFatal,
     });
     this.#archiver.start();
@@ -524,12 +536,12 @@ export class TenantArchive implements ArchiveFence {
     this.#options.onFenced({ epoch, site, operationId }, openingsOf(head));
   }
 
-  /** The root service then writes the catalogue's records again. Otherwise its daily audit does. */
-  async #tellPutBack(): Promise<void> {
+  /** The root service then writes the catalogue's records again, and checks the cold tenants' archives. */
+  async #tellLoss(): Promise<void> {
     const { host, tenant } = this.#options;
     const event = { time: host.clock.wall(), module: 'ARCHIVE', event: putBackEvent };
     const adding = host.store.addEvent(sysTenantId, { ...event, detail: { tenant: tenant.name } });
-    await new FailureLog(host, tenant.name).attempt('report an older copy of its archive', adding);
+    await new FailureLog(host, tenant.name).attempt('report a loss in its archive', adding);
   }
 
   /** The archiver reports a fork at each inspection, so a failed write is repeated. */

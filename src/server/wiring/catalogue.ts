@@ -96,6 +96,9 @@ export function serveCatalogue(
   calls.onRequest('catalogue.files', async body =>
     serveFilesOrder(host, registry, parseBody(filesOrder, body)),
   );
+  calls.onRequest('archive.recheck', async () => {
+    for (const { leadership } of registry.userTenants) leadership?.archive.recheck();
+  });
   const failures = new FailureLog(host, 'catalogue');
   calls.onRequest('catalogue.order', async body => {
     const { name, order } = parseBody(leaderOrder, body);
@@ -138,6 +141,13 @@ export function leadCatalogue(
       session,
       box,
       proxyTokens: () => site.state.proxies,
+      onArchiveLoss: () => {
+        // A server that misses this finds the loss in its routine audits.
+        for (const { nodeId } of node.topology?.servers ?? [])
+          failureOf(calls.request(nodeId, 'archive.recheck', {}, { timeoutMs: rootCallMs })).catch(
+            host.onFatal,
+          );
+      },
       site: () => site.state,
       config: () => settings.shared,
       retentionMs,

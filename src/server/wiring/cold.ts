@@ -240,6 +240,7 @@ export class ColdComponents implements Service {
       pairings,
       client: site.client(),
       op: siteOps.cold,
+      losses: () => control.catalogue.archives.losses,
       heedFailover: async notice => (await this.roles?.heedFailover(notice)) === true,
     });
     this.#keeper = keeper;
