@@ -20,7 +20,7 @@ import { balanceOperations } from './cluster/balance-operations.ts';
 import { dataOperations } from './data-operations.ts';
 import { catalogueOperations } from './site/catalogue-types.ts';
 import { eventModules } from './cluster/event-types.ts';
-import { fleetOperations } from './proxy/fleet-operations.ts';
+import { fleetOperations, proxyName } from './proxy/fleet-operations.ts';
 import { autoFailoverOperations } from './site/auto-failover-types.ts';
 import { groupOperations } from './site/group-types.ts';
 import { openOperations } from './site/open-types.ts';
@@ -250,6 +250,14 @@ export const operations = {
     changes: false,
     method: 'latestEvents',
     parameters: filter => [filter],
+    route: { runsAt: 'here' },
+  }),
+  'proxy-forget': operation({
+    summary: 'Stop reporting a proxy that was removed for good.',
+    input: z.strictObject({ proxy: proxyName }),
+    changes: true,
+    method: 'forgetProxy',
+    parameters: ({ proxy }) => [proxy],
     route: { runsAt: 'here' },
   }),
   'proxy-key': operation({

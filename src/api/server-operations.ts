@@ -132,6 +132,8 @@ export interface ServerOperations
   tenantTokens(tenant: string): Promise<readonly TenantTokenInfo[]>;
   createTenantToken(tenant: string, token: TenantTokenInfo, validMs?: number): Promise<CreatedTenantToken>;
   revokeTenantToken(tenant: string, name: string): Promise<void>;
+  /** `unconfirmed` has the servers that did not respond, and so still report the proxy. */
+  forgetProxy(name: string): Promise<{ readonly unconfirmed: readonly string[] }>;
   /** A secret: servers trust the client addresses and the relayed logins of its holder. */
   proxyKey(): Promise<{ readonly siteId: string; readonly key: string }>;
 

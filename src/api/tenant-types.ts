@@ -35,7 +35,7 @@ export interface ReplicaFailure {
 export interface ArchivedLife {
   /**
    * `silent`: its next sign of life is overdue. `unreadable`: so it seems, but the archive does not respond.
-   * `unknown`: there has been none since the link went down.
+   * `unknown`: there has been none since the link went down, or the next one is late.
    */
   readonly state: 'alive' | 'silent' | 'unreadable' | 'unknown';
   /** The time of its latest sign of life. */
@@ -44,6 +44,8 @@ export interface ArchivedLife {
   readonly site?: string | undefined;
   /** The standby also has a network source, which does not respond. */
   readonly isLinkDown?: true;
+  /** It has sealed its log for a switchover, and no site has taken over. */
+  readonly isSealed?: true;
 }
 
 /** The outline of a loss certificate. */
@@ -138,7 +140,7 @@ export interface TenantInfo {
     readonly checksum: number;
     readonly proposalHistory: readonly ProposalEra[];
   };
-  /** Present at a primary whose epoch began with a failover. */
+  /** The tenant's last failover to this site. It stays when the roles change again. */
   readonly failover?: FailoverInfo;
   readonly applied: { readonly lsn: Lsn; readonly checkpointLsn: Lsn };
   readonly standby: {

@@ -3,13 +3,12 @@ import type { SiteRoleChange } from '../api/site/site-types.ts';
 import type { TenantOutcome } from '../api/tenant-batch.ts';
 import { isObError } from '../base/errors.ts';
 import { ask } from './question.ts';
+import { twoPrimariesRisk } from '../base/catalogue/failover.ts';
 
 const unproven = 'OBS_ROLE_STOP_UNPROVEN';
 
 const isConfirmed = async (refusal: string): Promise<boolean> =>
-  (await ask(
-    `${refusal}\nIf it still runs, both sites will accept writes. Type "down" if you know that it has stopped: `,
-  )) === 'down';
+  (await ask(`${refusal}\n${twoPrimariesRisk} Type "down" if you know that it has stopped: `)) === 'down';
 
 /**
  * Runs the failover, and repeats it with the `primary` override if the operator confirms. `outcomesOf` is for

@@ -2,6 +2,7 @@
  * Client of a server's HTTP API. Classifies connection failures: if the request was not sent, nothing
  * happened; if it was, the outcome is unknown until the caller checks.
  */
+import type { TokenInfo } from '../api/cluster/token-types.ts';
 import type { OperationInput, OperationName, OperationResult } from '../api/operations.ts';
 import type {
   HistoryRange,
@@ -149,6 +150,15 @@ export class ApiClient {
   /** In a browser: exchanges the code of a login URL for a session cookie. */
   async logIn(code: string): Promise<void> {
     await this.#post('/dashboard/session', { code, path: new URL(this.url).pathname });
+  }
+
+  /** In a browser: the token whose login URL began this session. */
+  session(): Promise<Pick<TokenInfo, 'name' | 'scope'>> {
+    return this.#get('/dashboard/session');
+  }
+
+  async logOut(): Promise<void> {
+    await this.#post('/dashboard/logout', { path: new URL(this.url).pathname });
   }
 
   async beginUpload(bytes: number): Promise<{ id: string; node: string }> {

@@ -24,6 +24,8 @@ export function eventText({ module, event, tenant, address, detail }: ClusterEve
   }
   if (module === 'DRILL')
     return text(`Drill ${event.toLowerCase()}`, `first write after ${field('firstWriteMs')} ms`);
+  if (module === 'JOB')
+    return { ...text(`Run ${field('runId')} of the ${field('kind')} job`), error: field('code') };
   const failover = autoFailoverText(event, field);
   if (failover !== null) return { ...text(...failover), subject: '' };
   const replica = `The replica on ${field('server') || field('replica')}`;

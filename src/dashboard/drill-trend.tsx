@@ -3,12 +3,12 @@ import type { JSX } from 'preact';
 import { bytesText } from '../base/quantities.ts';
 import { momentText } from '../client/survival-text.ts';
 import { api, useLoaded } from './live.ts';
-import { Table } from './widgets.tsx';
+import { ErrorNotice, Table } from './widgets.tsx';
 
 const drillsShown = 20;
 
 export function DrillTrend({ tenant, time }: { tenant: string; time: number }): JSX.Element | null {
-  const { value: drills } = useLoaded(
+  const { value: drills, error } = useLoaded(
     () => api.call('event-list', { module: 'DRILL', tenant, limit: drillsShown }),
     `${tenant} ${time}`,
   );
@@ -17,6 +17,7 @@ export function DrillTrend({ tenant, time }: { tenant: string; time: number }): 
   return (
     <section class="card">
       <h2>Drills</h2>
+      {error !== null && <ErrorNotice error={error} />}
       <Table columns={{ Time: '', Result: '', 'First write': '', 'Data at risk': '' }}>
         {drills.toReversed().map(({ time, event, detail: { firstWriteMs, atRiskBytes, atRiskMs } }) => (
           <tr key={time}>

@@ -5,10 +5,11 @@ import type { ClusterEvent, EventModule } from '../api/cluster/event-types.ts';
 import type { Overview } from '../api/status/overview-types.ts';
 import { eventText } from '../client/event-text.ts';
 import { momentText } from '../client/survival-text.ts';
-import { api, useLoaded } from './live.ts';
-import { ErrorNotice, Named, Table } from './widgets.tsx';
+import { api, useLoaded, useParameter } from './live.ts';
+import { ErrorNotice, Named, Table, TenantFilter } from './widgets.tsx';
 
 const rowsMax = 200;
+const auditedMax = 1_000;
 const reloadMs = 5_000;
 
 const filters: readonly (readonly [EventModule | null, string])[] = [
@@ -17,13 +18,31 @@ const filters: readonly (readonly [EventModule | null, string])[] = [
   ['ROLE', 'Roles'],
   ['ELECTION', 'Leaders'],
   ['ARBITRATION', 'Degrades'],
+  ['JOB', 'Failed jobs'],
 ];
+
+const roleCommand = /^(switchover.*|failover|resume|rollback|reinstate|(site|group)-role-change)$/;
+
+/** Oldest first. The role changes come with the audit records of their commands, which name the caller. */
+async function loadEvents(
+  module: EventModule | null,
+  tenant: string | null,
+): Promise<readonly ClusterEvent[]> {
+  const events = await api.call('event-list', { module, tenant, limit: rowsMax });
+  if (module !== 'ROLE') return events;
+  // A command for many tenants is recorded under none of them.
+  const commands = (await api.call('event-list', { module: 'AUDIT', limit: auditedMax })).filter(
+    each => roleCommand.test(each.event) && (tenant === null || (each.tenant ?? tenant) === tenant),
+  );
+  return [...events, ...commands].sort((one, other) => one.time - other.time).slice(-rowsMax);
+}
 
 export function EventsPage({ overview }: { overview: Overview }): JSX.Element {
   const [module, setModule] = useState<EventModule | null>(null);
+  const [tenant, setTenant] = useParameter('tenant');
   const { value: events, error } = useLoaded(
-    () => api.call('event-list', { module, limit: rowsMax }),
-    `${module} ${Math.floor(overview.time / reloadMs)}`,
+    () => loadEvents(module, tenant || null),
+    `${module} ${tenant} ${Math.floor(overview.time / reloadMs)}`,
   );
   const sqlAddresses = new Map(overview.servers.map(({ address, sqlAddress }) => [address, sqlAddress]));
   return (
@@ -37,6 +56,7 @@ export function EventsPage({ overview }: { overview: Overview }): JSX.Element {
             </button>
           ))}
         </div>
+        <TenantFilter tenant={tenant} overview={overview} onChange={setTenant} />
       </div>
       {error !== null && <ErrorNotice error={error} />}
       <Table columns={{ Time: '', Tenant: '', Event: 'grow', Server: 'wide' }}>
@@ -48,6 +68,9 @@ export function EventsPage({ overview }: { overview: Overview }): JSX.Element {
           />
         ))}
       </Table>
+      {module === 'ROLE' && (
+        <p class="muted">The caller of a role change is recorded at the site where it was started.</p>
+      )}
       {events?.length === 0 && <p class="muted">No events.</p>}
       {events?.length === rowsMax && (
         <p class="muted">

@@ -1,6 +1,7 @@
 /** The form fields of a failover: its lag limit, and the guards that the operator overrides. */
 import type { JSX } from 'preact';
 import type { SiteRoleChange } from '../api/site/site-types.ts';
+import { needsPrimaryDown, twoPrimariesRisk } from '../base/catalogue/failover.ts';
 import { parseDuration } from '../base/duration.ts';
 
 export type Guards = Pick<SiteRoleChange, 'force' | 'overrides' | 'maxLagMs'>;
@@ -13,51 +14,101 @@ export function guardsOf({ maxLag, ...rest }: GuardForm): Guards & { readonly is
   return { ...rest, maxLagMs, isValid: maxLag.trim() === '' || maxLagMs !== null };
 }
 
+/** Whether a plan says that the failover would be refused until the operator vouches for the stop. */
+export const lacksProof = (details: readonly string[]): boolean =>
+  details.some(detail => detail.includes(needsPrimaryDown));
+
 const choices = [
-  ['primary', 'I know that the primary has stopped (--primary-down)'],
-  ['archive', 'Proceed even if the archive cannot be read or fenced'],
-  ['unapplied', 'Discard received log that could not be applied'],
+  ['primary', 'I know that the primary has stopped (--primary-down)', twoPrimariesRisk],
+  [
+    'archive',
+    'Proceed even if the archive cannot be read or fenced (--skip-archive)',
+    'Commits that only the archive has are lost, and the archive cannot stop the old primary.',
+  ],
+  [
+    'unapplied',
+    'Discard received log that could not be applied (--discard-unapplied)',
+    'The commits in that log are lost.',
+  ],
 ] as const;
 
-export function FailoverGuards(props: { form: GuardForm; onChange: (form: GuardForm) => void }): JSX.Element {
-  const { form, onChange } = props;
+const forceRisk =
+  'It proceeds even if the primary is seen to be alive. Both sites then accept writes, and those of one are lost.';
+
+function Override(props: {
+  text: string;
+  risk: string;
+  isChecked: boolean;
+  isImplied?: boolean;
+  onChange: (isChecked: boolean) => void;
+}): JSX.Element {
+  const { text, risk, isChecked, isImplied = false, onChange } = props;
+  return (
+    <label class="check">
+      <input
+        type="checkbox"
+        checked={isChecked || isImplied}
+        disabled={isImplied}
+        onChange={event => onChange(event.currentTarget.checked)}
+      />
+      <span>
+        {text}
+        <small class={isChecked || isImplied ? 'status critical' : 'muted'}>{risk}</small>
+      </span>
+    </label>
+  );
+}
+
+export function FailoverGuards(props: {
+  form: GuardForm;
+  isUnproven: boolean;
+  onChange: (form: GuardForm) => void;
+}): JSX.Element {
+  const { form, isUnproven, onChange } = props;
   const { force, overrides, maxLag } = form;
+  const { isValid } = guardsOf(form);
   return (
     <>
+      {isUnproven && (
+        <div class="notice warning" role="alert">
+          <strong>This site cannot tell a dead primary from one that is cut off. {twoPrimariesRisk}</strong>
+          <p>Make sure that it has stopped, or that no client can reach it. Then say so below.</p>
+        </div>
+      )}
       <label>
-        Refuse if more than this could be lost
+        Refuse if more than this could be lost (--max-lag)
         <input
           placeholder="no limit, or e.g. 5s"
           value={maxLag}
           disabled={force}
-          aria-invalid={!guardsOf(form).isValid}
+          aria-invalid={!isValid}
           onInput={event => onChange({ ...form, maxLag: event.currentTarget.value })}
         />
+        {!isValid && (
+          <small class="status critical">Give a time with its unit, such as 500ms, 5s or 2m.</small>
+        )}
       </label>
-      {choices.map(([guard, text]) => (
-        <label class="check" key={guard}>
-          <input
-            type="checkbox"
-            checked={force || overrides.includes(guard)}
-            disabled={force}
-            onChange={({ currentTarget: { checked } }) =>
-              onChange({
-                ...form,
-                overrides: checked ? [...overrides, guard] : overrides.filter(each => each !== guard),
-              })
-            }
-          />
-          {text}
-        </label>
-      ))}
-      <label class="check">
-        <input
-          type="checkbox"
-          checked={force}
-          onChange={event => onChange({ ...form, force: event.currentTarget.checked })}
+      {choices.map(([guard, text, risk]) => (
+        <Override
+          key={guard}
+          text={text}
+          risk={risk}
+          isChecked={overrides.includes(guard)}
+          isImplied={force}
+          onChange={isChecked =>
+            onChange({
+              ...form,
+              overrides: isChecked ? [...overrides, guard] : overrides.filter(each => each !== guard),
+            })
+          }
         />
-        Force: skip every check, including the limit above
-      </label>
+      ))}
+      <Override
+        text="Skip every check, including the limit above (--force)"
+        risk={forceRisk}
+        isChecked={force}
+        onChange={isChecked => onChange({ ...form, force: isChecked })}
+      />
     </>
   );
 }

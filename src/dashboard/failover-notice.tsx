@@ -9,7 +9,7 @@ const toSecond = (micros: number): string => momentText(micros - (micros % 1e6))
 
 /** `now` is in milliseconds since 1970. */
 export function FailoverNotice({ failover, now }: { failover: FailoverSummary; now: number }): JSX.Element {
-  const { time, tenants, lostTransactions, losing, worst, uncounted, keptUntil } = failover;
+  const { time, tenants, lostTransactions, losing, worst, unreinstated, uncounted, keptUntil } = failover;
   const isWhole = losing === 0 && uncounted === 0;
   return (
     <section class={`notice failover ${isWhole ? 'ok' : 'warning'}`}>
@@ -33,7 +33,9 @@ export function FailoverNotice({ failover, now }: { failover: FailoverSummary; n
             </span>
           ))}
           {losing > worst.length && ` and ${losing - worst.length} more`}.{' '}
-          <Advice text="If you have not saved them as SQL yet, run obstandby reinstate --all at the old primary's site." />
+          {unreinstated > 0 && (
+            <Advice text="If you have not saved them as SQL yet, run obstandby reinstate --all at the old primary's site." />
+          )}
         </p>
       )}
     </section>

@@ -4,6 +4,7 @@ import { useState } from 'preact/hooks';
 import type { FleetChange } from '../api/proxy/fleet-types.ts';
 import { Modal } from './dialog.tsx';
 import type { Field, FleetAction, Values } from './fleet-actions.ts';
+import { useLateNotice } from './notices.tsx';
 import { ErrorNotice } from './widgets.tsx';
 
 export function FleetDialog({ action, onClose }: { action: FleetAction; onClose: () => void }): JSX.Element {
@@ -14,6 +15,7 @@ export function FleetDialog({ action, onClose }: { action: FleetAction; onClose:
   const [error, setError] = useState<unknown>(null);
   /** Null unless a request is running. */
   const [step, setStep] = useState<string | null>(null);
+  const noteLate = useLateNotice();
   const isDone = result?.planned === false;
 
   const submit = (): void => {
@@ -24,6 +26,7 @@ export function FleetDialog({ action, onClose }: { action: FleetAction; onClose:
       .then(setResult, (cause: unknown) => {
         setResult(null);
         setError(cause);
+        if (result !== null) noteLate(`${action.label} has failed.`, cause);
       })
       .then(() => setStep(null));
   };

@@ -6,8 +6,8 @@ import type { Overview } from '../api/status/overview-types.ts';
 import { secondsText } from '../base/quantities.ts';
 import { scheduleText } from '../client/schedule-text.ts';
 import { momentText } from '../client/survival-text.ts';
-import { api, useLoaded } from './live.ts';
-import { Advice, AdviceList, ErrorNotice, Pending, sentence, Table } from './widgets.tsx';
+import { api, useLoaded, useParameter } from './live.ts';
+import { Advice, AdviceList, ErrorNotice, Pending, sentence, Table, TenantFilter } from './widgets.tsx';
 
 const runsMax = 100;
 const stepsMax = 10;
@@ -22,13 +22,15 @@ const runHealth: Readonly<Record<JobRun['state'], string>> = {
 };
 
 export function JobsPage({ overview }: { overview: Overview }): JSX.Element {
-  const { value, error } = useLoaded(
-    () =>
-      Promise.all([api.call('jobs', { problemsOnly: true }), api.call('job-history', { limit: runsMax })]),
-    String(Math.floor(overview.time / reloadMs)),
+  const [tenant, setTenant] = useParameter('tenant');
+  const tick = String(Math.floor(overview.time / reloadMs));
+  const { value: list, error } = useLoaded(() => api.call('jobs', { problemsOnly: true }), tick);
+  const history = useLoaded(
+    () => api.call('job-history', { tenant: tenant || null, limit: runsMax }),
+    `${tenant} ${tick}`,
   );
-  if (value === null) return <Pending error={error} />;
-  const [list, runs] = value;
+  if (list === null) return <Pending error={error} />;
+  const runs = (history.value ?? []).filter(run => tenant === '' || run.tenant === tenant);
   const steps = jobSteps(list).slice(0, stepsMax);
   return (
     <>
@@ -55,15 +57,19 @@ export function JobsPage({ overview }: { overview: Overview }): JSX.Element {
         </dl>
       </section>
       <section class="card rows">
-        <h2>Latest runs</h2>
+        <div class="title">
+          <h2>Latest runs</h2>
+          <TenantFilter tenant={tenant} overview={overview} onChange={setTenant} />
+        </div>
+        {history.error !== null && <ErrorNotice error={history.error} />}
         <Table columns={{ Job: '', Tenant: '', Started: '', Took: 'wide', Result: 'grow' }}>
-          {runs.map(({ id, kind, tenant, state, startTime, endTime, detail, error: failure }) => (
+          {runs.map(({ id, kind, tenant: name, state, startTime, endTime, detail, error: failure }) => (
             <tr key={id}>
               <th>
                 <span class={`status ${runHealth[state]}`}>{kind}</span>
               </th>
               <td>
-                <a href={`#/tenants/${tenant}`}>{tenant}</a>
+                <a href={`#/tenants/${name}`}>{name}</a>
               </td>
               <td>{startTime === null ? '–' : momentText(startTime)}</td>
               <td class="wide">
@@ -75,11 +81,15 @@ export function JobsPage({ overview }: { overview: Overview }): JSX.Element {
             </tr>
           ))}
         </Table>
-        {runs.length === 0 && (
+        {history.error === null && history.value?.length === 0 && (
           <p class="muted">
             <Advice text="No job has run yet. To set a schedule, run obstandby jobs schedule backup --every 1d." />
           </p>
         )}
+        <p class="muted">
+          A first backup is not a job, and neither is one that was taken by hand. A tenant's page lists all
+          its backups.
+        </p>
       </section>
     </>
   );

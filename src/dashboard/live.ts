@@ -1,5 +1,5 @@
-/** The page's connection to its server: login, the stream of overviews, and requests that follow it. */
-import { useEffect, useState } from 'preact/hooks';
+/** The page's connection to its server: login, the overviews, and the requests that follow them. */
+import { useEffect, useReducer, useState } from 'preact/hooks';
 import type { Overview } from '../api/status/overview-types.ts';
 import { isObError } from '../base/errors.ts';
 import { ApiClient } from '../client/api-client.ts';
@@ -8,10 +8,13 @@ import { ApiClient } from '../client/api-client.ts';
 const url = new URL('.', location.href).href.slice(0, -1);
 export const api = new ApiClient({ url, token: null });
 
-/** The tenants that the stream lists. The others are fetched on request. */
+/** The tenants that each overview lists. The others are fetched on request. */
 export const pageRows = 50;
 
-const reconnectMs = 2_000;
+const retryMs = 2_000;
+const requestMsMax = 30_000;
+/** A value is out of date once its renewal has taken this long. */
+const refreshMsMax = 5_000;
 /** Data is stale once it is this much later than two intervals. */
 const graceMs = 2_000;
 
@@ -19,9 +22,9 @@ export interface Live {
   readonly overview: Overview | null;
   /** How long ago the overview arrived. */
   readonly ageSeconds: number;
-  /** The next overview is overdue, or the stream is broken. */
+  /** The next overview is overdue, or its request has failed. */
   readonly isStale: boolean;
-  /** Why there is no stream; null while there is one, or if the server did not say. */
+  /** Why the last request failed, or null. */
   readonly error: unknown;
 }
 
@@ -33,55 +36,59 @@ export async function logInFromUrl(): Promise<void> {
   await api.logIn(code);
 }
 
+/**
+ * Asks for each overview. A browser has six connections to a server for all its tabs, so no tab may hold one
+ * open. The server shares one sample among all who ask.
+ */
 export function useLive(): Live {
   const [received, setReceived] = useState<{ overview: Overview; at: number } | null>(null);
   const [error, setError] = useState<unknown>(null);
-  const [isBroken, setBroken] = useState(false);
-  const [now, setNow] = useState(Date.now());
+  const now = useNow();
 
   useEffect(() => {
-    let source: EventSource | undefined;
-    let retry: number | undefined;
-    const connect = (): void => {
-      source = new EventSource(`${url}/dashboard/events?limit=${pageRows}`);
-      source.onmessage = ({ data }: MessageEvent<string>) => {
-        setReceived({ overview: JSON.parse(data) as Overview, at: Date.now() });
+    let timer: number | undefined;
+    const poll = async (): Promise<void> => {
+      timer = undefined;
+      const signal = AbortSignal.timeout(requestMsMax);
+      try {
+        const overview = await new ApiClient({ url, token: null, signal }).overview({ limit: pageRows });
+        setReceived({ overview, at: Date.now() });
         setError(null);
-        setBroken(false);
-      };
-      source.onerror = () => {
-        source?.close();
-        setBroken(true);
-        // An event source does not show why it was refused.
-        void api
-          .overview({ limit: 0 })
-          .then(
-            () => null,
-            (cause: unknown) => cause,
-          )
-          .then(cause => {
-            setError(cause);
-            if (!isObError(cause, 'OBS_API_UNAUTHORIZED')) retry = window.setTimeout(connect, reconnectMs);
-          });
-      };
+        timer = window.setTimeout(() => void poll(), overview.intervalMs);
+      } catch (cause) {
+        setError(cause);
+        if (!isObError(cause, 'OBS_API_UNAUTHORIZED')) timer = window.setTimeout(() => void poll(), retryMs);
+      }
     };
-    connect();
-    const ticker = window.setInterval(() => setNow(Date.now()), 1_000);
-    return () => {
-      source?.close();
-      clearTimeout(retry);
-      clearInterval(ticker);
+    // A browser slows the timers of a hidden tab.
+    const catchUp = (): void => {
+      if (document.hidden || timer === undefined) return;
+      clearTimeout(timer);
+      void poll();
     };
+    document.addEventListener('visibilitychange', catchUp);
+    void poll();
   }, []);
 
   if (received === null) return { overview: null, ageSeconds: 0, isStale: false, error };
   const ageMs = Math.max(0, now - received.at);
-  const isStale = isBroken || ageMs > 2 * received.overview.intervalMs + graceMs;
+  const isStale = error !== null || ageMs > 2 * received.overview.intervalMs + graceMs;
   return { overview: received.overview, ageSeconds: ageMs / 1_000, isStale, error };
+}
+
+/** The time, renewed every second. */
+export function useNow(): number {
+  const [now, setNow] = useState(Date.now());
+  useEffect(() => {
+    const ticker = window.setInterval(() => setNow(Date.now()), 1_000);
+    return () => clearInterval(ticker);
+  }, []);
+  return now;
 }
 
 export interface Loaded<Value> {
   readonly value: Value | null;
+  /** Why `value` is missing or out of date. */
   readonly error: unknown;
 }
 
@@ -97,12 +104,32 @@ export function useLoaded<Value>(load: () => Promise<Value>, key: string): Loade
   useEffect(() => {
     if (isLoading || state.key === key) return;
     setLoading(true);
+    const error = new Error('this is out of date, because the server is slow to respond');
+    const overdue = setTimeout(
+      () => setState(last => (last.value === null ? last : { ...last, error })),
+      refreshMsMax,
+    );
     void load()
       .then(
         value => setState({ value, error: null, key }),
         (error: unknown) => setState(({ value }) => ({ value, error, key })),
       )
-      .then(() => setLoading(false));
+      .then(() => {
+        clearTimeout(overdue);
+        setLoading(false);
+      });
   });
   return state;
+}
+
+/** A text that is kept in the URL's fragment, so that it survives Back and can be linked to. */
+export function useParameter(name: string): [string, (value: string) => void] {
+  const [path = '', query] = location.hash.split('?');
+  const [, render] = useReducer((count: number) => count + 1, 0);
+  const store = (value: string): void => {
+    const suffix = value === '' ? '' : `?${new URLSearchParams({ [name]: value }).toString()}`;
+    history.replaceState(null, '', `${path || '#/'}${suffix}`);
+    render(undefined);
+  };
+  return [new URLSearchParams(query).get(name) ?? '', store];
 }

@@ -5,14 +5,17 @@ import { isObError } from '../base/errors.ts';
 import { ageText, secondsText } from '../base/quantities.ts';
 import { EventsPage } from './events-page.tsx';
 import { JobsPage } from './jobs-page.tsx';
-import { logInFromUrl, useLive } from './live.ts';
+import { api, logInFromUrl, useLive, useLoaded } from './live.ts';
+import { Notices, postNotice } from './notices.tsx';
 import { OverviewPage } from './overview-page.tsx';
 import { ProxiesPage } from './proxies-page.tsx';
+import { Account, Session } from './session.tsx';
 import { TenantPage } from './tenant-page.tsx';
 import { ErrorNotice, type PageProps, Pending, SiteNames } from './widgets.tsx';
 
 /** With many tenants, overviews are further apart than this. */
 const liveSeconds = 5;
+const sessionReloadMs = 10_000;
 
 const tenantsTab = { href: '#/', label: 'Tenants', Content: OverviewPage };
 const tabs = [
@@ -22,7 +25,7 @@ const tabs = [
   { href: '#/events', label: 'Events', Content: EventsPage },
 ];
 const tabOf = (fragment: string): (typeof tabs)[number] =>
-  tabs.find(({ href }) => href === fragment) ?? tenantsTab;
+  tabs.find(({ href }) => href === fragment.split('?')[0]) ?? tenantsTab;
 
 function useFragment(): string {
   const [fragment, setFragment] = useState(location.hash);
@@ -41,6 +44,16 @@ function App({ loginError }: { loginError: unknown }): JSX.Element {
   const { overview, ageSeconds, isStale, error } = useLive();
   const fragment = useFragment();
   const isLoggedOut = isObError(error, 'OBS_API_UNAUTHORIZED');
+  const isLoggedIn = overview !== null && !isLoggedOut;
+  // Another tab may log in with another token.
+  const { value: session } = useLoaded(
+    async () => (isLoggedIn ? api.session() : null),
+    `${isLoggedIn} ${isStale} ${Math.floor((overview?.time ?? 0) / sessionReloadMs)}`,
+  );
+  useEffect(() => {
+    if (isLoggedIn && loginError !== null)
+      postNotice('That login URL did not work, so your earlier session continues.', loginError);
+  }, [isLoggedIn]);
   useEffect(() => {
     const mark = isStale ? '(stale) ' : overview?.causes?.length ? '(!) ' : '';
     document.title = overview === null ? 'obstandby' : `${mark}${overview.site} · obstandby`;
@@ -59,11 +72,12 @@ function App({ loginError }: { loginError: unknown }): JSX.Element {
             </a>
           ))}
         </nav>
-        {overview !== null && !isLoggedOut && (
+        {isLoggedIn && (
           <span class={`live ${isStale ? 'status critical' : 'muted'}`}>
             {isStale ? 'Stale' : ageSeconds < liveSeconds ? 'Live' : `As of ${ageText(ageSeconds)}`}
           </span>
         )}
+        {isLoggedIn && session !== null && <Account {...session} />}
       </header>
       <main>
         {isLoggedOut ? (
@@ -72,6 +86,7 @@ function App({ loginError }: { loginError: unknown }): JSX.Element {
           <Pending error={error} text="Connecting…" />
         ) : (
           <SiteNames.Provider value={overview.siteNames}>
+            <Notices />
             {isStale && (
               <section class="notice critical" role="alert">
                 <h2>No data from this server for {secondsText(ageSeconds)}.</h2>
@@ -79,7 +94,9 @@ function App({ loginError }: { loginError: unknown }): JSX.Element {
               </section>
             )}
             <div class={isStale ? 'page stale' : 'page'}>
-              <Page fragment={fragment} overview={overview} isStale={isStale} />
+              <Session.Provider value={session}>
+                <Page fragment={fragment} overview={overview} isStale={isStale} />
+              </Session.Provider>
             </div>
           </SiteNames.Provider>
         )}

@@ -14,6 +14,7 @@ import { type FleetAction, fleetActions, siteActions } from './fleet-actions.ts'
 import { FleetDialog } from './fleet-dialog.tsx';
 import { api, useLoaded } from './live.ts';
 import { ProxyCard } from './proxy-card.tsx';
+import { useMayOperate } from './session.tsx';
 import { Advice, ErrorNotice, Pending, Table } from './widgets.tsx';
 
 const reloadMs = 2_000;
@@ -71,7 +72,7 @@ function fleetsText(fleets: number, proxies: number): string {
   if (fleets > 0) return purpose;
   return proxies > 0
     ? `This site manages none of the proxies above. ${purpose}`
-    : `No proxy reports to this site. Set one up with obstandby proxy init. ${purpose}`;
+    : `No proxy reports to this site. Set one up with obstandby invite proxy NAME. ${purpose}`;
 }
 
 function FleetCard(props: {
@@ -110,20 +111,26 @@ function FleetCard(props: {
 }
 
 /** An action with nothing to choose from is disabled. */
-const Buttons = (props: { actions: FleetAction[]; onChoose: (action: FleetAction) => void }): JSX.Element => (
-  <div class="actions">
-    {props.actions.map(action => (
-      <button
-        key={action.label}
-        type="button"
-        disabled={action.fields.some(({ choices }) => choices?.length === 0)}
-        onClick={() => props.onChoose(action)}
-      >
-        {action.label}
-      </button>
-    ))}
-  </div>
-);
+function Buttons(props: {
+  actions: FleetAction[];
+  onChoose: (action: FleetAction) => void;
+}): JSX.Element | null {
+  if (!useMayOperate()) return null;
+  return (
+    <div class="actions">
+      {props.actions.map(action => (
+        <button
+          key={action.label}
+          type="button"
+          disabled={action.fields.some(({ choices }) => choices?.length === 0)}
+          onClick={() => props.onChoose(action)}
+        >
+          {action.label}
+        </button>
+      ))}
+    </div>
+  );
+}
 
 const columnClass = (heading = ''): string =>
   ['Digest', 'Drift', 'Reason', 'Description'].includes(heading) ? 'grow' : '';

@@ -2,6 +2,7 @@
 import type { JSX } from 'preact';
 import type { ProxySummary } from '../api/status/overview-types.ts';
 import { countText } from '../base/quantities.ts';
+import { shellWord } from '../base/shell-word.ts';
 
 export function ProxyCard({ proxy }: { proxy: ProxySummary }): JSX.Element {
   const { name, isSilent, workers, sessions, held, twoPrimaries, blocklist } = proxy;
@@ -15,6 +16,11 @@ export function ProxyCard({ proxy }: { proxy: ProxySummary }): JSX.Element {
       <p class={`status ${health}`}>
         {isSilent ? 'Not reporting' : held > 0 ? `${load}, ${held} waiting for a leader` : load}
       </p>
+      {isSilent && (
+        <p class="muted">
+          If it was removed for good: <code>obstandby proxy forget {shellWord(name)}</code>
+        </p>
+      )}
       {!isSilent && twoPrimaries.length > 0 && (
         <p class="status critical">Two sites claim to be primary for {twoPrimaries.join(', ')}</p>
       )}

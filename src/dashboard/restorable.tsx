@@ -1,7 +1,9 @@
 /** The times to which a tenant can be restored, and the base backups that make it so. */
 import type { JSX } from 'preact';
 import type { ArchiveListing } from '../api/cluster/job-types.ts';
+import type { Answer } from '../api/status/survival-types.ts';
 import type { TenantInfo } from '../api/tenant-types.ts';
+import { momentText as exactText } from '../base/moment.ts';
 import { bytesText } from '../base/quantities.ts';
 import { shellQuoted } from '../base/shell-word.ts';
 import { momentText } from '../client/survival-text.ts';
@@ -12,15 +14,38 @@ import { Advice, Named, Pending } from './widgets.tsx';
 const reloadMs = 60_000;
 const backupsShown = 5;
 
-export function Restorable({ info, time }: { info: TenantInfo; time: number }): JSX.Element {
+/** A tenant's name has at most 63 characters. */
+const copyName = (name: string): string => `${name.slice(0, 58)}_copy`;
+
+/** Whole seconds that lie inside the range, so that a restore to either succeeds. */
+function rangeText({ fromScn, toScn }: ArchiveListing['ranges'][number]): string {
+  const from = Math.ceil(fromScn / 1e6) * 1e6;
+  return from > toScn
+    ? `from ${exactText(fromScn)} to ${exactText(toScn)}`
+    : `from ${momentText(from)} to ${momentText(toScn)}`;
+}
+
+/** `answer`, about a mistaken DELETE, is shown above this card. The listing is renewed when it changes. */
+export function Restorable({
+  info,
+  answer,
+  time,
+}: {
+  info: TenantInfo;
+  answer: Answer;
+  time: number;
+}): JSX.Element {
   const { name, archive } = info;
   const { value: listing, error } = useLoaded(
-    () => api.call('archive-list', { name }),
-    `${archive?.lastBackupTime} ${Math.floor(time / reloadMs)}`,
+    async () => ({ ...(await api.call('archive-list', { name })), time }),
+    `${archive?.lastBackupTime} ${answer.verdict} ${answer.restorableFrom} ${Math.floor(time / reloadMs)}`,
   );
   return (
     <section class="card">
-      <h2>Restorable</h2>
+      <h2>
+        Restorable{' '}
+        {listing !== null && <span class="muted">as listed at {momentText(listing.time * 1_000)}</span>}
+      </h2>
       {error === null && listing !== null ? (
         <Listing name={name} {...listing} />
       ) : (
@@ -58,12 +83,10 @@ function Listing({
         )}
       </svg>
       <dl class="properties">
-        {ranges.map(({ fromScn, toScn }) => (
+        {ranges.map(range => (
           <>
             <dt>Any time</dt>
-            <dd>
-              from {momentText(fromScn)} to {momentText(toScn)}
-            </dd>
+            <dd>{rangeText(range)}</dd>
           </>
         ))}
         {backups
@@ -85,7 +108,7 @@ function Listing({
       <p class="muted">
         To restore a copy, add any key or credentials to the location and run{' '}
         <code>
-          obstandby restore {name}_copy --from{' '}
+          obstandby restore {copyName(name)} --from{' '}
           {shellQuoted(`${dest}${dest.includes('?') ? '&' : '?'}tenant=${name}`)} --until-time TIME
         </code>
       </p>

@@ -2,13 +2,18 @@
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import type { GroupOutcome } from '../api/site/group-types.ts';
+import { sourceAddresses, sourceArchive } from '../api/status/source-site.ts';
+import { isSealed } from '../api/status/tenant-state.ts';
 import type { Progress, StepReport, TenantInfo } from '../api/tenant-types.ts';
 import { certificateText, groupCertificateText, groupCutText } from '../client/certificate-text.ts';
 import { failedSteps } from '../client/failed-steps.ts';
 import { Confirmation, Modal } from './dialog.tsx';
-import { FailoverGuards, type Guards, guardsOf, noGuards } from './failover-guards.tsx';
-import { api, useLoaded } from './live.ts';
-import { ErrorNotice, Named, Pending, sentence } from './widgets.tsx';
+import { FailoverGuards, type Guards, guardsOf, lacksProof, noGuards } from './failover-guards.tsx';
+import { api } from './live.ts';
+import { useLateNotice } from './notices.tsx';
+import { PlanAge, usePlan, withReadableLoss } from './plan.tsx';
+import { useMayOperate } from './session.tsx';
+import { Advice, ErrorNotice, Named, Pending, sentence } from './widgets.tsx';
 
 interface Request extends Guards {
   readonly name: string;
@@ -103,13 +108,33 @@ function groupOutcome({ members, cut, certificate }: GroupOutcome): Outcome {
   return { steps, ...(details.length > 0 && { detail: details.join('\n') }) };
 }
 
-export function RoleChanges({ info, site }: { info: TenantInfo; site: string }): JSX.Element {
+const followsOnlyArchive = ({ standby }: TenantInfo): boolean =>
+  standby !== null && sourceAddresses(standby) === undefined && sourceArchive(standby) !== undefined;
+
+/** Sites that share only an archive cannot ask each other, so a switchover takes a command at each. */
+export const ArchiveSwitchover = ({ tenants }: { tenants: string }): JSX.Element => (
+  <p class="muted">
+    <Advice
+      text={`To switch over, run obstandby switchover ${tenants} --to-standby at the primary's site, and then obstandby switchover ${tenants} --to-primary here.`}
+    />
+  </p>
+);
+
+function changesFor(info: TenantInfo): RoleChange[] {
+  if (info.switchoverStatus !== 'NORMAL') return [resume, rollback];
+  if (isSealed(info)) return [rollback, failover];
+  if (info.standby === null) return [];
+  return followsOnlyArchive(info) ? [failover] : [switchover, failover];
+}
+
+export function RoleChanges({ info, site }: { info: TenantInfo; site: string }): JSX.Element | null {
   const [chosen, choose] = useState<RoleChange | null>(null);
   const { group } = info;
-  const isUnfinished = info.switchoverStatus !== 'NORMAL';
-  const offered = isUnfinished ? [resume, rollback] : info.standby !== null ? [switchover, failover] : [];
+  if (!useMayOperate()) return null;
+  const offered = changesFor(info);
   return (
     <div class="actions">
+      {followsOnlyArchive(info) && !isSealed(info) && <ArchiveSwitchover tenants={info.name} />}
       {offered.map(change => (
         <button
           type="button"
@@ -144,23 +169,38 @@ function Dialog(props: { change: RoleChange; name: string; site: string; onClose
 
   const { isValid, ...guards } = guardsOf(form);
   const request = { name, ...guards };
-  const plan = useLoaded(async () => change.plan?.(request) ?? { steps: [] }, JSON.stringify(request));
-  const planned = plan.error === null ? plan.value : null;
-  const canStart = typed === name && isValid && planned !== null;
+  const plan = usePlan(
+    async (): Promise<Outcome> => change.plan?.(request) ?? { steps: [] },
+    run.state === 'not started' ? JSON.stringify(request) : null,
+  );
+  const planned = plan.value?.steps;
+  const isUnproven = lacksProof(planned?.map(({ detail }) => detail) ?? []);
+  const canStart =
+    typed === name && isValid && planned?.every(({ state }) => state !== 'failed') === true && !isUnproven;
+  const title = `${change.label} of ${name}`;
+  const noteLate = useLateNotice();
 
   const start = (): void => {
     setRun({ state: 'running' });
-    change
-      .run(request, report => setReports(before => withReport(before, report)))
+    plan
+      .settled()
+      .then(() => change.run(request, report => setReports(before => withReport(before, report))))
       .then(
-        outcome => setRun({ state: 'done', outcome }),
-        (error: unknown) => setRun({ state: 'failed', error }),
+        outcome => {
+          setRun({ state: 'done', outcome });
+          const [left] = failedSteps(outcome.steps);
+          if (left !== undefined) noteLate(`${title} is incomplete.`, `${left.step}: ${left.detail}`);
+        },
+        (error: unknown) => {
+          setRun({ state: 'failed', error });
+          noteLate(`${title} has failed.`, error);
+        },
       );
   };
 
   return (
     <Modal
-      title={`${change.label} of ${name}`}
+      title={title}
       note={run.state === 'running' && 'It continues if you close this window.'}
       closeLabel={run.state === 'not started' ? 'Cancel' : 'Close'}
       submitLabel={run.state === 'not started' && `Start ${change.label.toLowerCase()}`}
@@ -172,12 +212,15 @@ function Dialog(props: { change: RoleChange; name: string; site: string; onClose
       <p>{change.effect(name, site)}</p>
       {run.state === 'not started' ? (
         <>
-          {planned === null ? (
+          {planned === undefined ? (
             <Pending error={plan.error} text="Checking…" />
           ) : (
-            <Steps steps={planned.steps} />
+            <Steps steps={planned} />
           )}
-          {change.kind === 'failover' && <FailoverGuards form={form} onChange={setForm} />}
+          {change.plan !== undefined && <PlanAge time={plan.time} />}
+          {change.kind === 'failover' && (
+            <FailoverGuards form={form} isUnproven={isUnproven} onChange={setForm} />
+          )}
           <Confirmation word={name} autofocus onInput={setTyped} />
         </>
       ) : (
@@ -210,7 +253,7 @@ export const Steps = ({ steps }: { steps: readonly StepReport[] }): JSX.Element 
         <span>
           {sentence(title ?? '')}{' '}
           <span class="muted">
-            <Named text={detail} />
+            <Named text={withReadableLoss(detail)} />
           </span>
         </span>
       </li>

@@ -5,14 +5,14 @@ import { certificateText } from '../client/certificate-text.ts';
 import { momentText } from '../client/survival-text.ts';
 import { api, useLoaded } from './live.ts';
 import { Steps } from './role-change.tsx';
-import { sentence } from './widgets.tsx';
+import { ErrorNotice, sentence } from './widgets.tsx';
 
 /** A certificate is completed some time after its failover, so the history is loaded again this often. */
 const reloadMs = 10_000;
 
 export function RoleHistory({ info, time }: { info: TenantInfo; time: number }): JSX.Element | null {
   const { name, roleEpoch, switchoverStatus } = info;
-  const { value } = useLoaded(
+  const { value, error } = useLoaded(
     () => Promise.all([api.call('role-history', { name }), api.call('certificate', { name })]),
     `${roleEpoch} ${switchoverStatus} ${Math.floor(time / reloadMs)}`,
   );
@@ -21,6 +21,7 @@ export function RoleHistory({ info, time }: { info: TenantInfo; time: number }):
   return (
     <section class="card">
       <h2>Role changes</h2>
+      {error !== null && <ErrorNotice error={error} />}
       {changes.map(({ id, kind, state, startTime, steps, automatic }) => (
         <details key={`${id} ${kind}`}>
           <summary>

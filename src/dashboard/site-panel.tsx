@@ -6,8 +6,12 @@ import type { BatchReport, SiteRoleChange } from '../api/site/site-types.ts';
 import { outcomeSummary, type TenantOutcome } from '../api/tenant-batch.ts';
 import { countText } from '../base/quantities.ts';
 import { Confirmation, Modal } from './dialog.tsx';
-import { FailoverGuards, guardsOf, noGuards } from './failover-guards.tsx';
+import { FailoverGuards, guardsOf, lacksProof, noGuards } from './failover-guards.tsx';
 import { api, useLoaded } from './live.ts';
+import { useLateNotice } from './notices.tsx';
+import { largestLossText, PlanAge, usePlan, withReadableLoss } from './plan.tsx';
+import { ArchiveSwitchover } from './role-change.tsx';
+import { useMayOperate } from './session.tsx';
 import { Advice, ErrorNotice, Named, Pending, sentence } from './widgets.tsx';
 
 type Kind = SiteRoleChange['kind'];
@@ -25,12 +29,17 @@ const effects: Readonly<Record<Kind, string>> = {
 
 export function SitePanel({ overview }: { overview: Overview }): JSX.Element | null {
   const [kind, setKind] = useState<Kind | null>(null);
-  const { value: site } = useLoaded(() => api.call('site-status', {}), String(overview.time));
+  const { value: site, error } = useLoaded(() => api.call('site-status', {}), String(overview.time));
   const hasStandbys = overview.counts.standbys > 0;
-  const offered: Kind[] = [
-    ...(hasStandbys ? (['switchover', 'failover'] as const) : []),
+  const { logPaths = [] } = overview;
+  const sharesOnlyArchive = logPaths.length > 0 && logPaths.every(({ direct }) => direct === null);
+  const mayOperate = useMayOperate();
+  const possible: Kind[] = [
+    ...(hasStandbys && !sharesOnlyArchive ? (['switchover'] as const) : []),
+    ...(hasStandbys ? (['failover'] as const) : []),
     ...(site?.interrupted ? (['resume', 'rollback'] as const) : []),
   ];
+  const offered = mayOperate ? possible : [];
   const lines = [
     ...(site?.pairings ?? []).map(
       each => `Paired with ${each.site}: ${each.pattern === '*' ? 'all tenants' : `tenants ${each.pattern}`}`,
@@ -62,6 +71,10 @@ export function SitePanel({ overview }: { overview: Overview }): JSX.Element | n
           {line}
         </p>
       ))}
+      {sharesOnlyArchive && <ArchiveSwitchover tenants="--all" />}
+      {error !== null && lines.length > 0 && (
+        <p class="status unknown">These lines could not be refreshed.</p>
+      )}
       {kind !== null && <Dialog kind={kind} site={overview.site} onClose={() => setKind(null)} />}
     </section>
   );
@@ -81,31 +94,44 @@ function Dialog({ kind, site, onClose }: { kind: Kind; site: string; onClose: ()
 
   const { isValid, ...guards } = guardsOf(form);
   const request = { kind, pattern, ...guards };
-  const key = JSON.stringify(request);
-  const plan = useLoaded(
-    async () => ({ key, outcomes: await api.call('site-role-change', { ...request, planOnly: true }) }),
-    key,
+  const plan = usePlan(
+    () => api.call('site-role-change', { ...request, planOnly: true }),
+    run.state === 'not started' ? JSON.stringify(request) : null,
   );
-  // The plan on the screen must be that of the request which would run.
-  const planned = plan.error === null && plan.value?.key === key ? plan.value.outcomes : null;
-  const canStart = typed === site && isValid && planned?.some(({ state }) => state !== 'failed') === true;
+  const planned = plan.value;
+  const isUnproven = lacksProof(planned?.map(({ detail }) => detail) ?? []);
+  const hasWork = planned?.some(({ state }) => state !== 'failed' && state !== 'skipped') === true;
+  const canStart = typed === site && isValid && hasWork && !isUnproven;
+  const title = `${sentence(kind)} at ${site}`;
+  const noteLate = useLateNotice();
 
   const start = (): void => {
     setRun({ state: 'running', ended: 0, total: planned?.length ?? 0 });
-    api
-      .call('site-role-change', request, report => {
-        const { ended, total } = report as BatchReport;
-        setRun({ state: 'running', ended, total });
-      })
+    plan
+      .settled()
+      .then(() =>
+        api.call('site-role-change', request, report => {
+          const { ended, total } = report as BatchReport;
+          setRun({ state: 'running', ended, total });
+        }),
+      )
       .then(
-        outcomes => setRun({ state: 'done', outcomes }),
-        (error: unknown) => setRun({ state: 'failed', error }),
+        outcomes => {
+          setRun({ state: 'done', outcomes });
+          const left = outcomes.find(({ state }) => state === 'failed' || state === 'incomplete');
+          if (left !== undefined)
+            noteLate(`${title}: ${outcomeSummary(outcomes)}.`, `tenant ${left.tenant}: ${left.detail}`);
+        },
+        (error: unknown) => {
+          setRun({ state: 'failed', error });
+          noteLate(`${title} has failed.`, error);
+        },
       );
   };
 
   return (
     <Modal
-      title={`${sentence(kind)} at ${site}`}
+      title={title}
       closeLabel={run.state === 'not started' ? 'Cancel' : 'Close'}
       submitLabel={run.state === 'not started' && `Start ${kind}`}
       canSubmit={canStart}
@@ -125,7 +151,8 @@ function Dialog({ kind, site, onClose }: { kind: Kind; site: string; onClose: ()
           ) : (
             <Outcomes outcomes={planned} />
           )}
-          {kind === 'failover' && <FailoverGuards form={form} onChange={setForm} />}
+          <PlanAge time={plan.time} />
+          {kind === 'failover' && <FailoverGuards form={form} isUnproven={isUnproven} onChange={setForm} />}
           <Confirmation word={site} onInput={setTyped} />
         </>
       )}
@@ -149,10 +176,16 @@ const health = {
   failed: 'critical',
 } as const;
 
+function LargestLoss({ outcomes }: { outcomes: readonly TenantOutcome[] }): JSX.Element | null {
+  const loss = largestLossText(outcomes.map(({ detail }) => detail));
+  return loss === null ? null : <p>The largest possible loss of a tenant is {loss} of commits.</p>;
+}
+
 /** Failures come first. */
 const Outcomes = ({ outcomes }: { outcomes: readonly TenantOutcome[] }): JSX.Element => (
   <>
     <strong role="status">{outcomeSummary(outcomes)}</strong>
+    <LargestLoss outcomes={outcomes} />
     <div class="outcomes">
       <table>
         <tbody>
@@ -162,11 +195,12 @@ const Outcomes = ({ outcomes }: { outcomes: readonly TenantOutcome[] }): JSX.Ele
             .map(({ tenant, state, detail, error }) => (
               <tr key={tenant}>
                 <th>
-                  <span class={`status ${health[state]}`}>{tenant}</span>
+                  <span class={`status ${lacksProof([detail]) ? 'warning' : health[state]}`}>{tenant}</span>
                 </th>
                 <td>{state}</td>
                 <td class="grow">
-                  <Named text={detail} /> {error !== undefined && <Advice text={error.hint} />}
+                  <Named text={withReadableLoss(detail)} />{' '}
+                  {error !== undefined && <Advice text={error.hint} />}
                 </td>
               </tr>
             ))}

@@ -19,6 +19,7 @@ import { RoleHistory } from './role-history.tsx';
 import {
   AdviceList,
   dataAtRisk,
+  ErrorNotice,
   LagValue,
   Named,
   type PageProps,
@@ -55,7 +56,8 @@ export function TenantPage({ name, overview, isStale }: PageProps & { name: stri
         </h1>
         <RoleChanges info={info} site={overview.site} />
       </div>
-      {summary.problem !== null && !isStale && (
+      {error !== null && !isStale && <ErrorNotice error={error} />}
+      {summary.problem !== null && !isStale && error === null && (
         <section class={`notice ${summary.health}`}>
           <h2>
             <Named text={sentence(summary.problem)} />
@@ -79,9 +81,14 @@ export function TenantPage({ name, overview, isStale }: PageProps & { name: stri
         <Replication {...info} />
         <Replicas replicas={replicas} role={summary.role} />
       </div>
-      {info.archive !== null && <Restorable info={info} time={overview.time} />}
+      {info.archive !== null && (
+        <Restorable info={info} answer={summary.survival.mistake} time={overview.time} />
+      )}
       <DrillTrend tenant={name} time={overview.time} />
       <RoleHistory info={info} time={overview.time} />
+      <p class="links">
+        <a href={`#/jobs?tenant=${name}`}>Its jobs</a> <a href={`#/events?tenant=${name}`}>Its events</a>
+      </p>
     </>
   );
 }

@@ -5,7 +5,7 @@ import type { TenantSummary } from '../api/status/overview-types.ts';
 import { type Question, questions, questionText } from '../api/status/survival-types.ts';
 import { ageText, bytesText, secondsText } from '../base/quantities.ts';
 import { VerdictMark } from './answers.tsx';
-import { api, pageRows, useLoaded } from './live.ts';
+import { api, pageRows, useLoaded, useParameter } from './live.ts';
 import {
   Advice,
   dataAtRisk,
@@ -28,7 +28,7 @@ interface TableProps extends PageProps {
 }
 
 export function TenantTable({ overview, isStale, lacking, onListAll }: TableProps): JSX.Element {
-  const [search, setSearch] = useState('');
+  const [search, setSearch] = useParameter('search');
   const [limit, setLimit] = useState(pageRows);
   const isSelected = search !== '' || limit > pageRows || lacking !== undefined;
   const { value, error } = useLoaded(

@@ -36,8 +36,17 @@ export const AdviceList = ({ texts }: { texts: readonly string[] }): JSX.Element
 export const Pending = ({ error, text = 'Loading…' }: { error: unknown; text?: string }): JSX.Element =>
   error === null ? <p class="muted">{text}</p> : <ErrorNotice error={error} />;
 
-export const ErrorNotice = ({ error }: { error: unknown }): JSX.Element => (
+export const ErrorNotice = ({
+  error,
+  title,
+  children,
+}: {
+  error: unknown;
+  title?: string;
+  children?: ComponentChildren;
+}): JSX.Element => (
   <div class="notice critical" role="alert">
+    {title !== undefined && <h2>{title}</h2>}
     <strong>
       <Named text={sentence(error instanceof Error ? error.message : String(error))} />
     </strong>
@@ -46,6 +55,7 @@ export const ErrorNotice = ({ error }: { error: unknown }): JSX.Element => (
         <Advice text={error.hint} /> <span class="muted">{error.code}</span>
       </p>
     )}
+    {children}
   </div>
 );
 
@@ -55,6 +65,31 @@ export interface PageProps {
   readonly overview: Overview;
   readonly isStale: boolean;
 }
+
+/** A name counts once it is complete, because the server knows no tenant by a part of it. */
+export const TenantFilter = (props: {
+  tenant: string;
+  overview: Overview;
+  onChange: (tenant: string) => void;
+}): JSX.Element => (
+  <>
+    <input
+      key={props.tenant}
+      type="search"
+      placeholder="All tenants"
+      aria-label="Tenant"
+      list="tenant-names"
+      maxLength={64}
+      defaultValue={props.tenant}
+      onChange={event => props.onChange(event.currentTarget.value.trim())}
+    />
+    <datalist id="tenant-names">
+      {props.overview.tenants.map(({ name }) => (
+        <option key={name} value={name} />
+      ))}
+    </datalist>
+  </>
+);
 
 /** `columns` maps each heading to its CSS class. */
 export const Table = (props: {

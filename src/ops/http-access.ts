@@ -24,6 +24,8 @@ type Token = Pick<TokenInfo, 'name' | 'scope' | 'template'> & { readonly hash: s
 export interface Credential {
   readonly kind: 'token' | 'session';
   readonly token: Token;
+  /** The value of a session's cookie, without the token's name. */
+  readonly session?: string;
 }
 
 /** Cookies are not separated by port, so each server on a host needs a name of its own. */
@@ -83,7 +85,8 @@ export class HttpAccess {
       if (!cookie.startsWith(prefix)) continue;
       const [session = '', name] = cookie.slice(prefix.length).split(':');
       const token = this.#tokens().find(each => each.name === name);
-      if (token !== undefined && this.#sessionsOf(token).isValid(session)) return { kind: 'session', token };
+      if (token !== undefined && this.#sessionsOf(token).isValid(session))
+        return { kind: 'session', token, session };
     }
     return null;
   }
@@ -102,6 +105,13 @@ export class HttpAccess {
       return `${cookieName(request)}=${session}:${token.name}; Max-Age=${sessionMs / 1_000}; Path=${path}; HttpOnly; SameSite=Strict${secure}`;
     }
     throw new ObError('OBS_API_LOGIN_EXPIRED');
+  }
+
+  /** Ends the session, and returns the Set-Cookie header that removes it. Throws as `check` does. */
+  logOut(request: HttpRequest, path: string): string {
+    const { token, session } = this.check(request, 'session');
+    if (session !== undefined) this.#sessionsOf(token).end(session);
+    return `${cookieName(request)}=; Max-Age=0; Path=${path}; HttpOnly; SameSite=Strict`;
   }
 
   #tokens(): readonly Token[] {

@@ -54,6 +54,8 @@ export const loginCodesMax = 64;
 export const loginCodeMs = 600_000;
 /** The lifetime of a dashboard session. */
 export const sessionMs = 43_200_000;
+/** The sessions of one token that a server remembers as logged out. */
+export const endedSessionsMax = 1_024;
 /** How long a scrape waits for the disk to report its free space. */
 export const scrapeDiskWaitMs = 1_000;
 /**

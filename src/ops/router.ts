@@ -62,6 +62,7 @@ import {
   type LocalTenants,
   type TenantLags,
 } from './cluster-status.ts';
+import type { ProxyList } from './config-server/proxy-list.ts';
 import type { EventLog } from './events/event-log.ts';
 import { LargeResults, resultOf } from './large-results.ts';
 import { roleChanges } from './role-change/role-retry.ts';
@@ -89,6 +90,7 @@ export interface RouterOptions extends ClusterStatusOptions, StalledChangeOption
   readonly tokens: ApiTokens;
   readonly events: EventLog;
   readonly conditions: ServerConditions;
+  readonly proxies: ProxyList;
 }
 
 const forwardedRoutes = Object.values(operations).flatMap(({ method, route }): [string, ForwardedRoute][] =>
@@ -326,6 +328,10 @@ export class Router extends Forwarder implements ServerOperations {
     const records = await this.#call('arbitrationFacts');
     const servers = (this.#options.node.topology?.servers ?? []).map(({ nodeId }) => nodeId);
     return gatherArbitration(calls, records, servers);
+  }
+
+  forgetProxy(name: string): ReturnType<ServerOperations['forgetProxy']> {
+    return this.#options.proxies.forget(name);
   }
 
   proxyKey(): ReturnType<ServerOperations['proxyKey']> {

@@ -171,7 +171,7 @@ export function taken(row: RoleRow, request: Handover | FailoverOrder): RoleRow 
   if (!('isDecided' in request)) return primary;
   const loss = { lostTransactions: 0, lostLsnEnd: cut.lsn, lostScnEnd: cut.scn };
   const certificate = { ...draftCertificate(row, request), ...loss };
-  return { ...primary, ...afterFailover(row, time), certificate, replaced: from };
+  return { ...primary, ...afterFailover(row, time), certificate, failoverTime: time, replaced: from };
 }
 
 /** Records that the standby of a decided order has everything that its archive has. */

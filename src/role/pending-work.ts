@@ -40,6 +40,7 @@ const workByField: Record<keyof RoleRow, PendingWork | null> = {
   ceded: null,
   recoveryUntilScn: null,
   certificate: null,
+  failoverTime: null,
   lastOperation: null,
   replaced: null,
   primary: null,

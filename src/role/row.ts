@@ -304,6 +304,8 @@ export interface RoleRow {
   readonly ceded: RoleEpoch;
   readonly recoveryUntilScn: Scn;
   readonly certificate: LossCertificate | null;
+  /** When the failover of `certificate` was decided. A stored row may lack it. */
+  readonly failoverTime?: WallMicros;
   /** The operation that a repeated command reports. */
   readonly lastOperation: Pick<RoleOperation, 'id' | 'kind' | 'undoneAt'> | null;
   /** An old primary that does not know yet that it was superseded. */

@@ -47,6 +47,7 @@ export class StandbyArchiveSource implements ArchiveSource {
   #lookAt = 0;
   #looks = 0;
   #isAbandoned = false;
+  #isSealed = false;
 
   constructor(options: StandbyArchiveSourceOptions) {
     this.#options = options;
@@ -63,6 +64,7 @@ export class StandbyArchiveSource implements ArchiveSource {
       return undefined;
     }
     this.#closedEnd = null;
+    this.#isSealed = false;
     this.#setAbandoned(false);
     this.#lookLater(0);
     if (this.#head === null || clock.now() - this.#head.at > headAgeMsMax) {
@@ -80,7 +82,7 @@ export class StandbyArchiveSource implements ArchiveSource {
   sign(): ArchiveSign | null {
     // An abandoned archive is read so seldom that a lack of responses says nothing about the store.
     const asOf = this.#isAbandoned ? this.#options.clock.wall() : this.#answeredAt;
-    return this.#sign && { ...this.#sign, asOf };
+    return this.#sign && { ...this.#sign, asOf, ...(this.#isSealed && { isSealed: true }) };
   }
 
   watch(from: LogPosition, onChange: () => void): (() => void) | null {
@@ -123,7 +125,8 @@ export class StandbyArchiveSource implements ArchiveSource {
   async #lookForMarker(from: LogPosition): Promise<void> {
     const { reader, clock } = this.#options;
     this.#lookLater(this.#looks + 1);
-    const { end, epoch, checkpointScn, quiet, life } = await reader.completeHead();
+    const { end, epoch, checkpointScn, quiet, life, sealed } = await reader.completeHead();
+    this.#isSealed = sealed !== null;
     this.#noteSign(life);
     this.#setAbandoned((clock.wall() - life.scn) / 1_000 > life.renewMs + abandonedMs);
     if (end?.lsn !== from.lsn || quiet.length === 0) return;

@@ -47,6 +47,8 @@ export interface ArchiveSign {
   readonly renewMs: number;
   /** The time of the last response from the archive. A later sign may be there unread. */
   readonly asOf: WallMicros;
+  /** The archive ends with the seal of a switchover. */
+  readonly isSealed?: boolean;
 }
 
 /** The source's last reported end, with its closed SCN and local arrival time, for the loss certificate. */

@@ -116,6 +116,8 @@ export const simulators = {
     (await import('./clusters/equal-sites-runs.ts')).runEqualSites(seed, trace),
   transports: async (seed, { trace } = {}) =>
     (await import('./clusters/transport-runs.ts')).runTransports(seed, trace),
+  overview: async (seed, { trace } = {}) =>
+    (await import('./clusters/overview-runs.ts')).runOverview(seed, trace),
 } satisfies Record<string, Simulator>;
 
 export type SwarmName = keyof typeof simulators;

@@ -2,6 +2,7 @@
 import { once } from 'node:events';
 import { createServer, request } from 'node:http';
 import { ApiClient } from '../../src/client/api-client.ts';
+import { hashToken } from '../../src/ops/api-tokens.ts';
 import { LagHistory } from '../../src/ops/dashboard/lag-history.ts';
 import { Monitor } from '../../src/ops/dashboard/monitor.ts';
 import { HttpApi } from '../../src/ops/http-api.ts';
@@ -10,7 +11,8 @@ import { silentLogger } from '../../src/platform/logger.ts';
 import { clusterInfo } from './cluster-info.ts';
 import { tenantInfo } from './tenant-info.ts';
 
-export async function startStubbedSite(count: number, prefix: string) {
+/** `more` adds operations, or replaces some. The token `reader` may only read. */
+export async function startStubbedSite(count: number, prefix: string, more: object = {}) {
   const ids = Array.from({ length: count }, (_, index) => 1002 + index);
   const tenants = ids.map((tenantId, index) => tenantInfo({ tenantId, name: `shop-${index}` }));
   const cluster = clusterInfo(3, ids);
@@ -21,6 +23,7 @@ export async function startStubbedSite(count: number, prefix: string) {
     site: async () => ({ pairings: [], pending: [], findings: [], interrupted: null }),
     latestEvents: async () => [],
     roleHistory: async () => [],
+    ...more,
   };
   const common = { clock: nodeClock, logger: silentLogger };
   const monitor = new Monitor({
@@ -34,7 +37,8 @@ export async function startStubbedSite(count: number, prefix: string) {
     history: new LagHistory(),
     save: async () => {},
   });
-  const backend = { state: 'SERVING', operations, operationsFor: () => operations, monitor };
+  const tokens = { current: [{ name: 'reader', scope: 'read', hash: hashToken('reader') }] };
+  const backend = { state: 'SERVING', operations, operationsFor: () => operations, monitor, tokens };
   const token = 'a token';
   const server = new HttpApi({
     ...common,

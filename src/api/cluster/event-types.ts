@@ -1,7 +1,7 @@
 /** The cluster's events, as `event-list` reports them. */
 import type { ServerEventInfo } from './cluster-types.ts';
 
-export const eventModules = ['AUDIT', 'ROLE', 'ELECTION', 'ARBITRATION', 'SERVER', 'DRILL'] as const;
+export const eventModules = ['AUDIT', 'ROLE', 'ELECTION', 'ARBITRATION', 'SERVER', 'DRILL', 'JOB'] as const;
 export type EventModule = (typeof eventModules)[number];
 
 export interface ClusterEvent extends ServerEventInfo {

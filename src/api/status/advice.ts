@@ -25,6 +25,7 @@ const endedBy = {
   'no-replica': 'operator',
   'no-source': 'operator',
   'primary-elsewhere': 'operator',
+  'primary-sealed': 'operator',
   'restart-check-unanswered': 'operator',
   'restored-copy': 'operator',
   'role-change-unfinished': 'operator',

@@ -13,13 +13,56 @@ export function archiveSources({ tenants, siteNames }: OutageFacts): Outage[] {
     !standby || standby.closed || sourceAddresses(standby) !== undefined ? undefined : sourceArchive(standby),
   );
   return [...byArchive].flatMap(([archive, standbys]) =>
-    archive === undefined ? [] : [...unreadable(archive, standbys), ...silent(archive, standbys, siteNames)],
+    archive === undefined
+      ? []
+      : [
+          ...sealed(standbys),
+          ...unreadable(archive, standbys),
+          ...silent(
+            archive,
+            standbys.filter(info => !awaitsPromotion(info)),
+            siteNames,
+          ),
+        ],
   );
+}
+
+const awaitsPromotion = ({ standby }: TenantInfo): boolean => standby?.primaryLife?.isSealed === true;
+
+/** The first half of a switchover has run at the other site. */
+function sealed(standbys: readonly TenantInfo[]): Outage[] {
+  const waiting = standbys.filter(awaitsPromotion);
+  if (waiting.length === 0) return [];
+  const whom = waiting.length === standbys.length ? '--all' : waiting[0]?.name;
+  return [
+    {
+      cause: 'no-primary',
+      problem: `The primary of ${namesText(waiting)} has sealed its log for a switchover`,
+      refusal: `No site takes writes for ${countText(waiting.length, 'tenant')}.`,
+      nextStep: `Finish the switchover: obstandby switchover ${whom} --to-primary. Or undo it with obstandby rollback ${whom} at the old primary's site.`,
+      tenants: waiting,
+      explains: () => false,
+    },
+  ];
 }
 
 export const cannotReadArchive = ({ standby }: TenantInfo): boolean =>
   (standby?.syncStatus === 'CHECK NETWORK' || standby?.primaryLife?.state === 'unreadable') &&
   sourceAddresses(standby) === undefined;
+
+/** A standby that gets nothing from its only source, an archive, cannot tell whether its primary runs. */
+export function unseenPrimaryRisk(tenants: readonly TenantInfo[]): string[] {
+  const { length } = tenants.filter(
+    info =>
+      info.standby?.source?.startsWith('LOCATION=') === true &&
+      !info.standby.closed &&
+      info.fenced !== true &&
+      (info.standby.syncStatus === 'NOT AVAILABLE' || cannotReadArchive(info)),
+  );
+  return length === 0
+    ? []
+    : [`If the primary is down, no site takes writes for ${countText(length, 'tenant')}.`];
+}
 
 function unreadable(archive: string, standbys: readonly TenantInfo[]): Outage[] {
   const failing = standbys.filter(cannotReadArchive);
@@ -30,9 +73,13 @@ function unreadable(archive: string, standbys: readonly TenantInfo[]): Outage[] 
       cause: 'archive',
       problem: `This site cannot read the archive: ${comment.includes(archive) ? comment : `${archive}: ${comment}`}. It has had no news of the primary`,
       since: latest(failing.map(({ standby }) => standby?.lag.datumTime)),
-      nextStep: "Repair the archive's storage or its mount at this site.",
+      nextStep:
+        "Repair the archive's storage or its mount at this site. To see whether the primary runs, run obstandby status at its site.",
       tenants: failing,
-      risks: ['The standbys fall behind, and a failover to this site would be refused.'],
+      risks: [
+        ...unseenPrimaryRisk(failing),
+        'The standbys fall behind, and a failover to this site would be refused.',
+      ],
       explains: ({ cause, problem }) =>
         cause === 'archive' || problem.includes(`${unlistedProblem}: OBS_ARCHIVE_`),
     },

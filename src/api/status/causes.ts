@@ -4,6 +4,7 @@
  */
 import { countText } from '../../base/quantities.ts';
 import type { TenantInfo } from '../tenant-types.ts';
+import { unseenPrimaryRisk } from './archive-sources.ts';
 import { type Cause, causeSeverities } from './cause.ts';
 import { type Finding, needsAction } from './findings.ts';
 import type { Outage, OutageFacts } from './outage.ts';
@@ -130,6 +131,7 @@ function unexplained(
       tenants,
       refused: area === 'tenant' ? tenants.filter(isRefused) : [],
       refusal: refusals[cause],
+      risks: area === 'tenant' ? unseenPrimaryRisk(tenants) : [],
       explains: () => false,
     },
   ];

@@ -6,6 +6,10 @@ import { knowsRole } from './tenant-state.ts';
 /** More data at risk than this is shown as a warning. */
 export const atRiskWarningSeconds = 30;
 
+/** Where a directory is mounted from is not known, so it counts as part of the server. */
+export const isOnServer = (dest: string): boolean =>
+  dest.startsWith('file:') || /[?&]endpoint=https?:\/\/(localhost|127\.[\d.]+|\[::1\])([:/]|$)/.test(dest);
+
 /** A standby reports its own lag. A primary reports its closest standby's, based on acknowledgements. */
 export function lagsOf(info: TenantInfo): Lags {
   const { log, syncScn, standby, archive, followers, role } = info;
@@ -28,8 +32,10 @@ export function lagsOf(info: TenantInfo): Lags {
   const flush = least(followers.map(({ ackedLsn, ackedScn }) => behind(ackedLsn, ackedScn)));
   const apply = least(followers.map(({ appliedLsn, appliedScn }) => behind(appliedLsn, appliedScn)));
   const archived = behind(archive?.archivedLsn ?? undefined, archive?.checkpointScn);
-  // What an interrupted archive holds may not be restorable.
-  const atRisk = least([failoverLag(info, { flush, apply }), archive?.state === 'DOING' ? archived : null]);
+  // What an interrupted archive holds may not be restorable. One on this site's servers is lost with them,
+  // and counts only where it is the way to a standby, which a primary without followers cannot rule out.
+  const isCopy = archive?.state === 'DOING' && (followers.length === 0 || !isOnServer(archive.dest));
+  const atRisk = least([failoverLag(info, { flush, apply }), isCopy ? archived : null]);
   return { atRisk, transport: null, flush, apply, archive: archived };
 }
 

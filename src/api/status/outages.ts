@@ -4,7 +4,6 @@
  */
 import { countText, secondsText } from '../../base/quantities.ts';
 import type { PlacedTenant } from '../cluster/cluster-types.ts';
-import { matchesGlob } from '../tenant-batch.ts';
 import type { TenantInfo } from '../tenant-types.ts';
 import { archiveSources, cannotReadArchive } from './archive-sources.ts';
 import { leaseAlarm } from './auto-failover-summary.ts';
@@ -14,8 +13,10 @@ import { latest, namesText, type Outage, type OutageFacts } from './outage.ts';
 import { ofSubject, unlistedProblem } from './problem.ts';
 import { seeTenant, type UnreadyTenant } from './readiness.ts';
 import { observesPeer, sourceAddresses, sourceSiteOf } from './source-site.ts';
-import { isLed, isSealed, knowsRole, stateOf } from './tenant-state.ts';
+import { isSealed, knowsRole, stateOf } from './tenant-state.ts';
 import { unansweredProblem } from './witnesses.ts';
+import { momentText } from '../../base/moment.ts';
+import { shellWord } from '../../base/shell-word.ts';
 
 export const outagesOf = (facts: OutageFacts): Outage[] =>
   [
@@ -229,20 +230,13 @@ function remoteSite(
     followed.flatMap(({ followers }) => followers.filter(isAway).map(each => each.ackedTime)),
   );
   // With two of three, the archive can answer a restart check in place of the site.
-  const closing = primaries.filter(({ archive }) => !pairing?.restartArchive || archive?.fault !== undefined);
+  const closing = primaries.filter(
+    ({ archive, followers }) =>
+      (!pairing?.restartArchive || archive?.fault !== undefined) &&
+      followers.some(each => each.ackedScn !== 0),
+  );
   const isDecided = site?.openDecisions?.some(decision => decision.sites.includes(id)) === true;
   const takesOver = autoFailover?.isPending === true && site?.autoFailover?.site === name;
-  // A primary that has opened without its standby, or was created meanwhile, lists none.
-  const unlinked =
-    isLost && pairing !== undefined
-      ? tenants.filter(
-          info =>
-            isLed(info) &&
-            isPrimary(info) &&
-            info.followers.length === 0 &&
-            matchesGlob(pairing.pattern, info.name),
-        )
-      : [];
   return [
     {
       ...outage,
@@ -254,7 +248,7 @@ function remoteSite(
         standbys.length === 0 || alive.length > 0
           ? undefined
           : `If it is down, no site takes writes for ${countText(standbys.length, 'tenant')}.`,
-      risks: [...lossRisk([...primaries, ...unlinked]), ...(isDecided ? [] : restartRisk(closing))],
+      risks: [...lossRisk(primaries), ...(isDecided ? [] : restartRisk(closing))],
       nextStep: isLost
         ? lostSiteStep(name, alive.length > 0 ? [] : standbys, refused, takesOver)
         : `Run obstandby status at ${name} to see why.`,
@@ -271,15 +265,16 @@ function cutLink(
 ): Pick<Outage, 'cause' | 'problem' | 'since' | 'risks' | 'nextStep'> {
   const waiting = standbys.length - alive.length;
   const seconds = alive.reduce((most, info) => Math.max(most, lagsOf(info).flush?.seconds ?? 0), 0);
+  const heardAt = latest(alive.map(({ standby }) => standby?.primaryLife?.time)) ?? 0;
   return {
     cause: 'link',
-    problem: `${name} is alive and writes to its archive, but the link to it ${since === undefined ? 'is' : 'has been'} down`,
+    problem: `${name} wrote to its archive at ${momentText(heardAt - (heardAt % 1e6))}, but the link to it ${since === undefined ? 'is' : 'has been'} down`,
     since,
     risks: [
       `This site follows the archive, at most ${secondsText(seconds)} behind.`,
       ...(waiting === 0 ? [] : [`It gets no news of ${countText(waiting, 'tenant')} there.`]),
     ],
-    nextStep: `Repair the network to ${name}. Do not fail over: its clients may still write there.`,
+    nextStep: `Repair the network to ${name}. Do not fail over while it writes to its archive: its clients may still commit there.`,
   };
 }
 
@@ -364,7 +359,7 @@ function lossRisk(primaries: readonly TenantInfo[]): string[] {
   const seconds = lags.reduce((most, lag) => Math.max(most, lag?.seconds ?? 0), 0);
   return [
     behind === 0
-      ? 'Every commit so far has a copy at that site or in the archive.'
+      ? 'Every commit so far has a copy outside this site.'
       : `Losing this site now would lose up to ${secondsText(seconds)} of commits of ${countText(behind, 'tenant')}.`,
   ];
 }
@@ -499,8 +494,7 @@ function proxies(facts: OutageFacts): Outage[] {
     {
       cause: 'proxy',
       problem: `The proxy at ${silent.join(', ')} has stopped reporting`,
-      nextStep:
-        'Start it, or repair the network to it. A proxy that was removed is forgotten after 5 minutes.',
+      nextStep: `Start it, or repair the network to it. If it was removed for good: obstandby proxy forget ${silent.map(shellWord).join(' ')}`,
       tenants: [],
       refusal: isLast ? 'No other proxy reports, so clients that use one may be refused.' : undefined,
       risks: isLast ? [] : ['Its clients depend on the other proxies.'],

@@ -37,7 +37,7 @@ export interface TenantSummary {
   readonly archiveLag: Lag | null;
   /** The age of the newest base backup. Null if there is none, or this site knows of none. */
   readonly backupAgeSeconds: number | null;
-  /** `atRisk.seconds` over the last five minutes, oldest first. */
+  /** `atRisk.seconds` over the last five minutes, oldest first. Empty if no copy elsewhere is known. */
   readonly trend: readonly (number | null)[];
 }
 
@@ -91,7 +91,10 @@ export interface LogPath {
   readonly replay: LogLink;
 }
 
-/** The tenants that became primary here by a recent failover. Its times are in microseconds since 1970. */
+/**
+ * The tenants that became primary here by a recent failover, whatever their role is now. Its times are in
+ * microseconds since 1970.
+ */
 export interface FailoverSummary {
   /** When the last of them was promoted. */
   readonly time: number;
@@ -100,6 +103,8 @@ export interface FailoverSummary {
   /** The number of tenants that are known to have lost transactions, and the first few of them. */
   readonly losing: number;
   readonly worst: readonly { readonly name: string; readonly lostTransactions: number }[];
+  /** The number of losing tenants whose old primary does not follow this site yet. */
+  readonly unreinstated: number;
   /** The number of tenants whose old primary has not reported its loss. */
   readonly uncounted: number;
   /** Each of those has kept every commit up to this time. Null if there are none. */

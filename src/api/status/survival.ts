@@ -9,7 +9,7 @@ import { failureOf, serverOf } from '../cluster/cluster-lookup.ts';
 import type { ClusterInfo, ReplicaInfo } from '../cluster/cluster-types.ts';
 import type { JobInfo, JobList } from '../cluster/job-types.ts';
 import { autoFailoverState } from './auto-failover-summary.ts';
-import { atRiskWarningSeconds, lagsOf } from './lags.ts';
+import { atRiskWarningSeconds, isOnServer, lagsOf } from './lags.ts';
 import type { Lag } from './overview-types.ts';
 import { type Obstacle, obstacleOf, seeTenant, type UnreadyTenant } from './readiness.ts';
 import {
@@ -173,17 +173,14 @@ function serverAnswer(
     return sys.verdict === 'yes'
       ? own
       : { ...sys, reason: `A new leader needs the sys tenant. ${sys.reason}` };
-  if (own.reason !== `${oneReplica}.` || site.lossSeconds === undefined) return own;
+  const hasCopy = site.lossSeconds !== undefined || site.verdict === 'partly';
+  if (own.reason !== `${oneReplica}.` || !hasCopy) return own;
   const after =
     role === 'PRIMARY'
       ? 'The tenant stops until you fail over or restore it.'
       : 'The primary keeps the data, but would have no standby here.';
   return { ...own, verdict: 'partly', reason: `${oneReplica}. ${after}` };
 }
-
-/** Where a directory is mounted from is not known, so it counts as part of the server. */
-const isOnServer = (dest: string): boolean =>
-  dest.startsWith('file:') || /[?&]endpoint=https?:\/\/(localhost|127\.[\d.]+|\[::1\])([:/]|$)/.test(dest);
 
 const isArchiving = (archive: TenantInfo['archive']): archive is NonNullable<TenantInfo['archive']> =>
   archive?.state === 'DOING' && archive.fault === undefined;
@@ -266,7 +263,7 @@ function siteAnswerAtPrimary(
         `The standby at ${site} ${problem}. The archive has the data.`,
         `Run obstandby status at ${site}.`,
       ),
-      lossSeconds: archived.seconds,
+      ...(!isOnServer(archive.dest) && { lossSeconds: archived.seconds }),
     };
   }
   if (reported !== undefined)
@@ -304,6 +301,7 @@ export function siteAnswerAtStandby(info: TenantInfo): Answer {
       'No log arrives from the primary, so this may be the only copy.',
       `${see} If the primary site is lost, start with obstandby failover --all --plan.`,
     );
+  if (standby.primaryLife?.isSealed === true) return unknown('A role change is unfinished.', see);
   if (standby.primaryLife?.state === 'silent')
     return no(
       'The primary has stopped writing to the archive, so it may be down.',
@@ -316,7 +314,7 @@ export function siteAnswerAtStandby(info: TenantInfo): Answer {
     return {
       ...partly(
         standby.primaryLife?.state === 'alive'
-          ? 'The primary is alive, but this standby gets its log only through the archive.'
+          ? 'The primary still wrote a moment ago, but this standby gets its log only through the archive.'
           : 'This standby reads the archive instead of its primary, which may be down.',
         see,
       ),

@@ -21,6 +21,7 @@ export function attention(info: TenantInfo): string {
   if (info.standby?.closed) return closedCopyText;
   if (info.standby !== null && info.standby.syncStatus !== 'NORMAL')
     return `${info.standby.syncStatus}: ${info.standby.comment}`;
+  if (info.standby?.primaryLife?.isSealed) return 'its primary has sealed its log for a switchover';
   if (info.standby?.primaryLife?.state === 'silent') return 'the primary has stopped writing to the archive';
   if (info.standby?.primaryLife?.state === 'unreadable') return 'the archive does not respond';
   if (typeof info.protection?.problem === 'string')

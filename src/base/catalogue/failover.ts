@@ -53,6 +53,10 @@ export const failoverErrors = {
   },
 } as const satisfies Record<string, CatalogueRow>;
 
+/** A failover's plan says this where the failover itself would be refused with OBS_ROLE_STOP_UNPROVEN. */
+export const needsPrimaryDown = 'needs --primary-down, as the primary may still be running';
+export const twoPrimariesRisk = 'If it still runs, both sites will accept writes.';
+
 export const leaseWaitStep =
   'Wait: the failover continues once the other site has been silent for the threshold of automatic failover. ' +
   'Only if you are sure that it is down, end the wait with obstandby auto-failover disable.';

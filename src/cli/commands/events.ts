@@ -15,7 +15,9 @@ interface EventsOptions extends CommonOptions {
 export function addEvents(program: CliCommand): void {
   withTarget(program.command('events'))
     .argument('[tenant]', 'show only the events of this tenant')
-    .description('Show who ran which operation, role changes, leader changes, degrades and server starts')
+    .description(
+      'Show who ran which operation, role changes, leader changes, degrades, failed jobs and server starts',
+    )
     .addOption(
       new Option('--module <module>', 'show only one kind of event').choices(
         eventModules.map(module => module.toLowerCase()),

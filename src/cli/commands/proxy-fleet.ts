@@ -99,6 +99,15 @@ function tablesText(tables: readonly TextTable[], limit = rowsMax): string {
 
 export function addProxyFleet(proxy: CliCommand): void {
   act(define(proxy, 'list', 'List the fleets and their proxies, with versions and drift', 'list'), list);
+  act(
+    define(
+      proxy,
+      'forget <proxies...>',
+      'Stop reporting proxies that were removed for good',
+      'forget app3:2883',
+    ),
+    forget,
+  );
   addFleetCommands(proxy.command('fleet').description('Create and delete fleets, and choose their clusters'));
   addMemberCommands(proxy);
   addParameterCommands(proxy);
@@ -117,6 +126,16 @@ async function list({ api, output }: Call): Promise<undefined> {
   if (unmanaged.length > 0) tables.push(proxiesTable('In no fleet', unmanaged));
   const none = 'There are no fleets, and no proxy reports here. To start: obstandby proxy fleet create NAME';
   output.result({ ok: true, fleets, unmanaged }, tablesText(tables, Number.POSITIVE_INFINITY) || none);
+}
+
+async function forget({ api, output, words }: Call): Promise<number> {
+  const silent = new Set<string>();
+  for (const proxy of words)
+    for (const server of (await api.call('proxy-forget', { proxy })).unconfirmed) silent.add(server);
+  const unconfirmed = [...silent];
+  const rest = silent.size === 0 ? '' : ` Repeat this when these servers respond: ${unconfirmed.join(', ')}`;
+  output.result({ ok: true, proxies: words, unconfirmed }, `Forgot ${words.join(', ')}.${rest}`);
+  return silent.size === 0 ? exitCodes.done : exitCodes.incomplete;
 }
 
 function addFleetCommands(fleet: CliCommand): void {

@@ -42,6 +42,8 @@ import { watchStatus } from '../text/status-watch.ts';
 import { withPairings } from '../options/site-option.ts';
 import { connectTarget } from '../options/target.ts';
 import { durationMs } from '../options/times.ts';
+import { linesText } from '../text/printable.ts';
+import { withAbsentStandbys } from '../../api/status/absent-standbys.ts';
 
 type JudgedTenant = TenantInfo & { readonly survival: Survival };
 
@@ -81,12 +83,13 @@ export function addStatus(program: CliCommand): void {
             : [await api.call('tenant-show', { name: tenant })];
         const hasRootService = async (): Promise<boolean> =>
           (await api.call('cluster-status', {})).problem === null;
-        const infos = await settledTenants(read, waitMs, hasRootService);
+        const reported = await settledTenants(read, waitMs, hasRootService);
         const [cluster, site, jobs] = await Promise.all([
           api.call('cluster-status', {}),
           siteInfo(api),
           jobReport(api, tenant ?? null),
         ]);
+        const infos = withAbsentStandbys(reported, site);
         const about = waitMs === 0 ? server : await api.about();
         const { siteNames, twoPrimaries = [], proxies = [], time = Date.now() * 1_000 } = about;
         output.nameSites(withPairings({ siteNames }, site));
@@ -118,7 +121,7 @@ export function addStatus(program: CliCommand): void {
           const nextSteps = siteSteps(own);
           output.result(
             { ...shown, findings: own, nextSteps },
-            [detailText(shown, cluster, own), ...nextSteps].join('\n'),
+            linesText([...detailLines(shown, cluster, own), ...nextSteps]),
           );
           return exitCodeOf(own);
         }
@@ -168,13 +171,14 @@ export function addStatus(program: CliCommand): void {
             findings,
             nextSteps,
           },
-          [
+          linesText([
             ...causeLines(output, causes, time),
-            overviewText(server, tenants, cluster, { survival, findings, output }, lines),
-          ].join('\n'),
+            ...overviewLines(server, tenants, cluster, { survival, findings, output }, lines),
+          ]),
         );
         // A silent proxy is a cause without a finding.
-        return causes[0]?.severity === 'critical' ? exitCodes.incomplete : exitCodeOf(findings);
+        const isBroken = causes.some(({ code, severity }) => severity === 'critical' || code === 'proxy');
+        return isBroken ? exitCodes.incomplete : exitCodeOf(findings);
       },
     );
 }
@@ -268,7 +272,7 @@ function tenantSteps(tenants: readonly TenantInfo[], findings: readonly Finding[
   });
 }
 
-function overviewText(
+function overviewLines(
   server: { clusterName: string; sqlAddress: string; pid: number; sysPasswordSet?: boolean | null },
   tenants: readonly JudgedTenant[],
   cluster: ClusterInfo,
@@ -278,7 +282,7 @@ function overviewText(
     output,
   }: { output: Output; survival: SiteSurvival | null; findings: readonly Finding[] },
   steps: readonly string[],
-): string {
+): string[] {
   const isShared = cluster.servers.length > 1;
   const urgent = byTenant(findings.filter(needsAction));
   const { shown, rest } = abridge(output, tenants, info => ({
@@ -314,8 +318,8 @@ function overviewText(
   ];
   return [
     `${server.clusterName}: SQL on ${server.sqlAddress}, pid ${server.pid}`,
-    ...(isShared ? [serversText(cluster), ''] : []),
-    table(columns, rows),
+    ...(isShared ? [...serversText(cluster).split('\n'), ''] : []),
+    ...table(columns, rows).split('\n'),
     ...rest,
     ...tenants.flatMap(({ tenantId, name }) =>
       columnstoreLines(cluster, tenantId).map(line => `${name}: ${line}`),
@@ -326,7 +330,7 @@ function overviewText(
       ? ['No tenants yet. To create one: obstandby tenant create NAME, or obstandby standby create NAME']
       : []),
     ...(server.sysPasswordSet === false ? [sysPasswordWarning] : []),
-  ].join('\n');
+  ];
 }
 
 const epochText = (info: JudgedTenant): string => (knowsRole(info) ? String(info.roleEpoch) : '?');
@@ -334,7 +338,7 @@ const epochText = (info: JudgedTenant): string => (knowsRole(info) ? String(info
 const sysPasswordWarning =
   "Warning: root@sys has no password. As the owner of the data directory, log in and run ALTER USER root IDENTIFIED BY '...'";
 
-function detailText(info: JudgedTenant, cluster: ClusterInfo, findings: readonly Finding[]): string {
+function detailLines(info: JudgedTenant, cluster: ClusterInfo, findings: readonly Finding[]): string[] {
   const ofReplica: [string, string][] = [
     ['role', `${info.role}, ${info.switchoverStatus}, epoch ${epochText(info)}${info.cold ? ', cold' : ''}`],
     [
@@ -394,5 +398,5 @@ function detailText(info: JudgedTenant, cluster: ClusterInfo, findings: readonly
   if (urgent !== undefined) lines.push(['ATTENTION', urgent.problem]);
   if (nextStep) lines.push(['NEXT', nextStep]);
   const width = Math.max(...lines.map(([name]) => name.length));
-  return lines.map(([name, text]) => `${name.padEnd(width)}  ${text}`).join('\n');
+  return lines.map(([name, text]) => `${name.padEnd(width)}  ${text}`);
 }

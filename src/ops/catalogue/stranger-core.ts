@@ -64,7 +64,12 @@ export function strangerFinding(
     (shared.length === 0 ? '' : `. This site has other tenants named ${namesText(shared)}`);
   const nextStep = [
     'If this server has started without its data, stop it and mount its data directory.',
-    ownNames.size === 0 ? `If that site is lost: obstandby restore --all --from ${uri}.` : [],
+    ownNames.size === 0
+      ? [
+          `If that site is lost: obstandby restore --all --from ${uri}.`,
+          `To be its standby: obstandby standby follow --archive ${uri}.`,
+        ]
+      : [],
     'If the sites are unrelated, give each an archive location of its own.',
     `To share this one anyway: obstandby archive accept ${uri} --yes`,
   ]

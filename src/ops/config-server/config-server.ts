@@ -10,7 +10,7 @@ import { housekeepingMs, onTick, tickMs } from '../../platform/tick.ts';
 import type { FleetService } from '../fleet/fleet-service.ts';
 import { ClusterRelay, type ClusterRelayOptions } from './cluster-relay.ts';
 import { tenantSampleMsMax, tenantSampleMsPerTenant } from './limits.ts';
-import { ProxyList } from './proxy-list.ts';
+import type { ProxyList } from './proxy-list.ts';
 import { type PublisherOptions, RoutePublisher } from './publisher.ts';
 import { RouteFeed } from './route-feed.ts';
 import { SiteLinks, type SiteLinksOptions } from './site-links.ts';
@@ -21,6 +21,7 @@ export type ConfigServerOptions = Omit<
 > & {
   readonly random: Random;
   readonly fleets: FleetService;
+  readonly proxies: ProxyList;
   readonly isProxyTokenRequired: () => boolean;
   /** The cluster's servers, used until the root service has sent a topology. */
   readonly knownServers: readonly NodeId[];
@@ -43,7 +44,7 @@ export class ConfigServer {
     this.feed = feed;
     this.fleets = options.fleets;
     this.isProxyTokenRequired = options.isProxyTokenRequired;
-    this.proxies = new ProxyList(options.clock);
+    this.proxies = options.proxies;
     this.links = new SiteLinks({ ...options, feed });
     this.#relay = new ClusterRelay({ ...options, feed });
     this.publisher = new RoutePublisher({
@@ -57,6 +58,7 @@ export class ConfigServer {
 
   start(): void {
     const { self, topology, knownServers } = this.#options;
+    void this.proxies.load();
     this.#repeat(async () => {
       const servers = topology()?.servers.map(({ nodeId }) => nodeId) ?? knownServers;
       this.#relay.setServers(servers.filter(server => server !== self));

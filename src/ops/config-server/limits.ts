@@ -57,7 +57,6 @@ export const registrationsUnpacedMax = 16;
 export const registrationPauseMs = 200;
 /** A link expires one to two periods after its last registration, so an idle table stays unchanged. */
 export const linkPeriodMs = 86_400_000;
-/** The most proxies that are listed, and how long one may be silent before it is marked and then removed. */
+/** The most proxies that are listed, and how long one may be silent before it is marked. */
 export const proxiesMax = 256;
 export const proxySilenceMs = 10_000;
-export const proxyForgetMs = 300_000;

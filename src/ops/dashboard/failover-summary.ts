@@ -5,9 +5,14 @@ import { failoverShownMs, losingTenantsShownMax } from '../limits.ts';
 
 /** `now` is in microseconds since 1970. */
 export function failoverSummaryOf(tenants: readonly TenantInfo[], now: number): FailoverSummary | undefined {
-  const recent = tenants.flatMap(({ name, role, failover }) =>
-    role === 'PRIMARY' && failover !== undefined && now - failover.time < failoverShownMs * 1_000
-      ? { name, ...failover }
+  const recent = tenants.flatMap(({ name, role, roleEpoch, followers, failover }) =>
+    failover !== undefined && now - failover.time < failoverShownMs * 1_000
+      ? {
+          name,
+          ...failover,
+          isAlone:
+            role === 'PRIMARY' && roleEpoch === failover.epoch && !followers.some(each => each.connected),
+        }
       : [],
   );
   if (recent.length === 0) return undefined;
@@ -21,6 +26,7 @@ export function failoverSummaryOf(tenants: readonly TenantInfo[], now: number): 
     lostTransactions: losing.reduce((sum, each) => sum + each.lostTransactions, 0),
     losing: losing.length,
     worst: losing.slice(0, losingTenantsShownMax),
+    unreinstated: recent.filter(({ lostTransactions, isAlone }) => lostTransactions && isAlone).length,
     uncounted: uncounted.length,
     keptUntil: uncounted.reduce<number | null>(
       (first, { keptScn }) => Math.min(first ?? keptScn, keptScn),

@@ -29,6 +29,7 @@ import {
 import type { LagHistory } from './lag-history.ts';
 import type { LoadMeter } from './load.ts';
 import { overviewOf, replicasOf, type SiteStatus } from './overview.ts';
+import { withAbsentStandbys } from '../../api/status/absent-standbys.ts';
 
 export interface MonitorOptions {
   readonly operations: Pick<ServerOperations, 'tenants' | 'cluster' | 'jobs' | 'site'>;
@@ -96,16 +97,21 @@ export class Monitor {
   /** Throws OBS_SERVER_NO_SUCH_TENANT. */
   async tenant(name: string, range: HistoryRange): Promise<TenantDetail> {
     const { status, overview } = this.#fresh() ?? (await this.#sample());
-    const info = status.tenants.find(tenant => tenant.name === name);
+    const info = withAbsentStandbys(status.tenants, status.site).find(tenant => tenant.name === name);
     const summary = overview.tenants.find(tenant => tenant.name === name);
     if (info === undefined || summary === undefined)
       throw new ObError('OBS_SERVER_NO_SUCH_TENANT', { tenant: name });
+    const lag = this.#options.history.chart(keyOf(info), range);
     return {
       info,
       summary,
       replicas: replicasOf(status.cluster, info),
-      lags: lagsOf(info),
-      lag: this.#options.history.chart(keyOf(info), range),
+      lags: { ...lagsOf(info), atRisk: summary.atRisk },
+      // The history counts any archive, also one that is lost with this site.
+      lag:
+        summary.trend.length > 0
+          ? lag
+          : { ...lag, series: { ...lag.series, atRisk: lag.series.atRisk.map(() => null) } },
     };
   }
 

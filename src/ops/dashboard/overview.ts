@@ -1,7 +1,7 @@
 /** Builds the dashboard's views of a site from the status of its tenants and its cluster. Pure. */
 import type { ClusterInfo, ReplicaInfo } from '../../api/cluster/cluster-types.ts';
 import { causeHarm, causeTitle } from '../../api/status/cause.ts';
-import { sourceAddresses } from '../../api/status/source-site.ts';
+import { sourceAddresses, sourceSiteOf } from '../../api/status/source-site.ts';
 import { diagnose } from '../../api/status/causes.ts';
 import { assessSite, type Finding, healthOf, replacedCopies } from '../../api/status/findings.ts';
 import { atRiskWarningSeconds, lagsOf } from '../../api/status/lags.ts';
@@ -33,6 +33,7 @@ import { overviewStepsMax } from '../limits.ts';
 import { failoverSummaryOf } from './failover-summary.ts';
 import { logPathsOf } from './log-paths.ts';
 import { summarize } from './protection.ts';
+import { withAbsentStandbys } from '../../api/status/absent-standbys.ts';
 
 export interface SiteStatus {
   /** Milliseconds since 1970. */
@@ -48,14 +49,19 @@ export interface SiteStatus {
 }
 
 export function overviewOf(
-  { time, jobs, site, tenants, cluster, registered, siteNames: heard, proxies }: SiteStatus,
+  { time, jobs, site, tenants: reported, cluster, registered, siteNames: heard, proxies }: SiteStatus,
   trendOf: (tenant: TenantInfo) => TenantSummary['trend'],
 ): Omit<Overview, 'time' | 'intervalMs'> {
+  const tenants = withAbsentStandbys(reported, site);
   // A server learns the names of other sites through the tenants that it leads, and it may lead none. The
-  // registered links supply the names that it lacks.
+  // pairings and the registered links supply the names that it lacks.
   const siteNames = {
+    ...Object.fromEntries(
+      (site?.pairings ?? []).flatMap(({ id, site: name }) => (id ? [[id, name] as const] : [])),
+    ),
     ...Object.fromEntries(registered.map(({ site }) => [site.id, site.clusterName])),
     ...heard,
+    [cluster.clusterId]: cluster.clusterName,
   };
   const { findings, autoFailover } = assessSite({
     tenants,
@@ -108,7 +114,7 @@ export function overviewOf(
       standbys: withRole('STANDBY'),
       matching: summaries.length,
     },
-    remoteSites: remoteSitesOf(tenants, siteNames).map(remote => ({
+    remoteSites: remoteSitesOf(tenants, site, siteNames).map(remote => ({
       ...remote,
       servers: remoteServersOf(remote.name, registered),
     })),
@@ -205,6 +211,7 @@ function serversOf(
 
 function remoteSitesOf(
   tenants: readonly TenantInfo[],
+  site: SiteInfo | null,
   siteNames: Overview['siteNames'],
 ): Omit<RemoteSite, 'servers'>[] {
   const isLagging = (info: TenantInfo): boolean => (lagsOf(info).flush?.seconds ?? 0) > atRiskWarningSeconds;
@@ -218,7 +225,7 @@ function remoteSitesOf(
     })),
     ...(info.standby === null || info.standby.source === null || info.standby.closed
       ? []
-      : [{ ...sourceLink(info.standby, siteNames), lags: isLagging(info) }]),
+      : [{ ...sourceLink(info.standby, site, siteNames), lags: isLagging(info) }]),
   ]);
   return [...Map.groupBy(links, ({ role, name }) => `${role} ${name}`).values()].flatMap(
     ([first, ...others]) =>
@@ -247,10 +254,12 @@ function remoteServersOf(name: string, registered: readonly RouteLink[]): Remote
 
 function sourceLink(
   { source, sourceSite, syncStatus, transport, primaryLife }: NonNullable<TenantInfo['standby']>,
+  site: SiteInfo | null,
   siteNames: Overview['siteNames'],
 ): { role: 'primary'; name: string; address: string; connected: boolean } {
   const address = sourceAddresses({ source }) ?? '';
-  const name = siteNames[sourceSite ?? ''] ?? (address === '' ? 'archive' : 'source');
+  const id = sourceSiteOf({ source, sourceSite }, site?.pairings);
+  const name = siteNames[id ?? ''] ?? (address || 'archive');
   // A standby that has fallen back on the archive stays NORMAL while its source site is down.
   const isDirect = address === '' ? primaryLife?.state !== 'silent' : transport !== 'archive';
   return { role: 'primary', name, address, connected: syncStatus === 'NORMAL' && isDirect };

@@ -1,8 +1,9 @@
 /** Summarizes one tenant for the overview. Pure. */
 import { type Finding, healthOf } from '../../api/status/findings.ts';
 import { lagsOf } from '../../api/status/lags.ts';
-import type { TenantSummary } from '../../api/status/overview-types.ts';
+import type { Lag, TenantSummary } from '../../api/status/overview-types.ts';
 import { isUnprotected } from '../../api/status/site-attention.ts';
+import type { Answer } from '../../api/status/survival-types.ts';
 import { knowsRole } from '../../api/status/tenant-state.ts';
 import type { TenantInfo } from '../../api/tenant-types.ts';
 
@@ -20,7 +21,8 @@ export function summarize(
   { time, trend, survival, findings }: TenantContext,
 ): TenantSummary {
   const backupTime = info.archive?.lastBackupTime ?? null;
-  const { atRisk, archive } = lagsOf(info);
+  const { archive } = lagsOf(info);
+  const atRisk = dataAtRisk(info, survival.site);
   const [finding] = findings;
   return {
     tenantId: info.tenantId,
@@ -35,6 +37,16 @@ export function summarize(
     databaseBytes: info.databaseBytes ?? null,
     archiveLag: archive,
     backupAgeSeconds: backupTime === null ? null : Math.max(0, Math.floor(time / 1e3 - backupTime / 1e6)),
-    trend,
+    trend:
+      atRisk === null && info.standby === null && info.followers.every(({ ackedScn }) => ackedScn === 0)
+        ? []
+        : trend,
   };
+}
+
+/** Without followers, only the site's answer knows whether the archive leads to a copy elsewhere. */
+function dataAtRisk(info: TenantInfo, { lossSeconds }: Answer): Lag | null {
+  const { atRisk } = lagsOf(info);
+  if (atRisk === null || info.role !== 'PRIMARY' || info.followers.length > 0) return atRisk;
+  return lossSeconds === undefined ? null : { ...atRisk, seconds: lossSeconds };
 }

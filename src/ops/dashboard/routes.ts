@@ -69,6 +69,14 @@ export function addDashboardRoutes(app: FastifyInstance, access: HttpAccess, mon
     const { code, path } = parse(login, request.body);
     return reply.header('set-cookie', access.logIn(request, code, path)).send({});
   });
+  app.get('/dashboard/session', request => {
+    const { name, scope } = access.check(request, 'session').token;
+    return { name, scope };
+  });
+  app.post('/dashboard/logout', (request, reply) => {
+    const { path } = parse(login.pick({ path: true }), request.body);
+    return reply.header('set-cookie', access.logOut(request, path)).send({});
+  });
 
   app.get('/dashboard/overview', async request => {
     access.check(request, 'session');

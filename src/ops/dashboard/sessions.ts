@@ -1,18 +1,20 @@
 /**
  * Browser logins. A holder of the API token obtains a code, which one browser can exchange for a session,
  * once. A session is its expiry time signed with the API token: it survives a restart of the server, and a
- * new token ends all sessions.
+ * new token ends all sessions. A logout removes the cookie, and this server refuses a copy until it restarts.
  */
 import { createHmac, randomBytes } from 'node:crypto';
 import type { Clock } from '../../platform/clock.ts';
 import { isSameSecret } from '../../platform/same-secret.ts';
-import { loginCodeMs, loginCodesMax, sessionMs } from '../limits.ts';
+import { endedSessionsMax, loginCodeMs, loginCodesMax, sessionMs } from '../limits.ts';
 
 export class Sessions {
   readonly #token: string;
   readonly #clock: Clock;
   /** Maps each signed code to its expiry on the monotonic clock, oldest first. */
   readonly #codes = new Map<string, number>();
+  /** Oldest first. */
+  readonly #ended = new Set<string>();
 
   constructor(token: string, clock: Clock) {
     this.#token = token;
@@ -37,8 +39,15 @@ export class Sessions {
   }
 
   isValid(session: string): boolean {
+    if (this.#ended.has(session)) return false;
     const expiry = Number.parseInt(session, 10);
     return isSameSecret(session, this.#sessionUntil(expiry)) && expiry * 1_000 > this.#clock.wall();
+  }
+
+  end(session: string): void {
+    const [oldest] = this.#ended;
+    if (oldest !== undefined && this.#ended.size >= endedSessionsMax) this.#ended.delete(oldest);
+    this.#ended.add(session);
   }
 
   #sessionUntil(expiry: number): string {

@@ -82,7 +82,7 @@ const isDryRun = (parameter: unknown): boolean =>
 function tenantOf(operation: string, [first, second]: readonly unknown[]): string | null {
   const subject = operation === 'job-run' || operation === 'job-schedule' ? second : first;
   const name = isFields(subject) ? (subject['name'] ?? subject['tenant']) : subject;
-  return typeof name === 'string' && !/^(cluster|token|group)-/.test(operation) ? name : null;
+  return typeof name === 'string' && !/^(cluster|token|group|proxy)-/.test(operation) ? name : null;
 }
 
 /** A parameter as the words of a command line. */

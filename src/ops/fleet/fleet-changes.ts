@@ -12,7 +12,7 @@ import {
 } from '../../api/proxy/fleet-protocol.ts';
 import type { FleetChange } from '../../api/proxy/fleet-types.ts';
 import type { Progress } from '../../api/tenant-types.ts';
-import { isObError, ObError } from '../../base/errors.ts';
+import { isObError, ObError, unlessFailed } from '../../base/errors.ts';
 import type { Clock } from '../../platform/clock.ts';
 import type { Random } from '../../platform/random.ts';
 import { type ApiTokens, hashToken } from '../api-tokens.ts';
@@ -29,6 +29,7 @@ import {
   withRefreshed,
   withTakenOver,
 } from './fleet-core.ts';
+import type { ProxyList } from '../config-server/proxy-list.ts';
 import { type FleetTerm, selectProxies } from './fleet-reports.ts';
 import { confirmMs, fleetsMax, joinTokenMs, restartMs } from './limits.ts';
 import { assignmentOf } from './proxy-links.ts';
@@ -46,6 +47,7 @@ export interface FleetChangesOptions {
   readonly clusterId: string;
   readonly clusterName: string;
   readonly tokens: Pick<ApiTokens, 'create' | 'revoke'>;
+  readonly proxies: Pick<ProxyList, 'forget'>;
   /** Encrypts a text for the holders of this site's proxy key. */
   readonly seal: (text: string) => string;
   readonly findCluster: (url: string, adminToken: string) => Promise<RemoteCluster>;
@@ -298,7 +300,7 @@ export class FleetChanges {
   /** All proxies stop before a token is revoked, because they need it to receive that command. */
   #removal(fleet: string, names: readonly string[]): Plan {
     const { store, links } = this.#term;
-    const { tokens, clusterId } = this.#options;
+    const { tokens, clusterId, proxies } = this.#options;
     const deleted = names.map(name => memberOf(store.get(fleet), name));
     const known = [...store.all.flatMap(({ members }) => members), ...links.running];
     const staying = known.filter(({ name }) => !names.includes(name));
@@ -320,6 +322,8 @@ export class FleetChanges {
           });
         await store.save(() => names.reduce(withoutMember, store.get(fleet)));
         for (const name of names) links.forget(name);
+        // A proxy that never reported here is not known.
+        await Promise.all(joined.map(({ name }) => unlessFailed(proxies.forget(name))));
         return { unconfirmed };
       },
     };

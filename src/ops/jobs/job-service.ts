@@ -17,6 +17,7 @@ import type { LeaderCalls } from '../../rpc/leader-calls.ts';
 import { parseBody } from '../../rpc/node-body.ts';
 import type { NodeCalls } from '../../rpc/node-calls.ts';
 import type { SysSession } from '../../sys/sys-session.ts';
+import type { EventLog } from '../events/event-log.ts';
 import type { Assignment } from './assignment.ts';
 import { EmbeddedQueue } from './embedded.ts';
 import { executeJob, type JobOperations } from './job-kinds.ts';
@@ -38,6 +39,7 @@ export interface JobServiceOptions extends ServicePorts {
   readonly calls: NodeCalls;
   readonly leaders: LeaderCalls;
   readonly operations: JobOperations;
+  readonly events: Pick<EventLog, 'record'>;
   /** The site's retention window, or 0 if it keeps everything. Asked only at the root service. */
   readonly retentionMs: () => number;
   /** What retention keeps of the tenant's archive, given the window of its schedule. Null if everything. */
@@ -195,9 +197,12 @@ export class JobService {
 
   #finished(run: JobRun): void {
     const { id: runId, tenant, kind, state, detail, error } = run;
-    const { logger } = this.#options;
+    const { logger, events } = this.#options;
     if (error === null) logger.info({ runId, tenant, kind, detail }, `job ${state}`);
-    else logger.error({ runId, tenant, kind, code: error.code, error: error.message }, 'job failed');
+    else {
+      logger.error({ runId, tenant, kind, code: error.code, error: error.message }, 'job failed');
+      events.record({ module: 'JOB', event: 'FAILED', tenant, detail: { kind, runId, code: error.code } });
+    }
     this.onFinished(run);
   }
 }

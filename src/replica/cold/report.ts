@@ -85,8 +85,8 @@ export function storedInfo(state: LedState): ColdSnapshot['info'] {
 export function coldState(stored: ColdSnapshot['info'], standing: ColdStanding, now: WallMicros): LedState {
   const { role, epoch } = standing.entry;
   // A leader on a stalled server can cool while it waits for a turn to renew its lease. That wait is over.
-  const { dormant: _dormant, failover, ...lasting } = stored;
-  const last = inRole({ ...lasting, ...(failover?.epoch === epoch && { failover }) }, standing.entry);
+  const { dormant: _dormant, ...lasting } = stored;
+  const last = inRole(lasting, standing.entry);
   const isPrimary = role === 'PRIMARY';
   const report = isPrimary ? primaryReport(last, standing) : standbyReport(last, standing, now);
   return {

@@ -7,6 +7,8 @@ import type { StandbyStatus } from '../../standby/puller.ts';
 
 /** A watermark may be late, and a server with many standbys reads it only once a round. */
 const overdueMs = watermarkLateMs + watermarkRoundMs;
+/** The time that a sign which is on schedule may take to be stored and read. */
+const transitMs = 5_000;
 
 /**
  * Undefined unless the standby reads the archive. `lagTargetMs`: how long a busy primary may collect log.
@@ -22,10 +24,13 @@ export function archivedLife(
   // An SCN is ahead of the time if a clock was. The last contact is then the better measure.
   const isAhead = archiveSign.scn > now + watermarkLateMs * 1_000;
   const time = wallMicros(Math.max(lag.datumTime ?? 0, isAhead ? 0 : Math.min(archiveSign.scn, now)));
-  const dueAt = time + (Math.max(watermarkRoundMs, archiveSign.renewMs, lagTargetMs) + overdueMs) * 1_000;
+  const expectedAt = time + Math.max(watermarkRoundMs, archiveSign.renewMs, lagTargetMs) * 1_000;
+  const dueAt = expectedAt + overdueMs * 1_000;
+  const isOnTime = archiveSign.asOf <= expectedAt + transitMs * 1_000;
   const isStoreSilent = now - archiveSign.asOf > overdueMs * 1_000;
   // A primary that died a moment ago has left recent signs too, but none after its last message.
-  const recent = outlivesSubscription(archiveSign.scn, lastMessage) && !isStoreSilent ? 'alive' : 'unknown';
+  const recent =
+    outlivesSubscription(archiveSign.scn, lastMessage) && isOnTime && !isStoreSilent ? 'alive' : 'unknown';
   const unconfirmed = isStoreSilent && now > dueAt ? 'unreadable' : recent;
   const isLinkDown = linkStatus === 'CHECK NETWORK' || linkStatus === 'FETCH LOG TIMEOUT';
   return {

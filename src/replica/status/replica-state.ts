@@ -173,8 +173,15 @@ function roleState(host: TenantHost, userTenant: UserTenant, leadership: TenantL
     status === null || row.fenced !== null || isClosed
       ? undefined
       : archivedLife(status, pull.lastMessage, host.settings.archiveLagTargetMs, host.clock.wall());
+  const awaitsPromotion =
+    status?.archiveSign?.isSealed === true && pull.source?.service === null && row.sealed === null;
   const pairedArchive = pull.source?.location === null ? pull.pairedArchive : null;
   const followers = host.followers(record.incarnation);
+  // The site that has taken over was a standby of this one until then.
+  const primarySite = isStandby ? (row.sealed?.target?.site ?? primarySiteOf(row)) : null;
+  const sourceSite = host.siteNames.siteAt(pull.source?.service?.addresses ?? []);
+  const isDownstream = ({ site, connected }: (typeof followers)[number]): boolean =>
+    connected || !isStandby || (site !== primarySite && site !== sourceSite);
   // A closed SCN may be past a recovery target that was set later.
   const bounded = (closed: Scn, last: Scn): Scn =>
     scn(Math.max(last, Math.min(closed, row.recoveryUntilScn)));
@@ -186,7 +193,10 @@ function roleState(host: TenantHost, userTenant: UserTenant, leadership: TenantL
     roleAdvice({
       name: record.name,
       view: role.view(),
-      source: pull.source === null ? null : sourceSituation(host, leadership, primaryLife),
+      source:
+        pull.source === null
+          ? null
+          : sourceSituation(host, leadership, awaitsPromotion ? undefined : primaryLife),
       destination: archive.dest === null ? undefined : locationToRepeat(archive.dest.location),
       isClosed,
       beginLsn: state.beginLsn,
@@ -197,6 +207,7 @@ function roleState(host: TenantHost, userTenant: UserTenant, leadership: TenantL
       needsLease: host.siteLease.isRequired,
       followers,
     }) ??
+    (awaitsPromotion && isStandby && !isUnfinished(row) ? promotionAdvice(record.name) : null) ??
     stallAdvice(row, replica.apply.stalledMember) ??
     (archive.fault === null ? null : archiveAdvice(record.name, archive.fault, archive.isBackingUp)) ??
     (isAhead ? { code: 'clock-behind', text: aheadStep(record.name, syncScn) } : null);
@@ -227,7 +238,7 @@ function roleState(host: TenantHost, userTenant: UserTenant, leadership: TenantL
       isStandby && !isUnfinished(row)
         ? {
             source: pull.source === null ? null : sourceText(pull.source),
-            sourceSite: host.siteNames.siteAt(pull.source?.service?.addresses ?? []),
+            sourceSite,
             applyDelayMs: pull.source?.delayMs ?? 0,
             transport: status?.transport ?? null,
             syncStatus: pull.source === null ? 'NOT AVAILABLE' : (status?.status ?? 'NOT AVAILABLE'),
@@ -236,14 +247,20 @@ function roleState(host: TenantHost, userTenant: UserTenant, leadership: TenantL
             // A fenced tenant's lag from its last time as a standby says nothing about the current primary.
             lag: row.fenced === null && !isClosed ? (status?.lag ?? unknownLag) : unknownLag,
             ...(pairedArchive !== null && { pairedArchive: pairedArchive.replace(/\?.*$/, '') }),
-            ...(primaryLife && { primaryLife: { ...primaryLife, site: primarySiteOf(row) ?? undefined } }),
+            ...(primaryLife && {
+              primaryLife: {
+                ...primaryLife,
+                site: primarySiteOf(row) ?? undefined,
+                ...(awaitsPromotion && { isSealed: true }),
+              },
+            }),
             ...(obstacle && { obstacle }),
             ...(isClosed && { closed: true }),
           }
         : null,
     archive: archiveInfo(leadership),
     protection: leadership.protectionInfo(),
-    followers: followers.map(follower => ({
+    followers: followers.filter(isDownstream).map(follower => ({
       address: follower.address ?? '',
       site: follower.site,
       connected: follower.connected,
@@ -256,6 +273,11 @@ function roleState(host: TenantHost, userTenant: UserTenant, leadership: TenantL
   };
   return { kind: 'leading', report, advice: advice && { ...advice, text: forGroup(advice.text, row) } };
 }
+
+const promotionAdvice = (name: string): Advice => ({
+  code: 'primary-sealed',
+  text: `Finish the switchover: obstandby switchover ${name} --to-primary. Or undo it with obstandby rollback ${name} at the old primary's site.`,
+});
 
 const aheadStep = (name: string, until: Scn): string =>
   `Its SCNs are ahead of this server's clock until ${momentText(until)}, so restores to a time, apply delays and ` +
@@ -295,15 +317,16 @@ export function unfencedArchiveInfo(row: RoleRow): Pick<TenantInfo, 'unfencedArc
   return owed === null ? {} : { unfencedArchive: { archive: owed.archive, why: owed.why } };
 }
 
-function failoverInfo({ role, epoch, opening, certificate }: RoleRow): Pick<TenantInfo, 'failover'> {
-  if (role !== 'PRIMARY' || opening === null || certificate?.newEpoch !== epoch) return {};
-  const { cutLsn, cutScn, knownEndLsn, lastContact, lostTransactions } = certificate;
+function failoverInfo({ opening, certificate, failoverTime }: RoleRow): Pick<TenantInfo, 'failover'> {
+  if (certificate === null) return {};
+  const { newEpoch: epoch, cutLsn, cutScn, knownEndLsn, lastContact, lostTransactions } = certificate;
   // A restored copy has a certificate too, but it never had contact with a primary.
   if (lastContact === null) return {};
   // At the last contact, the primary's log ended where it was cut. That news was a moment under way.
   const keptScn =
     knownEndLsn === cutLsn ? scn(Math.max(cutScn, lastContact - signInFlightMs * 1_000)) : cutScn;
-  return { failover: { epoch, time: opening.time, keptScn, lostTransactions } };
+  const time = failoverTime ?? (opening?.epoch === epoch ? opening.time : lastContact);
+  return { failover: { epoch, time, keptScn, lostTransactions } };
 }
 
 /** A follower has no role row, so it takes the role from its log's access mode. */

@@ -66,6 +66,7 @@ import {
 } from '../row.ts';
 import { describeSite, describeSource } from '../switchover/seal-search.ts';
 import { advance, begin, change, claimLost, current, load, refuseFenced, rowChanged } from '../transition.ts';
+import { needsPrimaryDown } from '../../base/catalogue/failover.ts';
 
 export interface ActivateOrder {
   readonly operationId: string;
@@ -161,7 +162,7 @@ export function* verifyActivation(context: RoleContext, order: ActivateOrder): P
     if (order.needsProof === true) throw stopUnproven(context.row().tenant, finding.unproven);
     return {
       ...finding,
-      detail: `${finding.detail}; needs --primary-down, as the primary may still be running`,
+      detail: `${finding.detail}; ${needsPrimaryDown}`,
     };
   } finally {
     yield* resumePulling(context);
@@ -555,6 +556,7 @@ export function* claimAndActivate(context: RoleContext, row: RoleRow): Procedure
     also: each => ({
       ...afterFailover(each, context.now()),
       certificate,
+      failoverTime: context.now(),
       unfenced: oldPrimaryOf(operation, row.site),
       ...(unfenced === null
         ? {}

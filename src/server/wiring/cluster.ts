@@ -44,6 +44,7 @@ import type { SecretBox } from '../../rpc/secret-box.ts';
 import { SysSession } from '../../sys/sys-session.ts';
 import { createFleetService } from './fleet.ts';
 import type { Service, StepDown } from './services.ts';
+import { ProxyList, type ProxyListOptions } from '../../ops/config-server/proxy-list.ts';
 
 export interface ClusterComponentsOptions extends ClusterNodeOptions {
   readonly clusterId: string;
@@ -58,6 +59,7 @@ export interface ClusterComponentsOptions extends ClusterNodeOptions {
   readonly groups: () => GroupControl;
   readonly probes: WitnessProbes;
   readonly tokens: ApiTokens;
+  readonly proxyFile: Pick<ProxyListOptions, 'disk' | 'path'>;
   readonly events: EventLog;
   readonly sysIncarnation: string;
   readonly setSysPassword: (password: string) => Promise<void>;
@@ -91,6 +93,7 @@ export class ClusterComponents implements Service {
   readonly operations: Router;
   readonly jobs: JobService;
   readonly fleets: FleetService;
+  readonly proxies: ProxyList;
   /** Returns this server's warnings about limits and expiries that are near. Set once its listeners run. */
   limits: (() => readonly LimitWarning[]) | undefined;
   readonly #conditions: ServerConditions;
@@ -102,10 +105,14 @@ export class ClusterComponents implements Service {
     const { self, calls, replicas } = options;
     this.#options = options;
     this.node = new ClusterNode(options);
-    this.fleets = createFleetService({ ...options, leaders: this.node.leaders });
-    this.#conditions = new ServerConditions({ ...options, servers: () => this.node.topology?.servers ?? [] });
+    const servers = () => this.node.topology?.servers ?? [];
+    const proxies = new ProxyList({ ...options, ...options.proxyFile, servers });
+    this.proxies = proxies;
+    this.fleets = createFleetService({ ...options, proxies, leaders: this.node.leaders });
+    this.#conditions = new ServerConditions({ ...options, servers });
     this.operations = new Router({
       conditions: this.#conditions,
+      proxies,
       limits: () => this.limits?.() ?? [],
       node: this.node,
       self,

@@ -40,6 +40,7 @@ export function createConfigServer(
     calls: links ?? new LoneCalls(self),
     key: directory.secretKey,
     fleets: parts.control.fleets,
+    proxies: parts.control.proxies,
     isProxyTokenRequired: () => isProxyTokenRequired(parts, config),
     proxyKeys: {
       issue: identity => tenantProxyKey(parts.proxyKey, identity),

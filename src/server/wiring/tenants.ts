@@ -360,6 +360,7 @@ export class TenantComponents {
       groups: () => this.groups.control(),
       probes: new WitnessProbes(this.host),
       tokens: this.tokens,
+      proxyFile: { disk: host.disk, path: `${directory.path}/known-proxies` },
       events: this.events,
       sysIncarnation: `sys-${directory.siteId}`,
       load: host.load,

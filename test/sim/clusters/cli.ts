@@ -9,7 +9,6 @@ import { scn } from '../../../src/base/scalars.ts';
 import { CliCommand } from '../../../src/cli/cli-command.ts';
 import { addEveryCommand } from '../../../src/cli/every-command.ts';
 import { ApiClient } from '../../../src/client/api-client.ts';
-import type { ProxyList } from '../../../src/ops/config-server/proxy-list.ts';
 import type { Serving } from './server.ts';
 
 export interface CommandResult {
@@ -17,9 +16,6 @@ export interface CommandResult {
   /** Holds both standard output and standard error. */
   readonly output: string;
 }
-
-/** The proxies that report to a server. A simulated one has no HTTP port to get their reports. */
-export const proxiesAt = new WeakMap<Serving, ProxyList>();
 
 const unreachable = (): Error =>
   new ObError('OBS_API_UNREACHABLE', { url: 'simulated', why: 'ECONNREFUSED' });
@@ -31,7 +27,7 @@ export async function runCommand(serving: Serving, words: readonly string[]): Pr
     sqlAddress: '127.0.0.1:2881',
     pid: 4711,
     time: clock.wall(),
-    proxies: proxiesAt.get(serving)?.list(),
+    proxies: serving.parts.control.proxies.list(),
   };
   Object.assign(ApiClient.prototype, {
     about: () =>

@@ -130,7 +130,7 @@ test('a paired standby tells a cut link from a dead primary', { tags: 'shard2' }
     network.partition(a.hosts, b.hosts);
     for (const ms of [45_000, 7_000, 7_000, 60_000])
       expect(await causesAfter(ms)).toEqual([
-        expect.stringMatching(/^WARNING: a is alive .* Do not fail over/),
+        expect.stringMatching(/^WARNING: a wrote to its archive at .* Do not fail over/),
       ]);
     world.kill(a);
     for (const ms of [35_000, 60_000])

@@ -9,9 +9,8 @@ import { expect, test } from 'vitest';
 import { certificateWarnings } from '../../../src/api/status/limit-warnings.ts';
 import { ArchiveProbes } from '../../../src/replica/sites/archive-probes.ts';
 import { openHostStore } from '../../../src/replica/sites/host-store.ts';
-import { ProxyList } from '../../../src/ops/config-server/proxy-list.ts';
 import { SimRandom } from '../../support/sim/random.ts';
-import { proxiesAt, runCommand } from '../clusters/cli.ts';
+import { runCommand } from '../clusters/cli.ts';
 import { createTable } from '../clusters/clients.ts';
 import { ColdSites, servingAt } from '../clusters/cold-sites.ts';
 import { SimObserver } from '../clusters/observer.ts';
@@ -114,12 +113,12 @@ const ofSites: Fault[] = [
     repair: ({ network }) => network.heal(),
     lines: { a: lostStandby, b: lostPrimary },
     // Only a warm standby reads the archive, and sees there that its primary is alive.
-    warmLines: { a: lostStandby, b: /^WARNING: a is alive and writes to its archive, .* Do not fail over/ },
+    warmLines: { a: lostStandby, b: /^WARNING: a wrote to its archive at .* Do not fail over/ },
   },
   {
     name: 'the proxy',
     begin: world => world.hearProxy(),
-    repair: ({ a }) => proxiesAt.delete(servingAt(a)[0]),
+    repair: ({ a }) => run(a, 'proxy forget p:2883'),
     isBeforeSite: true,
     lines: { a: /^CRITICAL: The proxy at p:2883 has stopped reporting\./ },
   },
@@ -261,10 +260,8 @@ class World extends ColdSites {
   }
 
   hearProxy(): void {
-    const [serving] = servingAt(this.a);
-    const proxies = new ProxyList(serving.parts.host.clock);
+    const { proxies } = servingAt(this.a)[0].parts.control;
     proxies.report({ name: 'p:2883', workers: 1, sessions: 0, held: 0, twoPrimaries: [], blocklist: [] });
-    proxiesAt.set(serving, proxies);
   }
 
   async whileDown(site: Site, change: () => unknown): Promise<void> {

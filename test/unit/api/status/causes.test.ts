@@ -1,5 +1,6 @@
 import { Registry } from 'prom-client';
 import { expect, test } from 'vitest';
+import { withAbsentStandbys } from '../../../../src/api/status/absent-standbys.ts';
 import { causeText } from '../../../../src/api/status/cause.ts';
 import { diagnose } from '../../../../src/api/status/causes.ts';
 import { assessSite } from '../../../../src/api/status/findings.ts';
@@ -26,7 +27,15 @@ const many = (count, more = {}) =>
 function linesOf(tenants, findings = [lost], proxies = [], unready = [], autoFailover?) {
   const pairings = [{ site: 'oslo', id: 's2', from: 'b1:2882;b2:2882', pattern: '*' }];
   const site = { pairings, findings, interrupted: null, unready, autoFailover };
-  const facts = { tenants, site, siteNames: {}, clusterProblems: [], jobs: null, twoPrimaries: [], time: 0 };
+  const facts = {
+    tenants: withAbsentStandbys(tenants, site),
+    site,
+    siteNames: {},
+    clusterProblems: [],
+    jobs: null,
+    twoPrimaries: [],
+    time: 0,
+  };
   const { causes } = diagnose({ ...facts, ...assessSite(facts), cluster: clusterInfo(1), proxies });
   return causes.map(cause => causeText(cause, 300e6));
 }
@@ -240,7 +249,7 @@ test('a few tenants whose archive is silent are a warning, and a whole site is c
 test.each([
   [
     'alive',
-    /^WARNING: oslo is alive .* link to it has been down since .* no news of 1 tenant .* Do not fail over/,
+    /^WARNING: oslo wrote to its archive at .* link to it has been down since .* no news of 1 tenant .* Do not fail over/,
   ],
   ['unknown', /^CRITICAL: oslo has been unreachable /],
   ['silent', /^CRITICAL: oslo has been unreachable /],
@@ -254,7 +263,7 @@ test.each([
 test.each(['silent', 'unreadable'])('a cut link does not count a tenant that is %s as followed', state => {
   const source = 'SERVICE=b2:2882 LOCATION=s3://bucket/rome';
   expect(linesOf([reading('t0', 'alive', 299e6, source), reading('t1', state, 100e6, source)])).toEqual([
-    expect.stringMatching(/^WARNING: oslo is alive .* no news of 1 tenant /),
+    expect.stringMatching(/^WARNING: oslo wrote to its archive at .* no news of 1 tenant /),
   ]);
 });
 

@@ -63,6 +63,7 @@ function start({
       open: (_, sealed) => sealed.slice(7),
     },
     knownServers: [],
+    proxies: { load: async () => {} },
     topology: () => topology,
     leaderState: ({ tenantId }) => (sampled.add(tenantId), leader[tenantId] ?? leader.state),
     progress: () => [],
@@ -253,17 +254,4 @@ test('a source that hangs delays neither other sources nor a tenant that has lef
   moved.add('t8');
   await advance(clock, 1_000);
   expect([...registered]).toEqual(['t9', 't8']);
-});
-
-test('proxies are listed, marked when silent, forgotten later, and bounded in number', async () => {
-  const { clock, server } = start();
-  for (let n = 0; n < 300; n++) server.proxies.report({ name: `proxy${n}` });
-  expect(server.proxies.list()).toHaveLength(256);
-  await advance(clock, 11_000);
-  server.proxies.report({ name: 'new' });
-  expect(server.proxies.list().filter(({ isSilent }) => !isSilent)).toEqual([
-    { name: 'new', isSilent: false },
-  ]);
-  await advance(clock, 295_000);
-  expect(server.proxies.list()).toEqual([{ name: 'new', isSilent: true }]);
 });

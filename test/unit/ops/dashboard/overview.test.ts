@@ -306,6 +306,7 @@ test('a failover is summed up for a week', () => {
     lostTransactions: 2,
     losing: 1,
     worst: [{ name: 'a', lostTransactions: 2 }],
+    unreinstated: 0,
     uncounted: 2,
     keptUntil: 60e6,
   });

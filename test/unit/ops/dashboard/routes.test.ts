@@ -111,6 +111,22 @@ test('a session under a path prefix has its own cookie, whatever other cookies c
     ]);
 });
 
+test('a session says whose it is, and a logout ends it, also for a copy of its cookie', async () => {
+  const session = await logIn();
+  clock.stall(1);
+  const other = await logIn();
+  expect(await (await get('/dashboard/session', session)).json()).toEqual({
+    name: '(http.token)',
+    scope: 'operate',
+  });
+  const foreign = { ...session, origin: 'http://127.0.0.1:1' };
+  expect(await refusal(post('/dashboard/logout', {}, foreign))).toEqual([403, 'OBS_API_FORBIDDEN']);
+  const response = await post('/dashboard/logout', { path: '/db' }, session);
+  expect(response.headers.get('set-cookie')).toMatch(/^obstandby_session_\d+=; Max-Age=0; Path=\/db;/);
+  expect(await refusal(get('/dashboard/overview', session))).toEqual([401, 'OBS_API_UNAUTHORIZED']);
+  expect((await get('/dashboard/session', other)).status).toBe(200);
+});
+
 test('a session changes roles from its own page, and nothing else', async () => {
   const session = await logIn();
   const forbidden = [403, 'OBS_API_FORBIDDEN'];

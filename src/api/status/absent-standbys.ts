@@ -1,0 +1,43 @@
+/**
+ * A primary lists the standbys that it has seen since its leader started. The site's pairings are stored, so
+ * they supply those that have been away for longer. Pure.
+ */
+import { lsn, scn } from '../../base/scalars.ts';
+import type { SiteInfo } from '../site/site-types.ts';
+import { matchesGlob } from '../tenant-batch.ts';
+import type { TenantInfo } from '../tenant-types.ts';
+import { isLed } from './tenant-state.ts';
+import { sourceSiteOf } from './source-site.ts';
+
+/** Adds each unreachable paired site to the primaries that do not list it, without a position. */
+export function withAbsentStandbys(
+  tenants: readonly TenantInfo[],
+  site: SiteInfo | null,
+): readonly TenantInfo[] {
+  const away = (site?.pairings ?? []).filter(({ site: name }) =>
+    site?.findings.some(({ subject, cause }) => subject === name && cause === 'site'),
+  );
+  if (away.length === 0) return tenants;
+  // Unless an invitation has paired them, a site that follows another gives it none of its own tenants.
+  const sources = new Set(tenants.map(({ standby }) => standby && sourceSiteOf(standby, site?.pairings)));
+  const isOffered = ({ name, roleEpoch }: TenantInfo, { id, pin, pattern }: (typeof away)[number]): boolean =>
+    matchesGlob(pattern, name) && (pin !== undefined || roleEpoch > 1 || !sources.has(id));
+  return tenants.map(info => {
+    if (info.role !== 'PRIMARY' || !isLed(info)) return info;
+    const absent = away
+      .filter(each => isOffered(info, each))
+      .flatMap(({ id, from }) =>
+        id === undefined || info.followers.some(each => each.site === id)
+          ? []
+          : {
+              site: id,
+              address: from ?? '',
+              connected: false,
+              ackedLsn: lsn(0),
+              ackedScn: scn(0),
+              ackedTime: null,
+            },
+      );
+    return absent.length === 0 ? info : { ...info, followers: [...info.followers, ...absent] };
+  });
+}

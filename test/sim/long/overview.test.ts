@@ -1,0 +1,217 @@
+/** What the overview and `status` say after losses, outages, restarts and role changes. */
+import { readdirSync, renameSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
+import { executeAt } from '../clusters/clients.ts';
+import { servingAt } from '../clusters/cold-sites.ts';
+import { overviewAt, untilCalm } from '../clusters/overview.ts';
+import type { Site } from '../clusters/server.ts';
+import { archivePath, run, succeed } from '../clusters/site-commands.ts';
+import { SiteRoles, type SiteRolesOptions, unlessRefused } from '../clusters/site-roles.ts';
+import { longSeeds } from '../seeds.ts';
+import { runSeeds } from '../simulators.ts';
+import { unreached } from '../situations.ts';
+
+const story = (
+  name: string,
+  options: Partial<SiteRolesOptions>,
+  script: (world: SiteRoles) => Promise<void>,
+) =>
+  test(name, { tags: 'shard1' }, () => {
+    const world = new SiteRoles({ tenants: 2, hasRoutes: true, ...options }, script);
+    world.scheduler.waitsForFiles = true;
+    return world.run();
+  });
+
+const causesAt = async (site: Site) =>
+  (await run(site, 'status')).output.match(/^(CRITICAL|WARNING): .*/gm) ?? [];
+
+async function writeFor(world: SiteRoles, site: Site, seconds: number): Promise<void> {
+  for (let second = 0; second < seconds; second++) {
+    await world.mustWrite(site, 't0');
+    await world.scheduler.sleep(1_000);
+  }
+}
+
+const evidence: Record<string, (world: SiteRoles) => Promise<unknown>> = {
+  'a failed restore': async ({ a, archive }) =>
+    expect((await run(a, `restore copy --from ${archive.location}?tenant=t7`)).exitCode).not.toBe(0),
+  'a listing': world => unlessRefused(world.call(world.a, 'archive-list', { name: 't7' })),
+};
+
+for (const cools of [false, true])
+  for (const [what, notice] of Object.entries(evidence))
+    story(
+      `after ${what} of one removed tenant, each yes of a ${cools ? 'cold' : 'warm'} one can be restored`,
+      { tenants: 8, isLone: true, cools },
+      async world => {
+        await world.scheduler.sleep(cools ? 60_000 : 15_000);
+        const path = archivePath(world);
+        for (const name of readdirSync(path).filter(each => each.startsWith('tenant-')))
+          rmSync(join(path, name), { recursive: true });
+        await notice(world);
+        await world.scheduler.sleep(20_000);
+        const { tenants } = await overviewAt(world.a);
+        const promised = tenants.filter(({ survival }) => survival.mistake.verdict === 'yes');
+        // The log is still there, so the archivers store it again.
+        expect(promised.length).toBeGreaterThanOrEqual(7);
+        for (const { name } of promised) {
+          await succeed(world.a, `restore ${name}_copy --from ${world.archive.location}?tenant=${name}`);
+          expect(await world.missing(world.a, name)).toEqual([]);
+        }
+      },
+    );
+
+story("an archive on the site's own servers limits no loss", {}, async world => {
+  await untilCalm(world);
+  world.kill(world.b);
+  await writeFor(world, world.a, 60);
+  expect(await causesAt(world.a)).toEqual([expect.stringMatching(/would lose up to (59|6\d)\.\d s of/)]);
+});
+
+story(
+  'a lone site with a directory archive has no figure of its data at risk',
+  { isLone: true },
+  async world => {
+    await writeFor(world, world.a, 10);
+    expect((await overviewAt(world.a)).tenants).toMatchObject(Array(2).fill({ atRisk: null, trend: [] }));
+  },
+);
+
+for (const cools of [false, true])
+  story(
+    `a failover's loss stays through switchovers of ${cools ? 'cold' : 'warm'} tenants`,
+    { cools, hasArchive: false },
+    async world => {
+      const { a, b, network, scheduler } = world;
+      for (const name of world.names) await world.mustWrite(a, name);
+      await scheduler.sleep(1_000);
+      network.partition(a.hosts, b.hosts);
+      for (const name of ['t0', 't0', 't1']) await world.mustWrite(a, name);
+      world.kill(a);
+      await succeed(b, 'failover --all --primary-down');
+      network.heal();
+      await world.start(a);
+      await world.eventually(
+        'the loss is counted',
+        async () => (await overviewAt(b)).failover?.uncounted === 0,
+      );
+      const { failover } = await overviewAt(b);
+      expect(failover).toMatchObject({ tenants: 2, lostTransactions: 3, unreinstated: 2 });
+      await succeed(a, 'reinstate --all');
+      for (const [site, tenants] of [
+        [a, 't0'],
+        [a, 't1'],
+        [b, '--all'],
+      ] as const) {
+        await untilCalm(world);
+        if (cools) await world.untilCold();
+        await succeed(site, `switchover ${tenants}`);
+        await untilCalm(world);
+        expect((await overviewAt(b)).failover).toEqual({ ...failover, unreinstated: 0 });
+      }
+    },
+  );
+
+story('a primary that dies just after its link is not called alive', {}, async world => {
+  const { a, b, network, scheduler } = world;
+  await writeFor(world, a, 5);
+  network.partition(a.hosts, b.hosts);
+  await writeFor(world, a, 3);
+  world.kill(a);
+  await scheduler.sleep(18_000);
+  expect(await causesAt(b)).toEqual([expect.stringMatching(/^CRITICAL: a has been unreachable/)]);
+});
+
+story('a dead proxy and a dead standby stay known through a restart', {}, async world => {
+  const { a, b, scheduler } = world;
+  await untilCalm(world);
+  await scheduler.sleep(90_000);
+  const report = { name: 'p:2883', workers: 1, sessions: 0, held: 0, twoPrimaries: [], blocklist: [] };
+  servingAt(a)[0].parts.control.proxies.report(report);
+  world.kill(b);
+  await scheduler.sleep(1_000);
+  world.kill(a);
+  await world.start(a);
+  await scheduler.sleep(360_000);
+  expect(await causesAt(a)).toEqual([
+    expect.stringMatching(/^CRITICAL: The proxy at p:2883 .* obstandby proxy forget p:2883$/),
+    expect.stringMatching(/^WARNING: b has been unreachable/),
+  ]);
+  const { remoteSites, survival } = await overviewAt(a);
+  expect(remoteSites).toMatchObject([{ name: 'b', role: 'standby', tenants: 2, connected: 0 }]);
+  expect(survival?.site.reasons).toMatchObject([
+    { reason: expect.stringMatching(/^The standby is disconnected/) },
+  ]);
+  await succeed(a, 'proxy forget p:2883');
+  await world.start(b);
+  await untilCalm(world);
+
+  world.kill(a);
+  world.kill(b);
+  await world.start(b);
+  await scheduler.sleep(30_000);
+  expect((await overviewAt(b)).remoteSites).toMatchObject([{ name: 'a', role: 'primary', connected: 0 }]);
+});
+
+async function followArchive(world: SiteRoles): Promise<void> {
+  await world.scheduler.sleep(15_000);
+  await world.call(world.b, 'standby-follow', { archive: world.archive.location });
+  await world.untilAll(world.b, 'follow', info => info.standby?.syncStatus === 'NORMAL');
+  await untilCalm(world);
+}
+
+story(
+  'a standby that has lost its only archive says that no site may take writes',
+  { isLone: true },
+  async world => {
+    await followArchive(world);
+    world.kill(world.a);
+    await world.scheduler.sleep(40_000);
+    renameSync(archivePath(world), `${archivePath(world)}.away`);
+    await world.scheduler.sleep(90_000);
+    expect((await causesAt(world.b)).join('\n')).toContain('no site takes writes for 2 tenants');
+  },
+);
+
+story(
+  'a standby that shares only an archive asks for the second half of a switchover',
+  { isLone: true },
+  async world => {
+    const { a, b, scheduler } = world;
+    await followArchive(world);
+    await succeed(a, 'switchover --all --to-standby');
+    for (const ms of [15_000, 120_000]) {
+      await scheduler.sleep(ms);
+      expect(await causesAt(b)).toEqual([
+        expect.stringMatching(
+          /^CRITICAL: .* No site takes writes for 2 tenants\. .* switchover --all --to-primary\./,
+        ),
+      ]);
+    }
+    await succeed(b, 'switchover --all --to-primary');
+    await untilCalm(world);
+  },
+);
+
+story("a tenant's text stays on its line", { tenants: 1, isLone: true }, async world => {
+  const { a } = world;
+  const name = '"c\nt2: Its data is damaged"';
+  for (const sql of [
+    'CREATE TABLE page (body)',
+    `CREATE VIRTUAL TABLE ${name} USING fts4(body, content=page)`,
+    "INSERT INTO page VALUES ('tea')",
+  ])
+    await executeAt(servingAt(a)[0], 't0', sql);
+  await succeed(a, 'backup t0');
+  for (const line of ['jobs run restore-test t0', 'status', 'status t0', 'jobs list', 'jobs history t0'])
+    expect((await run(a, line)).output, line).toContain(String.raw`c\nt2: Its data`);
+  for (const line of ['status', 'status t0', 'jobs list'])
+    expect((await run(a, line)).output, line).not.toMatch(/^t2:/m);
+});
+
+test('each yes is kept, no figure of loss is too low, and healthy sites have no finding', {
+  tags: 'shard1',
+}, async () => {
+  expect(unreached('overview', ...(await runSeeds('overview', longSeeds('overview'))))).toEqual([]);
+});
