@@ -22,7 +22,7 @@ import { forGroup } from '../../role/group/membership.ts';
 import { archiveToFence } from '../../role/fencing/late-fence.ts';
 import { isDropped, isUnfinished, type RoleRow } from '../../role/row.ts';
 import { restoreSourceText } from '../../standby/restore-source.ts';
-import { unknownLag } from '../../standby/sync-status.ts';
+import { type StandbyLag, unknownLag } from '../../standby/sync-status.ts';
 import type { StoredRestoreSource, StoredTenant } from '../../sys/sys-store.ts';
 import { type FailedTenant, failureInfo } from '../lifecycle/failed-tenant.ts';
 import type { TenantHost } from '../host.ts';
@@ -245,7 +245,7 @@ function roleState(host: TenantHost, userTenant: UserTenant, leadership: TenantL
             comment:
               pull.source === null ? 'no log restore source is set' : (status?.comment ?? 'not pulling'),
             // A fenced tenant's lag from its last time as a standby says nothing about the current primary.
-            lag: row.fenced === null && !isClosed ? (status?.lag ?? unknownLag) : unknownLag,
+            lag: row.fenced === null && !isClosed ? lagOf(leadership, row) : unknownLag,
             ...(pairedArchive !== null && { pairedArchive: pairedArchive.replace(/\?.*$/, '') }),
             ...(primaryLife && {
               primaryLife: {
@@ -272,6 +272,15 @@ function roleState(host: TenantHost, userTenant: UserTenant, leadership: TenantL
     })),
   };
   return { kind: 'leading', report, advice: advice && { ...advice, text: forGroup(advice.text, row) } };
+}
+
+/** After a restart, only the last contact is known. It counts unless this site has been primary since. */
+function lagOf({ pull }: TenantLeader, { opening }: RoleRow): StandbyLag {
+  const lag = pull.status()?.lag ?? unknownLag;
+  const { time } = pull.contact();
+  return lag.datumTime === null && time !== null && time > (opening?.time ?? 0)
+    ? { ...lag, datumTime: time }
+    : lag;
 }
 
 const promotionAdvice = (name: string): Advice => ({

@@ -147,10 +147,14 @@ story('a dead proxy and a dead standby stay known through a restart', {}, async 
   await world.start(b);
   await untilCalm(world);
 
+  await world.mustWrite(a, 't0');
+  const diedAt = servingAt(a)[0].parts.host.clock.wall();
   world.kill(a);
+  await scheduler.sleep(60_000);
   world.kill(b);
   await world.start(b);
   await scheduler.sleep(30_000);
+  expect(Math.abs((await overviewAt(b)).causes[0].since - diedAt)).toBeLessThan(15e6);
   expect((await overviewAt(b)).remoteSites).toMatchObject([{ name: 'a', role: 'primary', connected: 0 }]);
 });
 
