@@ -3,6 +3,7 @@
  * tables that are not tiny, or has no bound at all. A wrong guess in either direction costs only a short
  * delay.
  */
+import { apparentScans } from '../builtins/vectors/search.ts';
 import type { Connection } from './pages/connection.ts';
 
 const combining = /\bwith\b|\bjoin\b|\bfrom\b[^()]*,|(?:\bfrom|^\s*update)\b[\s\S]*\bfrom\b/i;
@@ -37,8 +38,9 @@ export function loopsOf(connection: Connection, sql: string, bound: readonly unk
     readonly detail: string;
   }[];
   const count = (step: RegExp): number => plan.filter(({ detail }) => step.test(detail)).length;
+  const scans = count(/^SCAN (?!CONSTANT ROW)/) - apparentScans(plan.map(({ detail }) => detail));
   return {
-    scans: count(/^RECURSIVE STEP/) > 0 ? Number.POSITIVE_INFINITY : count(/^SCAN (?!CONSTANT ROW)/),
+    scans: count(/^RECURSIVE STEP/) > 0 ? Number.POSITIVE_INFINITY : scans,
     searches: count(/^SEARCH (?!.*\(rowid=\?\))/),
   };
 }

@@ -33,8 +33,18 @@ export function searchArgument(args: readonly string[], indexes: readonly Vector
   });
   const found = `CASE WHEN 0 THEN NULL ${cases.join(' ')} ELSE ${own}unknown(${own}index) END`;
   const named = ['index', 'given', 'count'].map((name, at) => `(${args[at]}) AS ${own}${name}`);
-  return `(SELECT ${found} FROM (SELECT ${named.join(', ')}))`;
+  return `(SELECT ${found} FROM (SELECT ${named.join(', ')}) AS ${own}call)`;
 }
+
+/**
+ * Of the scans in a query plan, those that multiply nothing: each call has subqueries of one row, and lists
+ * what its one real scan has found.
+ */
+export const apparentScans = (steps: readonly string[]): number =>
+  steps.reduce(
+    (sum, step) => sum + (step === `SCAN ${own}call` ? 2 : Number(step === `SCAN ${own}search`)),
+    0,
+  );
 
 function scanOf(index: VectorIndex): string {
   const column = doubleQuoted(index.column);
@@ -48,7 +58,7 @@ function scanOf(index: VectorIndex): string {
   const scan = `SELECT ${own}nearest(${doubleQuoted(index.key.name)}, ${distance}, ${own}k)
     FROM main.${doubleQuoted(index.table)} WHERE typeof(${column}) <> 'null' AND (${index.where ?? 1})`;
   return `(SELECT (${scan}) FROM (SELECT ${own}check(${own}given, ${singleQuoted(index.columnType)}) AS ${query},
-    ${own}limit(${own}count) AS ${own}k))`;
+    ${own}limit(${own}count) AS ${own}k) AS ${own}search)`;
 }
 
 interface Nearest {

@@ -9,6 +9,7 @@ import { sampledRowsMax } from '../limits.ts';
 import { errorMessage } from '../worker-messages.ts';
 import type { Connection } from '../pages/connection.ts';
 import { isSqliteError } from '../sqlite-errors.ts';
+import { withVectorIndexes } from './vector-indexes.ts';
 
 export class RowCursor {
   readonly #rows: IterableIterator<Cell[]>;
@@ -69,7 +70,11 @@ export function sampleValues(
   const query = `WITH __obs_rows(${names.join()}) AS (${sql.replace(/;\s*$/, '')}\n)
     SELECT ${items.join()} FROM (SELECT * FROM __obs_rows LIMIT ${sampledRowsMax})`;
   try {
-    const found = connection.prepare(query).raw(true).safeIntegers(true).get(bound) as Cell[];
+    const found = connection
+      .prepare(withVectorIndexes(connection, query))
+      .raw(true)
+      .safeIntegers(true)
+      .get(bound) as Cell[];
     const samples = [0, 1, 2].map(kind => found.filter((_, index) => index % 3 === kind));
     shrinkIntegers(samples);
     return samples;

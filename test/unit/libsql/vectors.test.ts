@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { type Client, createClient, type InArgs } from '@libsql/client';
 import { createConnection } from 'mysql2/promise';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { streamFromBytes } from '../../../src/tenant/limits.ts';
 import { rootPassword } from '../../support/front-end.ts';
 import { createToken, startLibsql, type TestLibsql } from '../../support/libsql-port.ts';
 import { endAll, temporaryDirectory } from '../../support/lone-site.ts';
@@ -39,6 +40,14 @@ async function resultOf(client: Pick<Client, 'execute'>, sql: string, args: InAr
   const { columns, rows } = await client.execute({ sql, args });
   return { columns, rows: rows.map(row => Array.from(row, comparable)) };
 }
+
+const connectMysql = () =>
+  createConnection({
+    host: '127.0.0.1',
+    port: server.port,
+    user: 'root@acme',
+    password: rootPassword,
+  });
 
 /** Runs the statement on both, and returns the rows. */
 async function same(sql: string, args?: InArgs): Promise<unknown[][]> {
@@ -218,6 +227,17 @@ describe('vector_top_k', () => {
     expect(rows).toEqual([]);
   });
 
+  test('a large result is streamed at the MySQL port', async () => {
+    const session = await connectMysql();
+    await session.query("SET ob_sql_dialect = 'sqlite'");
+    const search = `FROM vector_top_k('doc_idx', '${text(99)}', 30)`;
+    const [rows] = await session.query(`SELECT id, zeroblob(${streamFromBytes / 8}) ${search}`);
+    await session.end();
+    expect((rows as { id: number }[]).map(({ id }) => [comparable(id)])).toEqual(
+      await same(`SELECT id ${search}`),
+    );
+  });
+
   test('takes the name of the index as a parameter', async () => {
     await fill('other', { index: "(libsql_vector_idx(e, 'metric=l2'))", key: 'key + 100' });
     for (const name of ['doc_idx', 'other_idx'])
@@ -371,12 +391,7 @@ describe('vec0 tables', () => {
   });
 
   test('the MySQL dialect lists them without their shadow tables', async () => {
-    const session = await createConnection({
-      host: '127.0.0.1',
-      port: server.port,
-      user: 'root@acme',
-      password: rootPassword,
-    });
+    const session = await connectMysql();
     const [tables] = await session.query("SHOW TABLES LIKE 'points%'");
     expect((tables as object[]).flatMap(Object.values)).toEqual(['points']);
     await session.end();
