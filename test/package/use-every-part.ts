@@ -47,7 +47,7 @@ async function importEveryPackage(): Promise<void> {
   await run(process.execPath, ['--input-type=module', '--eval', script], installed);
 }
 
-/** Jobs in Redis, an archive on S3, the libSQL port, the dashboard, and the commands' own clients. */
+/** Jobs in Redis, an archive on S3, the libSQL port, sqlite-vec, the dashboard, and the commands' clients. */
 async function useServer(): Promise<void> {
   const [redis, s3, libsqlPort] = [await RedisServer.make(), new FakeS3(), await freePort()];
   const archive = `s3://bucket/site?endpoint=${await s3.listen()}&access_id=test-key&access_key=secret&create=true`;
@@ -73,6 +73,10 @@ async function useServer(): Promise<void> {
       body: JSON.stringify({ requests: [{ type: 'execute', stmt: { sql: 'SELECT n FROM t' } }] }),
     });
     assert.match(await response.text(), /"value":"42"/);
+    assert.match(
+      await obstandby('sql', 'shop', '-e', "SELECT vec_distance_l2('[0, 0]', '[33, 44]')"),
+      /\b55\b/,
+    );
 
     const page = await (await fetch(`http://${site.addresses.httpAddress}/`)).text();
     const script = /src="([^"]+\.js)"/.exec(page)?.[1];

@@ -26,6 +26,7 @@ import { rtoBench } from './rto.ts';
 import { siteBench } from './site.ts';
 import { streamsBench } from './streams.ts';
 import { switchoverBench } from './switchover.ts';
+import { vectorsBench } from './vectors.ts';
 
 export const benches: readonly Bench[] = [
   dayBench,
@@ -50,6 +51,7 @@ export const benches: readonly Bench[] = [
   continuityBench,
   clientBench,
   adoptBench,
+  vectorsBench,
   archiveBench,
   restoreBench,
   reinstateBench,
