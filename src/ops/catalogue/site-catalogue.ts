@@ -11,7 +11,7 @@ import {
 import { publicLocation } from '../../archive/store/location.ts';
 import { isObError, ObError } from '../../base/errors.ts';
 import { placeOf } from '../../base/location.ts';
-import { within } from '../../platform/clock.ts';
+import { sleep, within } from '../../platform/clock.ts';
 import { Periodic } from '../../platform/periodic.ts';
 import { housekeepingMs, onTick } from '../../platform/tick.ts';
 import type { StoredTenant } from '../../sys/sys-store.ts';
@@ -70,6 +70,7 @@ export class SiteCatalogue {
   readonly sites: SiteExchange;
   readonly #erasure: Erasure;
   readonly #chores: Chores;
+  #isStopped = false;
   readonly #revocations: Revocations;
   readonly #recovery: Recovery;
   readonly #ticks: Periodic;
@@ -129,7 +130,10 @@ export class SiteCatalogue {
     this.#silent = new SilentSites(ports, this.archives);
     this.#erasure = new Erasure(ports, this.sites, this.archives);
     this.names = new Names(ports, this.sites, this.archives, async () => {
-      if (await this.#tryUpdate()) await within(ports.clock, refreshWaitMs, this.#chores.settle());
+      // The next tick does this work anyway. Doing it at once would compete with the tenants' first writes.
+      await sleep(ports.clock, housekeepingMs);
+      if (!this.#isStopped && (await this.#tryUpdate()))
+        await within(ports.clock, refreshWaitMs, this.#chores.settle());
     });
     this.#chores = new Chores(ports, this.#erasure, this.names);
     this.#revocations = new Revocations(ports, this.sites, this.archives);
@@ -148,6 +152,7 @@ export class SiteCatalogue {
   }
 
   stop(): void {
+    this.#isStopped = true;
     this.#ticks.stop();
   }
 
