@@ -39,6 +39,7 @@ const alwaysRefused: readonly string[] = [
   'invitation-revoke',
   // They need a cluster, an arbiter, an observer or a proxy.
   'proxy-requests',
+  'proxy-forget',
   'cluster-bootstrap',
   'cluster-add-server',
   'cluster-remove-server',
