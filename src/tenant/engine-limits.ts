@@ -39,6 +39,8 @@ export interface EngineLimits {
   readonly closeAfterMs: number;
   /** Clients cannot grow the database beyond this, unless it has a limit of its own; 0 means no limit. */
   readonly sizeBytesMax: number;
+  /** A commit with more bytes of pages is written as several log entries (`pages/staged-commit.ts`). */
+  readonly stagedFromBytes: number;
 }
 
 export const engineLimitsDefault: EngineLimits = {
@@ -57,4 +59,5 @@ export const engineLimitsDefault: EngineLimits = {
   restFromBytes: 2_097_152,
   closeAfterMs: 240_000,
   sizeBytesMax: 0,
+  stagedFromBytes: 33_554_432,
 };

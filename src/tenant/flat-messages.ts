@@ -217,6 +217,7 @@ function pushCaptured(flat: unknown[], { tenant, sequence, body, bytes, storage 
     storage.pageBytes,
     storage.databasePages,
     storage.walBytes,
+    storage.walSalt,
     storage.usage,
     storage.mayHaveOutcomeRows,
   );
@@ -232,6 +233,7 @@ const readCaptured = (values: Values): Reply<'captured'> => ({
     pageBytes: values.number(),
     databasePages: values.number(),
     walBytes: values.number(),
+    walSalt: values.next() as number | undefined,
     usage: values.next() as TenantUsage | undefined,
     mayHaveOutcomeRows: values.next() as boolean | undefined,
   },

@@ -120,6 +120,8 @@ export const workersMax = 64;
  */
 export const longReadProcessesMax = 6;
 export const longReadProcessesPerTenantMax = 2;
+/** Once a write has kept its worker busy for this long, its tenant's reads run in those processes too. */
+export const divertReadsAfterMs = 200;
 /** Such reads of one tenant that wait. */
 export const longReadsWaitingMax = 64;
 /** Idle time after which such a process is stopped. */
@@ -141,18 +143,27 @@ export const busyWindowCommits = 1_024;
 export const busyTenantsMax = 8;
 /** Undo marks of captured commits kept in a worker; older commits are undone by recovery. */
 export const undoMarksMax = 4_096;
-/** A transaction may grow the database by this much more than a log entry holds before SQLite stops it. */
-export const growthMarginBytes = 1_048_576;
+/** A transaction may grow its database by this share of the free disk space, rounded up to a step. */
+export const growthDiskShare = 0.25;
+export const growthStepBytes = 268_435_456;
+/** How long a measurement of the free space is used. */
+export const freeDiskKeepMs = 5_000;
+/** A `-wal` file with more unused space than this is truncated. */
+export const walSpareBytesMax = 134_217_728;
 /** With less free space than this, SQLITE_FULL means a full disk instead of a size limit. */
 export const fullDiskBytes = 1_048_576;
 /** The expiring tokens in a tenant's status. */
 export const reportedTokensMax = 8;
 
+// --- staged commits ---
+/** A step compares or writes this share of `EngineLimits.stagedFromBytes`, and at least one page. */
+export const stagedSliceShare = 1 / 16;
+/** Bytes of the pages that a switch changes before it is avoided. A worker writes them without a pause. */
+export const switchPageBytesMax = 2_147_483_648;
+
 // --- rewind ---
-/** Bytes of pages that a worker compares in one request, or writes in one entry ahead of the last. */
-export const rewindSliceBytes = 8_388_608;
-/** Bytes of the pages that the last entry changes. A worker writes them without a pause. */
-export const rewindPageBytesMax = 2_147_483_648;
+/** A larger database leaves a shared worker before it is rewound. */
+export const sharedRewindBytesMax = 8_388_608;
 /** Rewinds that a tenant remembers, to recognize a repeated command. */
 export const rewindRecordsMax = 100;
 /** Dropped, truncated and renamed tables whose last id a tenant remembers. */

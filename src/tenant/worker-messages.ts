@@ -62,6 +62,8 @@ export interface StorageState {
   readonly pageBytes: number;
   readonly databasePages: number;
   readonly walBytes: number;
+  /** Tells one generation of the WAL from the next. */
+  readonly walSalt?: number | undefined;
   readonly usage?: TenantUsage | undefined;
   /** Stored outcomes may hold returned rows. Known on a leader, and while the database is suspended. */
   readonly mayHaveOutcomeRows?: boolean | undefined;
@@ -132,16 +134,26 @@ export interface WorkerOperations {
   redo: { request: { chunk: LogChunk }; answer: null };
   /** Ends recovery; opens connections. */
   start: {
-    request: { mode: 'leader' | 'follower'; pageBytes: number; sizeBytesMax: number } & Metered;
+    request: {
+      mode: 'leader' | 'follower';
+      pageBytes: number;
+      sizeBytesMax: number;
+      stagedFromBytes: number;
+    } & Metered;
     answer: AppliedState;
   };
   /**
    * Runs a read outside transactions, or replies `needs-writer` if the statement writes. With `mayLeave`, a
-   * potentially unbounded read is not run, and the reply is `runs-long`.
+   * potentially unbounded read is not run, and the reply is `runs-long`. The pool itself replies `diverted`
+   * if the read would wait for a long write.
    */
   read: {
     request: { statement: Statement; mayLeave: boolean };
-    answer: StatementResult | { readonly kind: 'needs-writer' } | { readonly kind: 'runs-long' };
+    answer:
+      | StatementResult
+      | { readonly kind: 'needs-writer' }
+      | { readonly kind: 'runs-long' }
+      | { readonly kind: 'diverted' };
   };
   /** One autocommit statement that may write. It shares a commit with its neighbours in the message. */
   write: { request: { statement: Statement; foreignKeys: boolean }; answer: StatementResult };
@@ -211,8 +223,15 @@ export interface WorkerOperations {
    * Null means that another program has just written; retry after `catchUp`.
    */
   demote: { request: { position: LogPosition; appliedLsn: Lsn }; answer: AppliedState | null };
-  /** Undoes every commit after `sequence`. Ends write transactions, and reads that saw those commits. */
-  undo: { request: { sequence: number }; answer: null };
+  /**
+   * Undoes every commit after `sequence`. Ends write transactions, and reads that saw those commits. A staged
+   * commit fails with `cause`.
+   */
+  undo: { request: { sequence: number; cause: ErrorMessage }; answer: null };
+  /** Runs one step of the staged commit, if there is one. */
+  continueStaged: { request: Record<never, never>; answer: null };
+  /** Ends the staged commit. It fails with `cause`, unless it has taken effect. */
+  abandonStaged: { request: { cause: ErrorMessage }; answer: null };
   /** Before `copy`, with the same `end`: makes the checksums of the WAL durable. Answers with their LSN. */
   prepareCopy: { request: { end: LeaderEnd | null; verifiesWal: boolean }; answer: Lsn };
   /**
@@ -242,10 +261,8 @@ export interface WorkerOperations {
     request: { path: string; record: RewindRecord };
     answer: { lostCounters: readonly string[] };
   };
-  surveyPast: { request: { path: string }; answer: PageUse };
-  comparePast: { request: { path: string; pages: readonly number[] }; answer: readonly number[] };
-  writePast: { request: PastPages; answer: null };
-  /** Answers when everything sent before has run. */
+  writePast: { request: { path: string }; answer: null };
+  /** Answers when everything sent before has run, or waits for a staged commit. */
   barrier: { request: Record<never, never>; answer: null };
   /**
    * Like `barrier`, for a leader whose writer is held. Also captures other programs' commits to the file, as
@@ -266,22 +283,6 @@ interface Metered {
   readonly busyMemory?: SharedArrayBuffer | undefined;
 }
 
-export interface PageUse {
-  /** The past state's table and index root pages. Empty if it uses auto-vacuum, so that no page may move. */
-  readonly roots: readonly number[];
-  /** By page number, 1 if the page is in use. */
-  readonly now: Uint8Array;
-  readonly past: Uint8Array;
-}
-
-export interface PastPages {
-  readonly path: string;
-  readonly pages: readonly number[];
-  /** The size of the database with them. */
-  readonly databasePages: number;
-  readonly transactions: number;
-}
-
 /** All that is kept of a closed database whose file has every commit. */
 export interface SuspendedDatabase {
   readonly directory: string;
@@ -295,6 +296,7 @@ export interface SuspendedDatabase {
   readonly checksumsLsn: Lsn;
   readonly fileVersion: string;
   readonly sizeBytesMax: number;
+  readonly stagedFromBytes: number;
   /** False if the database is known to have no column families. */
   readonly mayHaveFamilies: boolean;
   readonly storage: StorageState;
@@ -354,13 +356,18 @@ export interface WorkerStart {
   readonly signals: SharedArrayBuffer;
 }
 
+/**
+ * `rewound`: the frames of a commit were removed before it got a sequence. The other two enclose a staged
+ * commit, during which the tenant's writes wait in the worker.
+ */
+export type CommitEvent = 'rewound' | 'staging' | 'staging-ended';
+
 /** What a worker reports about itself. */
 export type WorkerNotice =
   | { readonly kind: 'started' }
   /** This request has been running for a while, and can be interrupted. */
   | { readonly kind: 'long'; readonly id: number; readonly tenant: TenantHandle }
-  /** The frames of a commit were removed or replaced before it got a sequence. */
-  | { readonly kind: 'rewound'; readonly tenant: TenantHandle }
+  | { readonly kind: CommitEvent; readonly tenant: TenantHandle }
   /** Requests are left over for the next message, which must come even if it is empty. */
   | { readonly kind: 'backlog' }
   | { readonly kind: 'load'; readonly load: WorkerLoad };

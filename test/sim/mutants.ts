@@ -16,6 +16,7 @@ import { recordMutants } from './group/mutants/records.ts';
 import { repairMutants } from './group/mutants/repair.ts';
 import { replicationMutants } from './group/mutants/replication.ts';
 import { idleArchiveMutants } from './idle-archives/mutants.ts';
+import { largeCommitMutants } from './large-commits/mutants.ts';
 import { leaseMutants } from './leases/mutants.ts';
 import { type Mutant, tryMutant } from './mutation.ts';
 import { archiveObserverMutants } from './observer/archive-mutants.ts';
@@ -51,6 +52,7 @@ export const allMutants = [
   ...inSwarm('tenant-groups', tenantGroupMutants),
   ...inSwarm('idle-archives', idleArchiveMutants),
   ...inSwarm('pruning', pruningMutants),
+  ...inSwarm('large-commits', largeCommitMutants),
   // Last, because these simulators leave the process changed.
   ...inSwarm('clusters', clusterMutants),
   ...inSwarm('cold', coldMutants),

@@ -29,6 +29,7 @@
  * `observer` is automatic failover between two sites (`observer/world.ts`), and `manual` an operator's
  * failovers beside it. In `archive-observer`, the shared archive is the observer.
  * `sessions` is histories of SQL sessions at both ports (`sessions/world.ts`).
+ * `large-commits` is a fault at each entry of a large transaction (`large-commits/world.ts`).
  * `overload` is hundreds of real streams on processors that take time (`overload/world.ts`).
  *
  * `--until-failure` stops at the first failing seed; `--jobs 2` shares the seeds among processes.

@@ -80,6 +80,8 @@ export const simulators = {
     new (await import('./idle-archives/world.ts')).IdleArchiveWorld(seed, trace).run(),
   sessions: async (seed, { trace } = {}) =>
     new (await import('./sessions/world.ts')).SessionWorld(seed, trace).run(),
+  'large-commits': async (seed, { trace } = {}) =>
+    new (await import('./large-commits/world.ts')).LargeCommitWorld(seed, trace).run(),
   // The rest are whole sites. Nothing may run beside one: it takes over the console, the exit code and all
   // file archives, and watches every pending immediate.
   clusters: twoSites(async (seed, trace, isReversed) =>

@@ -241,6 +241,18 @@ const situations: Record<SwarmName, Counts> = {
     'error 6002',
     'libSQL OBS_SQL_TRANSACTION_FAILED',
   ),
+  'large-commits': once(
+    'crash',
+    'failover',
+    'leader change',
+    'full log',
+    'switchover',
+    'restores',
+    'old states',
+    'new states',
+    'second passes',
+    'reads meanwhile',
+  ),
   'half-failures': once('events during a half-failure'),
 };
 

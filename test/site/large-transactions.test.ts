@@ -1,29 +1,21 @@
-/** Transactions near and beyond the size of one log entry, and the sessions beside them. */
+/** Transactions that take several log entries, and the sessions beside them. */
 import { hash } from 'node:crypto';
-import { readFileSync, statSync } from 'node:fs';
-import { expect, onTestFinished, test, vi } from 'vitest';
-import type * as Threads from '../../src/platform/thread.ts';
+import { readFileSync } from 'node:fs';
+import { expect, onTestFinished, test } from 'vitest';
+import { ObError } from '../../src/base/errors.ts';
 import { databasePath } from '../../src/tenant/database-path.ts';
 import { outcomeOf, rows, run, TenantSite } from '../support/tenant-site.ts';
+import { until } from '../support/wait.ts';
 
-vi.mock('../../src/base/limits.ts', async real => ({ ...(await real()), entryBodyBytesMax: 500_000 }));
-vi.mock('../../src/platform/thread.ts', async real => {
-  const threads = await real<typeof Threads>();
-  const execArgv = ['--import', new URL('../support/small-log-entries.ts', import.meta.url).href];
-  const startThread: typeof threads.startThread = (name, base, options) =>
-    threads.startThread(name, base, { ...options, execArgv });
-  return { ...threads, startThread };
-});
-
-const tooLarge = 'OBS_LOG_ENTRY_TOO_LARGE';
+const stagedFromBytes = 500_000;
 const insert = (count: number, bytes = 300): string =>
   `WITH RECURSIVE s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s WHERE i < ${count})
     INSERT INTO item (n, body) SELECT 1, randomblob(${bytes}) FROM s`;
 const overwrite = 'UPDATE item SET body = randomblob(300)';
 
-/** A database of four times the limit, whose leader has logged none of its pages in this term. */
+/** A database of four times `stagedFromBytes`, whose leader has logged none of its pages in this term. */
 async function open() {
-  const leader = await TenantSite.open();
+  const leader = await TenantSite.open({ engine: { limits: { stagedFromBytes } } });
   const follower = await TenantSite.open({ mode: 'follower' });
   onTestFinished(async () => {
     await Promise.all([leader.close(), follower.close()]);
@@ -56,25 +48,30 @@ async function open() {
   return { leader, engine, session, expectEverywhere };
 }
 
-test.each([insert(2_000), insert(20_000), overwrite, 'CREATE INDEX large ON item (body)'])(
-  'writes before and after an oversized statement succeed: %s',
-  async sql => {
-    const { engine, expectEverywhere } = await open();
-    const note = 'INSERT INTO note VALUES (1)';
-    const outcomes = [note, note, sql, note].map(each => outcomeOf(run(engine.openSession(), each)));
-    expect(await Promise.all(outcomes)).toEqual(['done', 'done', tooLarge, 'done']);
-    await expectEverywhere(6_000, 3);
-  },
-);
+test.each([
+  [insert(20_000), 26_000],
+  [overwrite, 6_000],
+  ['CREATE INDEX large ON item (body)', 6_000],
+  ['VACUUM', 6_000],
+])('a large statement commits between other writes, in small entries: %s', async (sql, items) => {
+  const { leader, engine, expectEverywhere } = await open();
+  const note = 'INSERT INTO note VALUES (1)';
+  const before = leader.log.appended.length;
+  const outcomes = [note, note, sql, note].map(each => outcomeOf(run(engine.openSession(), each)));
+  expect(await Promise.all(outcomes)).toEqual(['done', 'done', 'done', 'done']);
+  const sizes = leader.log.appended.slice(before).map(({ body }) => Buffer.concat(body).length);
+  expect(Math.max(...sizes)).toBeLessThan(stagedFromBytes);
+  await expectEverywhere(items, 3);
+});
 
-test.each([2, 8])('%i statements that fit only one by one all commit', async count => {
+test.each([2, 8])('%i statements that are large only together all commit', async count => {
   const { engine, expectEverywhere } = await open();
   const outcomes = Array.from({ length: count }, () => outcomeOf(run(engine.openSession(), insert(1_000))));
   expect(await Promise.all(outcomes)).toEqual(Array(count).fill('done'));
   await expectEverywhere(6_000 + count * 1_000, 0);
 });
 
-test('open transactions of other sessions outlive an oversized commit', async () => {
+test('open transactions of other sessions outlive a large commit', async () => {
   const { engine, session, expectEverywhere } = await open();
   const [optimistic, reader] = [engine.openSession(), engine.openSession()];
   await optimistic.begin('write', { optimistic: true });
@@ -82,7 +79,7 @@ test('open transactions of other sessions outlive an oversized commit', async ()
   await reader.begin('read');
   await session.begin('write');
   await run(session, overwrite);
-  expect(await outcomeOf(session.commit())).toBe(tooLarge);
+  await session.commit();
   expect(session.inTransaction).toBe(false);
   await optimistic.commit();
   expect(await rows(reader, 'SELECT count(*) FROM note')).toEqual([[0]]);
@@ -94,40 +91,71 @@ test.each([
   ['DELETE FROM item WHERE id > 500', 500],
   ['DELETE FROM item WHERE id % 13 = 0', 5_539],
   ['UPDATE item SET body = randomblob(300) WHERE id % 13 = 0', 6_000],
-])('only changed bytes of pages that stay in use count: %s', async (sql, items) => {
+])('a statement that changes a part of many pages is replicated: %s', async (sql, items) => {
   const { session, expectEverywhere } = await open();
   await run(session, sql);
   await run(session, insert(1_000));
   await expectEverywhere(items + 1_000, 0);
 });
 
-test('a statement that never ends is stopped when it has grown the database by the limit', async () => {
-  const { leader, session, expectEverywhere } = await open();
-  expect(await outcomeOf(run(session, insert(1e12)))).toBe(tooLarge);
-  expect(statSync(`${databasePath(leader.directory)}-wal`).size).toBeLessThan(4_000_000);
-  await expectEverywhere(6_000, 0);
+test('an update of every row leaves the file at its size, and a VACUUM shrinks it', async () => {
+  const { engine, session, expectEverywhere } = await open();
+  const { databasePages } = engine.state();
+  await run(session, overwrite);
+  expect(engine.state().databasePages).toBe(databasePages);
+  await run(session, 'DELETE FROM item WHERE id % 2 = 0');
+  await run(session, 'VACUUM');
+  expect(engine.state().databasePages).toBeLessThan(0.6 * databasePages);
+  await expectEverywhere(3_000, 0);
 });
 
-test('an oversized statement in a transaction is stopped', async () => {
-  const { session, expectEverywhere } = await open();
-  await session.begin('write');
-  expect(await outcomeOf(run(session, insert(20_000)))).toBe(tooLarge);
-  await session.rollback();
-  await expectEverywhere(6_000, 0);
-});
-
-test('an update of more than the page cache is stopped before its last row', async () => {
+test('a VACUUM right after a large one writes nothing', async () => {
   const { leader, session } = await open();
-  for (let part = 0; part < 200; part++) await run(session, insert(110, 4_000));
-  await leader.engine.close();
-  const reopened = (await leader.openEngine()).openSession();
-  const overflow = 'abs(-9223372036854775807 - (id = 28000))';
-  expect(await outcomeOf(run(reopened, `UPDATE item SET n = ${overflow} WHERE id = 28000`))).toBe(
-    'OBS_SQL_FAILED',
-  );
-  expect(await outcomeOf(run(reopened, `UPDATE item SET n = ${overflow}, body = randomblob(4000)`))).toBe(
-    tooLarge,
-  );
-  await run(reopened, 'UPDATE item SET n = 2 WHERE id = 1');
-  expect(await rows(reopened, 'SELECT sum(n) FROM item')).toEqual([[28_001]]);
+  await run(session, 'DELETE FROM item WHERE id % 2 = 0');
+  await run(session, 'VACUUM');
+  const before = leader.log.appended.length;
+  await run(session, 'VACUUM');
+  expect(leader.log.appended).toHaveLength(before);
+});
+
+test('checkpoints release log and restart the WAL while a large commit is written', async () => {
+  const limits = { stagedFromBytes, walBytesMax: 400_000, checkpointSpacingMs: 0 };
+  const site = await TenantSite.open({ engine: { limits } });
+  onTestFinished(() => site.close());
+  const session = site.engine.openSession();
+  await run(session, 'CREATE TABLE item (id INTEGER PRIMARY KEY, n, body)');
+  const walSizes: number[] = [];
+  site.log.refuseAppends(() => void walSizes.push(site.engine.state().walBytes));
+  await run(session, insert(60_000));
+  expect(site.checkpoints.length).toBeGreaterThan(1);
+  expect(Math.max(...walSizes)).toBeLessThan(9_000_000);
+});
+
+test('a transaction that begins behind a large commit sees it, and a read meanwhile does not', async () => {
+  const { leader, engine, session, expectEverywhere } = await open();
+  const [next, reader] = [engine.openSession(), engine.openSession()];
+  await session.begin('write');
+  await run(session, insert(20_000));
+  const before = leader.log.appended.length;
+  const committing = session.commit();
+  const beginning = next.begin('write');
+  await until(() => leader.log.appended.length > before);
+  await reader.begin('read');
+  await beginning;
+  expect(await rows(next, 'SELECT count(*) FROM item')).toEqual([[26_000]]);
+  expect(await rows(reader, 'SELECT count(*) FROM item')).toEqual([[6_000]]);
+  await Promise.all([committing, next.commit(), reader.commit()]);
+  await expectEverywhere(26_000, 0);
+});
+
+test('a COMMIT that the log refuses halfway gets its error, and ends the transaction', async () => {
+  const { leader, session, expectEverywhere } = await open();
+  await session.begin('write');
+  await run(session, overwrite);
+  let left = 10;
+  leader.log.refuseAppends(() => (left-- === 0 ? new ObError('OBS_LOG_DISK_FULL', {}) : undefined));
+  expect(await outcomeOf(session.commit())).toBe('OBS_LOG_DISK_FULL');
+  expect(session.inTransaction).toBe(false);
+  await run(session, 'INSERT INTO note VALUES (1)');
+  await expectEverywhere(6_000, 1);
 });

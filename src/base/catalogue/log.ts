@@ -83,7 +83,7 @@ export const logErrors = {
   },
   OBS_LOG_ENTRY_TOO_LARGE: {
     message: 'the transaction changes more than the {limit} bytes that one log entry holds',
-    hint: 'Change fewer rows in each transaction, for example by ranges of the primary key. To index or rebuild a large table, copy its rows in batches to a new table. Then drop the old one, rename the copy and create its triggers, all in one named migration, which keeps the rows of child tables.',
+    hint: 'Nothing was changed. Change fewer rows in each transaction, for example by ranges of the primary key. If another program has opened the database file, stop it: a large transaction cannot be split beside it.',
   },
   OBS_LOG_DISK_FULL: {
     kind: 'unavailable',

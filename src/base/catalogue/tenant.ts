@@ -170,10 +170,10 @@ export const tenantErrors = {
     message: 'open readers are blocking the checkpoint of tenant {tenant}',
     hint: 'End long-running read transactions, then try again.',
   },
-  OBS_TENANT_VACUUM_TOO_LARGE: {
-    message: 'VACUUM would write {bytes} bytes to the log in one change, which exceeds the limit of {limit}',
-    hint: 'To reclaim the space, dump the tenant and load the dump into a new tenant.',
-    mysql: { number: 1235, sqlState: '42000' },
+  OBS_TENANT_NO_ROOM: {
+    message: 'the disk of the server has no room for this transaction: {why}',
+    hint: 'The transaction had no effect. Free space on the disk that holds the data directory, or change fewer rows in each transaction.',
+    mysql: { number: 1114, sqlState: 'HY000' },
   },
   OBS_TENANT_APPLY_ORDER: {
     message: 'the log to apply starts at LSN {start}, but the applied log ends at {applied}',

@@ -73,8 +73,4 @@ export const transferErrors = {
     message: 'cannot restore the past state into {path}: {why}',
     hint: 'No row was changed. Check the free disk space of the server, then run the command again.',
   },
-  OBS_REWIND_TOO_LARGE: {
-    message: "too much of tenant '{tenant}' was overwritten since that time to rewind it in one transaction",
-    hint: 'Nothing was changed. Rewind in several steps, to a later time first, or restore that time into a new tenant with obstandby restore.',
-  },
 } as const satisfies Record<string, CatalogueRow>;

@@ -130,7 +130,7 @@ async function openScratchTenant(
     engine: await abortable(opening, signal),
     firstValue: async (sql, limitMs) => {
       const { answer } = pool.longReads.start(name, { path, sql, parameters: [], rowsMax: 1_000 }, limitMs);
-      const result = await abortable(answer, signal);
+      const { result } = await abortable(answer, signal);
       return result.kind === 'rows' ? (result.rows[0]?.[0] ?? null) : null;
     },
   };

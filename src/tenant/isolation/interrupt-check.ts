@@ -74,7 +74,6 @@ let firstCheckMs: number | undefined;
 let isAnnounced = false;
 let readsDueMs = 0;
 let deadlineMs: number | undefined;
-let watcher: (() => void) | undefined;
 
 /** Without a supervisor, statements of this thread are never interrupted. */
 export function superviseStatements(given: Supervisor | undefined): void {
@@ -105,12 +104,6 @@ export function beginStatement(id: number | undefined, inTransaction: boolean): 
   leaveAfterMs = sharedWorkerMsMax(inTransaction);
   firstCheckMs = undefined;
   isAnnounced = false;
-  watcher = undefined;
-}
-
-/** Calls `given` at the checks of the running statement once it is long. It may end it by throwing. */
-export function watchStatement(given: () => void): void {
-  watcher = given;
 }
 
 export const sharedWorkerMsMax = (inTransaction: boolean): number =>
@@ -147,7 +140,6 @@ function check(): 1 {
   isAnnounced = true;
   if (supervisor.signals.isInterrupted(request)) throw new ObError('OBS_SQL_INTERRUPTED');
   leaveIfLong(now - firstCheckMs);
-  watcher?.();
   if (now >= readsDueMs && supervisor.serveReads !== undefined) serveReads(supervisor.serveReads, now);
   return 1;
 }

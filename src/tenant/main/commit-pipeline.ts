@@ -39,7 +39,9 @@ export interface CommitPipelineOptions {
   /** True if further transactions are about to commit. */
   readonly expectsMore: () => boolean;
   /** Undoes every local commit after `keep`. The owner calls `undone` when that has finished. */
-  readonly undo: (keep: number) => void;
+  readonly undo: (keep: number, cause: ObError) => void;
+  /** Resolves when the running staged commit has ended. Undefined if there is none. */
+  readonly stagingEnded?: () => Promise<void> | undefined;
   readonly onLost: (cause: ObError) => void;
   readonly hold?: (() => ReplyHold | null) | undefined;
   /** Returns a follower's applied LSN, or undefined on a leader. */
@@ -50,6 +52,8 @@ export interface CommitPipelineOptions {
 }
 
 export interface ReplyWaiter {
+  /** The reply acknowledges a write outside explicit transactions. */
+  readonly commits?: boolean;
   /** The reply acknowledges no write and may be stale, so it does not wait for a standby. */
   readonly mayBeOld?: boolean;
   /** Called before the reply would wait for a standby. If true, the end of the transaction waits instead. */
@@ -156,7 +160,9 @@ export class CommitPipeline {
   }
 
   /** `isCommit`: the reply acknowledges an explicit transaction. */
-  settle(sequence: number, waiter: ReplyWaiter, isCommit = false): void {
+  settle(sequence: number, given: ReplyWaiter, isCommit = false): void {
+    const ended = isCommit || given.commits === true ? this.#options.stagingEnded?.() : undefined;
+    const waiter = ended === undefined ? given : releasedAfter(ended, given);
     if (this.#gathering !== undefined && !isCommit && sequence > this.#lastTaken) this.#appendGathered();
     const undo = this.#undo;
     if (undo === undefined || sequence <= undo.keep) this.#gate.wait(sequence, waiter);
@@ -305,7 +311,7 @@ export class CommitPipeline {
     this.#gate.undo(this.#undo.keep, (waiter, waited) =>
       waiter.undone(this.#whyUndone(waited, this.#undo?.error)),
     );
-    this.#options.undo(this.#undo.keep);
+    this.#options.undo(this.#undo.keep, error);
   }
 
   #whyUndone(sequence: number, error: ObError | undefined): ObError {
@@ -325,3 +331,9 @@ export class CommitPipeline {
     this.#options.onRoom();
   }
 }
+
+/** A staged commit may have a second pass. If it were acknowledged before, the next write could time out. */
+const releasedAfter = (ended: Promise<void>, waiter: ReplyWaiter): ReplyWaiter => ({
+  release: refusal => void ended.then(() => waiter.release(refusal)),
+  undone: error => waiter.undone(error),
+});

@@ -24,13 +24,14 @@ import { sharedWorkerMsMax } from '../isolation/interrupt-check.ts';
 import { textBytesPerMs } from '../isolation/limits.ts';
 import { StatementLimit } from '../isolation/statement-limit.ts';
 import { streamFromBytes } from '../limits.ts';
-import type { LongRead, LongReadOrder } from './long-reads.ts';
+import type { LongRead, LongReadOrder, SeenWal } from './long-reads.ts';
 import { type AnswerTaker, PendingAnswer, UndoneAnswer } from './pending-answer.ts';
 import { startsAsRead } from '../statement-guard.ts';
 import type { SessionHandle, Statement } from '../worker-messages.ts';
 
 export interface SessionHost extends TransactionHost {
   readonly tenant: string;
+  readonly damage: ObError | null;
   beginCall(isClient: boolean): void;
   forget(session: TenantSession): void;
   /** Throws OBS_TENANT_OVERLOADED. */
@@ -41,6 +42,8 @@ export interface SessionHost extends TransactionHost {
    */
   isolate(canMove: boolean): Promise<void>;
   readonly undone: UndoCount;
+  /** The newest commit in a process's snapshot. Undefined if only the worker can tell. */
+  sequenceOf(seen: SeenWal): number | undefined;
 }
 
 /** Counts undos. `begun` is ahead of `ended` while one is in progress. */
@@ -301,9 +304,32 @@ export class TenantSession implements EngineSession {
     );
     if (result.kind === 'needs-writer' && readOnly) throw new ObError('OBS_TENANT_READ_TRANSACTION');
     if (result.kind === 'needs-writer') return this.#write(statement);
+    if (result.kind === 'diverted')
+      return (
+        (await this.#readDiverted(statement, weak, limitMs)) ?? this.#read(statement, weak, readOnly, limitMs)
+      );
     if (result.kind !== 'runs-long') return result;
     assert(mayLeave, 'a read leaves its worker if it may');
-    return this.#readLong(statement, weak, limitMs);
+    return this.#readLong({ ...statement, bytesMax: undefined }, weak, limitMs);
+  }
+
+  /** Runs a read beside a long write. If a process cannot, it waits for the worker and returns undefined. */
+  async #readDiverted(
+    statement: Statement,
+    weak: boolean,
+    limitMs: number | undefined,
+  ): Promise<StatementResult | undefined> {
+    const host = this.#host;
+    try {
+      if (host.damage === null)
+        return await this.#readLong(statement, weak, limitMs ?? host.limits.lockWaitMs);
+    } catch (error) {
+      const isUnlimited = limitMs === undefined && isObError(error, 'OBS_SQL_TIMEOUT');
+      if (!isUnlimited && !(isObError(error) && needsWorker.has(error.code))) throw error;
+    }
+    await host.channel.ask('barrier', {});
+    host.refuseAll();
+    return undefined;
   }
 
   /**
@@ -342,7 +368,7 @@ export class TenantSession implements EngineSession {
 
   /**
    * A read in a separate process may see uncommitted changes. Its result is sent once the log has committed
-   * everything that the worker had committed by then, and only if no undo happened while it ran.
+   * everything that it saw, and only if no undo happened while it ran.
    */
   async #readLong(statement: Statement, weak: boolean, limitMs: number): Promise<StatementResult> {
     const host = this.#host;
@@ -353,7 +379,7 @@ export class TenantSession implements EngineSession {
         this.#longRead = host.startLongRead(statement, limitMs);
         if (this.#closed) this.#longRead.cancel(this.#closedError());
         const outcome = await this.#longRead.answer.then(
-          result => ({ result }),
+          answer => ({ result: answer.result, seen: answer.seen }),
           (error: unknown) => ({ error }),
         );
         this.#longRead = undefined;
@@ -361,17 +387,24 @@ export class TenantSession implements EngineSession {
         if ('error' in outcome && mayBeRewound(outcome.error)) await host.channel.ask('barrier', {});
         if (host.undone.begun === begun) {
           if ('error' in outcome) throw outcome.error;
-          if ((await this.#isKept(claim)) && host.undone.begun === begun) return outcome.result;
+          if ((await this.#isKept(claim, outcome.seen)) && host.undone.begun === begun) return outcome.result;
         }
       } else await host.channel.ask('barrier', {});
       host.refuseAll();
     }
   }
 
-  /** Resolves when the log has committed all of the worker's commits, or with false if some were undone. */
-  async #isKept(claim: number | undefined): Promise<boolean> {
+  /** Resolves when the log has committed all that a process has seen, or with false if some was undone. */
+  async #isKept(claim: number | undefined, seen: SeenWal | undefined): Promise<boolean> {
+    const host = this.#host;
+    const sequence = seen && host.sequenceOf(seen);
     try {
-      await ask(this.#host, 'barrier', {}, claim);
+      if (sequence === undefined) await ask(host, 'barrier', {}, claim);
+      else {
+        const { promise, ...taker } = Promise.withResolvers<null>();
+        new PendingAnswer(host, 'barrier', claim, taker).settle({ kind: 'answer', sequence, value: null });
+        await promise;
+      }
       return true;
     } catch (error) {
       if (error instanceof UndoneAnswer) return false;
@@ -447,6 +480,13 @@ export class TenantSession implements EngineSession {
     return new ObError('OBS_TENANT_SESSION_CLOSED', { tenant: this.#host.tenant });
   }
 }
+
+/** The failures of a diverted read that it would not have in its worker. */
+const needsWorker: ReadonlySet<string> = new Set([
+  'OBS_TENANT_OVERLOADED',
+  'OBS_TENANT_READ_TRANSACTION',
+  'OBS_SQL_READ_LOST',
+]);
 
 /** True for the errors of a reader whose WAL frames were removed or replaced. */
 const mayBeRewound = (error: unknown): boolean =>

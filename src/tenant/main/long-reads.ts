@@ -1,7 +1,7 @@
 /**
  * Runs potentially unbounded reads in separate processes. A SQLite statement can be stopped only by
  * terminating what runs it, and a tenant's worker serves many other tenants. Each read has a timeout and is
- * cancelled when its client disconnects.
+ * cancelled when its client disconnects. Other reads come here too while a long write has their worker.
  *
  * These reads see the current state of the file and do not know what is committed; the session checks that
  * afterwards. The number of processes is bounded and each runs one read. One tenant cannot take them all, and
@@ -27,13 +27,31 @@ export interface LongReadOrder {
   readonly parameters: readonly Parameter[];
   readonly rowsMax: number;
   readonly plannedFor?: PlannedSchema | undefined;
+  readonly internal?: boolean | undefined;
+  /** A leader may be writing to the database, so the answer says which commits it has seen. */
+  readonly isServed?: boolean;
+  /** Applies only to a read that would have run in its worker. */
+  readonly bytesMax?: number | undefined;
+}
+
+/** The end of the WAL in a read's snapshot. */
+export interface SeenWal {
+  readonly walSalt: number;
+  readonly walBytes: number;
+  /** The database file has all of it. */
+  readonly isCopied: boolean;
+}
+
+export interface LongReadResult {
+  readonly result: StatementResult;
+  /** Undefined if a commit came while the snapshot was taken. */
+  readonly seen: SeenWal | undefined;
 }
 
 export type LongReadAnswer =
-  | { readonly kind: 'answer'; readonly result: StatementResult }
-  | { readonly kind: 'failure'; readonly error: ErrorMessage };
+  ({ readonly kind: 'answer' } & LongReadResult) | { readonly kind: 'failure'; readonly error: ErrorMessage };
 
-export type LongRead = Cancellable<StatementResult>;
+export type LongRead = Cancellable<LongReadResult>;
 
 export class LongReads {
   readonly #clock: Clock;
@@ -68,7 +86,7 @@ export class LongReads {
         timer.cancel();
         endCount?.();
       })
-      .then(reply => (reply.kind === 'answer' ? reply.result : Promise.reject(reviveError(reply.error))));
+      .then(reply => (reply.kind === 'answer' ? reply : Promise.reject(reviveError(reply.error))));
     return { ...job, answer };
   }
 

@@ -59,10 +59,13 @@ export class PendingAnswer<Name extends OperationName>
     return this.#claim === undefined;
   }
 
+  get commits(): boolean {
+    return this.#kind === 'write' || this.#kind === 'transaction';
+  }
+
   release(refusal?: ObError): void {
     const settled = must(this.#settled, 'an answer is released after it came');
-    const commits = this.#kind === 'write' || this.#kind === 'transaction';
-    const isKept = (this.#waited || refusal !== undefined) && commits;
+    const isKept = (this.#waited || refusal !== undefined) && this.commits;
     const outdated =
       (this.#claim === undefined || isKept ? undefined : this.#host.outdated(this.#claim)) ?? refusal;
     if (settled.kind === 'answer') {

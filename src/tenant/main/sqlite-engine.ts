@@ -33,14 +33,21 @@ import { HotSnapshot } from './hot-snapshot.ts';
 import { IdleTicker } from './idle-ticker.ts';
 import { drainStatementMsMin, moveLockWaitMs } from '../isolation/limits.ts';
 import type { Movable } from '../isolation/placement.ts';
-import { engineSessionsMax, gatherWritersMin, rewindSliceBytes } from '../limits.ts';
+import { engineSessionsMax, gatherWritersMin, sharedRewindBytesMax } from '../limits.ts';
 import { feedLog, type RecoveryOptions, recoverFile } from './log-feed.ts';
-import type { LongRead, LongReadOrder } from './long-reads.ts';
+import type { LongRead, LongReadOrder, SeenWal } from './long-reads.ts';
 import { OutcomeExpiry } from './outcome-expiry.ts';
 import { PageScrub } from './page-scrub.ts';
 import { writePastState } from './rewind.ts';
+import { Staging } from './staging.ts';
 import { SuspendableChannel } from './suspendable-channel.ts';
-import { type AppliedState, appliedEnd, type StorageState } from '../worker-messages.ts';
+import {
+  type AppliedState,
+  appliedEnd,
+  type CommitEvent,
+  errorMessage,
+  type StorageState,
+} from '../worker-messages.ts';
 import type { Captured, WorkerPool } from './worker-pool.ts';
 import { WriterQueue } from './writer-queue.ts';
 
@@ -98,12 +105,15 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
   readonly #outcomes: OutcomeExpiry;
   readonly #gate = new ApplyGate();
   readonly #busy = new BusyTime();
+  readonly #staging = new Staging(this);
   readonly #unsubscribe: () => void;
   #mode: EngineMode = 'closed';
   #nextSession = 1;
   /** On a follower, the end of the last group that readers see. */
   #applied: LogPosition;
   #storage: StorageState;
+  /** A leader's newest commit, and the end of its WAL unless an undo has changed that. */
+  #newest: { readonly sequence: number; readonly storage?: StorageState } = { sequence: 0 };
   #refusal: ObError | undefined;
   /** Leadership ended while this engine was being promoted. */
   #outrun = false;
@@ -125,7 +135,7 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
       pool: options.pool,
       onCaptured: captured => this.#captured(captured),
       onCorrupt: error => this.#corrupt(error),
-      onRewound: () => this.#rewound(),
+      onEvent: event => this.#noteEvent(event),
       movable: this,
       busyMemory: this.#busy.memory,
       budget: options.budget,
@@ -142,7 +152,11 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
       },
       onUnverified: error => this.#backgroundFailure(error, 'page check'),
     });
-    this.writers = new WriterQueue(tenant, clock, () => this.pipeline.hasRoom);
+    this.writers = new WriterQueue(
+      tenant,
+      clock,
+      () => this.pipeline.hasRoom && this.#staging.ended === undefined,
+    );
     const { end } = log.state();
     this.pipeline = new CommitPipeline(
       {
@@ -150,7 +164,8 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
         log,
         clock,
         expectsMore: () => this.writers.length >= gatherWritersMin,
-        undo: keep => this.#undo(keep),
+        undo: (keep, cause) => this.#undo(keep, cause),
+        stagingEnded: () => this.#staging.ended,
         onLost: cause => this.#logLost(cause),
         hold: options.replyHold,
         appliedEnd: () => (this.#mode === 'leader' ? undefined : this.#applied.lsn),
@@ -286,6 +301,7 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
     // The engine may have been closed in the meantime, to be reopened.
     this.#mustBe('follower');
     this.pipeline.lead(this.#applied);
+    this.#newest = { sequence: 0, storage: this.#storage };
     this.#refusal = undefined;
     this.#mode = 'leader';
     this.modeChanges += 1;
@@ -311,7 +327,7 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
     });
     try {
       await this.#endTransactions(why, drainMs);
-      await this.#barrier();
+      await this.#afterStaging(() => this.#barrier());
     } finally {
       late.cancel();
     }
@@ -349,14 +365,17 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
   }
 
   async rewindTo(path: string, untilScn: Scn): Promise<Rewound> {
-    if (this.#storage.databasePages * this.#storage.pageBytes > rewindSliceBytes) await this.isolate(true);
+    if (this.#storage.databasePages * this.#storage.pageBytes > sharedRewindBytesMax)
+      await this.isolate(true);
     this.refuseWrites();
-    const quiet = await this.#quiesce(this.limits.lockWaitMs);
+    const turn = await this.writers.acquire(this.limits.lockWaitMs);
     try {
-      return await writePastState(this, this.#log, this.#storage, path, untilScn);
+      await this.#afterStaging(() => this.#catchUp());
+      return await writePastState(this, this.#log, path, untilScn);
     } finally {
       this.modeChanges += 1;
-      quiet.release();
+      turn.release();
+      await this.#staging.ended;
     }
   }
 
@@ -398,7 +417,19 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
 
   startLongRead(order: Omit<LongReadOrder, 'path'>, limitMs: number): LongRead {
     const { longReads } = this.#options.pool;
-    return longReads.start(this.tenant, { ...order, path: this.#databasePath }, limitMs, this.#busy);
+    const isServed = this.#mode === 'leader';
+    return longReads.start(
+      this.tenant,
+      { ...order, isServed, path: this.#databasePath },
+      limitMs,
+      this.#busy,
+    );
+  }
+
+  sequenceOf({ walSalt, walBytes, isCopied }: SeenWal): number | undefined {
+    const { sequence, storage } = this.#newest;
+    const isKnown = isCopied || (storage?.walSalt === walSalt && storage.walBytes === walBytes);
+    return this.#mode === 'leader' && isKnown ? sequence : undefined;
   }
 
   isolate(canMove: boolean): Promise<void> {
@@ -484,6 +515,7 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
       mode,
       pageBytes,
       sizeBytesMax: this.limits.sizeBytesMax,
+      stagedFromBytes: this.limits.stagedFromBytes,
       busyMemory: this.#busy.memory,
     });
     this.#checkpoints.opened(checkpoint, applied.position);
@@ -511,6 +543,7 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
 
   #captured(captured: Captured): void {
     this.#storage = captured.storage;
+    this.#newest = { sequence: captured.sequence, storage: captured.storage };
     this.pipeline.captured(captured);
     this.#checkpoints.grown(captured.storage.walBytes);
     this.#noteOutcomes();
@@ -527,15 +560,16 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
     if (this.#log.isAppending()) this.pipeline.advanced(end);
   }
 
-  #undo(keep: number): void {
+  #undo(keep: number, cause: ObError): void {
     this.#options.logger.warn({ tenant: this.tenant, keep }, 'rolling back local commits');
     this.#undosBegun += 1;
     this.channel.send(
       'undo',
-      { sequence: keep },
+      { sequence: keep, cause: errorMessage(cause) },
       {
         settle: settled => {
           this.#undosEnded += 1;
+          this.#newest = { sequence: settled.sequence };
           if (settled.kind === 'failure') this.#fatal(settled.error);
           else this.pipeline.undone();
         },
@@ -602,18 +636,45 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
     await this.pipeline.whenQuiet();
   }
 
-  /** Holds a leader's writer until nothing is in flight. On a follower, it pauses apply. */
+  /** Repeats `settle` until it finds no staged commit, behind which writes could still be waiting. */
+  async #afterStaging(settle: () => Promise<void>): Promise<void> {
+    for (;;) {
+      const { changes, ended } = this.#staging;
+      await (ended ?? settle());
+      if (this.#staging.changes === changes) return;
+    }
+  }
+
+  /**
+   * Holds a leader's writer until nothing is in flight, or pauses the staged commit that has the writer. On a
+   * follower, it pauses apply.
+   */
   async #quiesce(lockWaitMs: number): Promise<Quiet> {
     if (this.#mode === 'follower') return { end: null, lsn: this.#gate.passed, release: this.#gate.shut() };
-    const turn = await this.writers.acquire(lockWaitMs);
-    try {
-      await this.#catchUp();
-      const { resume: position, committedEnd } = this.pipeline;
-      const committedLsn = lsn(Math.max(position.lsn, committedEnd));
-      return { end: { position, committedLsn }, lsn: committedLsn, release: () => turn.release() };
-    } catch (error) {
+    for (;;) {
+      const { changes, ended } = this.#staging;
+      const turn = ended === undefined ? await this.writers.acquire(lockWaitMs) : this.#staging.pause();
+      try {
+        await this.#catchUp();
+      } catch (error) {
+        turn.release();
+        throw error;
+      }
+      if (this.#staging.changes === changes) {
+        const { resume: position, committedEnd } = this.pipeline;
+        const committedLsn = lsn(Math.max(position.lsn, committedEnd));
+        return { end: { position, committedLsn }, lsn: committedLsn, release: () => turn.release() };
+      }
       turn.release();
-      throw error;
+    }
+  }
+
+  #noteEvent(event: CommitEvent): void {
+    if (event === 'rewound') this.#rewound();
+    else if (event === 'staging') this.#staging.begin();
+    else {
+      this.#staging.end();
+      this.writers.pump();
     }
   }
 

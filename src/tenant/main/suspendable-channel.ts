@@ -13,6 +13,7 @@ import type { ResourceBudget } from '../../platform/resource-budget.ts';
 import type { RunningWork } from '../engine.ts';
 import type { Movable } from '../isolation/placement.ts';
 import type {
+  CommitEvent,
   OperationName,
   StorageState,
   SuspendedDatabase,
@@ -28,7 +29,7 @@ export interface SuspendableChannelOptions {
   readonly onSuspended?: (storage: StorageState) => void;
   readonly onCaptured: (captured: Captured) => void;
   readonly onCorrupt: (error: ObError) => void;
-  readonly onRewound: () => void;
+  readonly onEvent: (event: CommitEvent) => void;
   readonly movable: Movable;
   readonly busyMemory?: SharedArrayBuffer;
   readonly onReopened: () => void;
@@ -199,8 +200,8 @@ export class SuspendableChannel implements WorkerChannel {
   }
 
   #attach(): WorkerChannel {
-    const { pool, onCaptured, onCorrupt, onRewound, movable } = this.#options;
-    return pool.attach(onCaptured, onCorrupt, movable, onRewound);
+    const { pool, onCaptured, onCorrupt, onEvent, movable } = this.#options;
+    return pool.attach(onCaptured, onCorrupt, movable, onEvent);
   }
 
   async #detach(worker: WorkerChannel): Promise<void> {
@@ -256,6 +257,8 @@ export class SuspendableChannel implements WorkerChannel {
         break;
       case 'barrier':
       case 'undo':
+      case 'continueStaged':
+      case 'abandonStaged':
       case 'rollback':
       case 'closeCursor':
       case 'closeSnapshot':

@@ -12,7 +12,7 @@ import { assert } from '../../base/assert.ts';
 import { AwaitedReplies } from '../../base/awaited-replies.ts';
 import { ObError, reviveError } from '../../base/errors.ts';
 import { lackForDatabase } from '../../base/resource-plan.ts';
-import { type Clock, nodeClock } from '../../platform/clock.ts';
+import { type Clock, nodeClock, type Timer } from '../../platform/clock.ts';
 import type { ResourceBudget } from '../../platform/resource-budget.ts';
 import { startThread } from '../../platform/thread.ts';
 import type { RunningWork } from '../engine.ts';
@@ -24,6 +24,7 @@ import type { StatementLimit } from '../isolation/statement-limit.ts';
 import {
   batchBytesMax,
   batchStatementsMax,
+  divertReadsAfterMs,
   readsGatheredMax,
   ungatheredMessagesMax,
   workerRequestsMax,
@@ -32,6 +33,7 @@ import {
 import { LongReads } from './long-reads.ts';
 import { mayCombineTables } from '../query-plan.ts';
 import type {
+  CommitEvent,
   OperationName,
   OvertakingReads,
   ReadRequest,
@@ -118,6 +120,10 @@ interface Line extends PlacedWorker {
   ungathered: number;
   /** The send time of the message that the worker has not finished. */
   busySinceMs: number | undefined;
+  /** That message may have a write. */
+  isWriting: boolean;
+  /** Set while reads wait for it. */
+  diverting: Timer | undefined;
   /** The worker needs a message even if there are no requests. */
   hasBacklog: boolean;
   /** The last request that was reported to run long. */
@@ -138,7 +144,7 @@ export class WorkerPool {
   readonly #pending = new AwaitedReplies<Settler<never>>();
   readonly #captured = new Map<TenantHandle, (captured: Captured) => void>();
   readonly #corrupt = new Map<TenantHandle, (error: ObError) => void>();
-  readonly #rewound = new Map<TenantHandle, () => void>();
+  readonly #events = new Map<TenantHandle, (event: CommitEvent) => void>();
   readonly #onFatal: (error: Error) => void;
   #nextTenant: TenantHandle = 1;
   #failed = false;
@@ -174,14 +180,14 @@ export class WorkerPool {
     onCaptured: (captured: Captured) => void,
     onCorrupt: (error: ObError) => void = () => {},
     movable?: Movable,
-    onRewound: () => void = () => {},
+    onEvent: (event: CommitEvent) => void = () => {},
   ): WorkerChannel {
     assert(!this.#failed && !this.#closed, 'a pool that has ended takes no tenants');
     const tenant = this.#nextTenant++;
     const line = this.#placement.place(tenant, movable);
     this.#captured.set(tenant, onCaptured);
     this.#corrupt.set(tenant, onCorrupt);
-    this.#rewound.set(tenant, onRewound);
+    this.#events.set(tenant, onEvent);
     return {
       send: (kind, request, settler) => this.#send(line, tenant, kind, request, settler),
       ask: (kind, request) =>
@@ -200,7 +206,7 @@ export class WorkerPool {
       running: () => this.#running(line, tenant),
       release: () => {
         this.#corrupt.delete(tenant);
-        this.#rewound.delete(tenant);
+        this.#events.delete(tenant);
         if (this.#captured.delete(tenant)) this.#placement.remove(line, tenant);
       },
     };
@@ -237,6 +243,8 @@ export class WorkerPool {
       gathering: undefined,
       ungathered: 0,
       busySinceMs: undefined,
+      isWriting: false,
+      diverting: undefined,
       hasBacklog: false,
       longRequest: 0,
       longTenant: undefined,
@@ -248,6 +256,8 @@ export class WorkerPool {
       if (finished) {
         line.busySinceMs = undefined;
         line.longTenant = undefined;
+        line.diverting?.cancel();
+        line.diverting = undefined;
       }
       this.#receive(line, replies);
       // The worker continues while the responses are written.
@@ -313,7 +323,23 @@ export class WorkerPool {
     line.hasWrites ||= kind === 'write' || kind === 'transaction';
     line.holdsWriter ||= settler.holdsWriter === true;
     if (tenant === line.longTenant && kind === 'read') sendOvertaking(line, line.outgoing.length - 1);
+    if (kind === 'read' && line.isWriting && line.busySinceMs !== undefined) {
+      const waitMs = Math.max(0, line.busySinceMs + divertReadsAfterMs - this.#clock.now());
+      line.diverting ??= this.#clock.after(waitMs, () => this.#divertReads(line));
+    }
     this.#flush(line);
+  }
+
+  /** Gives the waiting reads of the running tenant back to their sessions, which run them in a process. */
+  #divertReads(line: Line): void {
+    line.diverting = undefined;
+    const { tenant } = line.signals.running;
+    const isDiverted = (request: WorkerRequest): request is ReadRequest =>
+      request.kind === 'read' && request.tenant === tenant;
+    const waiting = line.outgoing.splice(0);
+    for (const request of waiting) if (!isDiverted(request)) line.outgoing.push(request);
+    for (const { id } of waiting.filter(isDiverted))
+      this.#pending.take(id).settle({ kind: 'answer', sequence: 0, value: { kind: 'diverted' } as never });
   }
 
   /**
@@ -344,6 +370,7 @@ export class WorkerPool {
   #post(line: Line): void {
     clearImmediate(line.gathering);
     line.gathering = undefined;
+    line.isWriting = line.holdsWriter || line.hasWrites || (line.isWriting && line.hasBacklog);
     line.holdsWriter = false;
     line.hasWrites = false;
     line.busySinceMs = this.#clock.now();
@@ -383,8 +410,8 @@ export class WorkerPool {
   #notice(line: Line, notice: WorkerNotice): void {
     if (notice.kind === 'started') line.onStarted();
     else if (notice.kind === 'backlog') line.hasBacklog = true;
-    else if (notice.kind === 'rewound') this.#rewound.get(notice.tenant)?.();
     else if (notice.kind === 'load') this.#placement.loaded(line, notice.load);
+    else if (notice.kind !== 'long') this.#events.get(notice.tenant)?.(notice.kind);
     else {
       line.longRequest = notice.id;
       line.longTenant = notice.tenant;

@@ -1,6 +1,34 @@
 /** The layout of SQLite's database header and b-tree pages (sqlite.org/fileformat.html). */
 
-export const headerOffset = { reservedBytes: 20, pages: 28, firstTrunk: 32, freePages: 36 } as const;
+export const headerOffset = {
+  reservedBytes: 20,
+  pages: 28,
+  firstTrunk: 32,
+  freePages: 36,
+  /** Not 0 if the database uses auto-vacuum, and so has a pointer map. */
+  largestRoot: 52,
+  /** Not 0 if auto-vacuum is incremental, so that commits leave the free pages alone. */
+  incrementalVacuum: 64,
+} as const;
+
+/**
+ * SQLite stores 0 or 1 at `incrementalVacuum`, and reads this value as 1. It marks a database with full
+ * auto-vacuum while it is relocated. The injector's empty transactions would otherwise vacuum it.
+ */
+export const suspendedVacuum = 2;
+
+/** The kinds of page in a pointer map. */
+export const pointerType = { root: 1, free: 2, firstOverflow: 3, nextOverflow: 4, tree: 5 } as const;
+
+/** SQLite keeps this page for its locks, and never uses it. */
+export const lockPage = (pageBytes: number): number => 0x40_00_00_00 / pageBytes + 1;
+
+/** The page of the pointer map that describes `pgno`, or `pgno` if it is such a page. */
+export function pointerMapOf(pgno: number, pageBytes: number, usableBytes: number): number {
+  const spacing = Math.floor(usableBytes / 5) + 1;
+  const place = pgno - ((pgno - 2) % spacing);
+  return place === lockPage(pageBytes) ? place + 1 : place;
+}
 
 export const pageType = { indexInterior: 2, tableInterior: 5, indexLeaf: 10, tableLeaf: 13 } as const;
 

@@ -3,7 +3,7 @@
  * body.
  *
  * A page that this leader has logged before is logged as a delta against its previous image. Any other page
- * is logged whole, unless the commit would then exceed a log entry (`large-commit.ts`).
+ * is logged whole, unless the commit might then exceed a log entry.
  *
  * Either way the previous image is read from where SQLite read it, and verified; so are the
  * pages that a commit truncates, whose content it may have moved. If one is damaged, the commit is not
@@ -25,9 +25,9 @@
  */
 import { assert } from '../../base/assert.ts';
 import { ObError } from '../../base/errors.ts';
+import { entryBodyBytesMax } from '../../base/limits.ts';
 import { pageReadBytesMax, provenFramesMax, uncountedCapturesMax } from '../limits.ts';
 import type { DatabaseFiles } from './database-files.ts';
-import { LargeCommit, mayExceedEntry } from './large-commit.ts';
 import { PageChecksums } from './page-checksums.ts';
 import { PageTable } from './page-table.ts';
 import { threadScratch } from './scratch.ts';
@@ -46,6 +46,9 @@ export interface CapturedCommit {
   readonly frameStart: WalMark;
   readonly frameEnd: WalMark;
 }
+
+/** Is offered the frames of a commit that may be large. Returns true if it has rewound them. */
+export type TakeLarge = (frames: { readonly start: WalMark; readonly end: WalMark }) => boolean;
 
 /** One of the SQLite commits of a capture. */
 interface CommitSpan {
@@ -130,25 +133,14 @@ export class WalCapture {
   /**
    * Returns the commits since the last call as one record of `transactions` client transactions, or undefined
    * if there were none. Call after every statement that may have committed, while the writer has no open
-   * transaction. If `mustFit`, a record beyond one log entry throws OBS_LOG_ENTRY_TOO_LARGE and stays
-   * uncaptured.
+   * transaction. Also returns undefined if `takeLarge` has taken them.
    */
-  capture(transactions: number, mustFit = false): CapturedCommit | undefined {
+  capture(transactions: number, takeLarge?: TakeLarge): CapturedCommit | undefined {
     const isProven = this.#endsClean && this.#uncounted < uncountedCapturesMax;
     return (
-      (isProven ? this.#captureNext(transactions) : undefined) ?? this.#captureCounted(transactions, mustFit)
+      (isProven ? this.#captureNext(transactions) : undefined) ??
+      this.#captureCounted(transactions, takeLarge)
     );
-  }
-
-  /** Gives access to the frames after the last capture, and the end of those that are committed. */
-  uncaptured(): { readonly frames: LargeCommit; readonly end: WalMark } {
-    this.#header.read();
-    this.#followRestart();
-    this.#endsClean = false;
-    return {
-      frames: new LargeCommit(this.#files, this.#checksums, this.#position),
-      end: this.#header.mark(),
-    };
   }
 
   /** The size of the writer's page cache, less a margin for SQLite's bookkeeping. */
@@ -209,7 +201,7 @@ export class WalCapture {
     return this.#captured(transactions, { salt1, salt2, frame: last, databasePages }, 1);
   }
 
-  #captureCounted(transactions: number, mustFit: boolean): CapturedCommit | undefined {
+  #captureCounted(transactions: number, takeLarge: TakeLarge | undefined): CapturedCommit | undefined {
     const header = this.#header;
     header.read();
     this.#followRestart();
@@ -222,8 +214,9 @@ export class WalCapture {
     }
     if (end.frame < start.frame)
       throw this.#lost(`the end of the WAL moved back from frame ${start.frame} to ${end.frame}`);
-    if (mustFit) new LargeCommit(this.#files, this.#checksums, start).mustFit(end.frame, end.databasePages);
-    this.#isLarge = mayExceedEntry(end.frame - start.frame, this.#files.frameBytes);
+    if (takeLarge?.({ start, end }) === true) return undefined;
+    // The numbers of a page's ranges can add 1% to its size.
+    this.#isLarge = (end.frame - start.frame) * this.#files.frameBytes * 1.01 > entryBodyBytesMax;
     // A commit of another program empties the writer's cache.
     if (commits !== 1) this.writerCacheDropped();
     const spans = commits === 1 ? [wholeSpan(end)] : this.#findCommits(start.frame, end, commits);

@@ -52,6 +52,18 @@ export function rewindWal(files: DatabaseFiles, connection: Connection, mark: Wa
   }
 }
 
+/** Gives back the space after the last commit, which a large transaction or an earlier WAL has left. */
+export function shrinkWal(files: DatabaseFiles, connection: Connection): void {
+  takeWriteLock(connection.prepare('BEGIN IMMEDIATE'), files.path);
+  try {
+    const header = new WalIndexHeader(files);
+    header.read();
+    files.truncateWal(framePosition(header.maxFrame + 1, files.frameBytes));
+  } finally {
+    connection.exec('COMMIT');
+  }
+}
+
 /** The running checksum at a commit frame, which is stored in it. */
 function checksumOf(files: DatabaseFiles, mark: WalMark): { sum1: number; sum2: number } {
   if (mark.frame === 0) return { sum1: 0, sum2: 0 };

@@ -6,21 +6,22 @@
  * terminates the thread, and with it the process.
  */
 import { assert, must, unreachable } from '../../base/assert.ts';
-import { isObError, ObError } from '../../base/errors.ts';
+import { isObError, ObError, reviveError } from '../../base/errors.ts';
 import { TurnTimer } from '../busy-time.ts';
 import { beginStatement } from '../isolation/interrupt-check.ts';
 import {
   batchBytesMax,
   batchStatementsMax,
-  growthMarginBytes,
   optimisticBytesMax,
   optimisticWritesMax,
   writerCacheKibibytesMin,
 } from '../limits.ts';
-import { statementError } from '../sqlite-errors.ts';
+import { isSqliteError, statementError } from '../sqlite-errors.ts';
+import { beginsWrite, HeldRequests } from './held-requests.ts';
 import { type NumberedCommit, TenantCore } from './tenant-core.ts';
 import {
   type CopiedState,
+  type ErrorMessage,
   errorMessage,
   type TransactionStart,
   type OperationName,
@@ -30,7 +31,15 @@ import {
   type WorkerRequest,
   type RepeatedWrite,
 } from '../worker-messages.ts';
-import type { BatchMember } from './write-batch.ts';
+import type { BatchMember, BatchOutcome } from './write-batch.ts';
+
+/** The requests that a commit answers. */
+interface Committers {
+  readonly ids: readonly number[];
+  /** The one request is the COMMIT of an explicit transaction. */
+  readonly isCommit: boolean;
+  readonly succeed: () => void;
+}
 
 export class TenantRequestHandler {
   /** Set once the database is open. */
@@ -43,6 +52,9 @@ export class TenantRequestHandler {
   #gathered: Gathered[] = [];
   #writes = 0;
   #writesBytes = 0;
+  /** The owners of a staged commit that has not taken effect yet, and the newest commit before it. */
+  #unanswered: (Committers & { readonly sequence: number }) | undefined;
+  readonly #held = new HeldRequests();
 
   constructor(tenant: number, reply: (reply: WorkerReply) => void) {
     this.#tenant = tenant;
@@ -67,11 +79,11 @@ export class TenantRequestHandler {
       case 'describe':
       case 'beginOptimistic':
       case 'step':
-        this.#serve(request);
+        this.#serveInTurn(request);
         return;
       default:
         this.flush();
-        this.#serve(request);
+        this.#serveInTurn(request);
     }
   }
 
@@ -117,6 +129,8 @@ export class TenantRequestHandler {
 
   #runWrites(waiting: readonly Gathered[], foreignKeys: boolean): void {
     const core = must(this.#core, 'an open tenant');
+    this.#dropSparePages(core);
+    if (core.isStaging) return this.#held.add(waiting, () => this.#runWrites(waiting, foreignKeys));
     const batch: BatchMember[] = [];
     const owners: number[] = [];
     const ending: TransactionRequest[] = [];
@@ -139,7 +153,7 @@ export class TenantRequestHandler {
     for (const { session } of ending) core.runner.rollback(session);
   }
 
-  /** A batch shares one log entry. Members that fail because it is full get an entry of their own. */
+  /** A batch shares one commit. */
   #commitBatch(
     batch: readonly BatchMember[],
     owners: readonly number[],
@@ -147,29 +161,25 @@ export class TenantRequestHandler {
     foreignKeys: boolean,
   ): void {
     const core = must(this.#core, 'an open tenant');
-    const runAlone = (index: number): void =>
-      this.#commitBatch(batch.slice(index, index + 1), owners.slice(index, index + 1), ending, foreignKeys);
     const { outcomes, transactions } = core.runner.write(batch, foreignKeys);
-    let bytes: number;
-    try {
-      bytes = this.#capture(Math.max(1, transactions));
-    } catch (error) {
-      const isTooLarge = isObError(error, 'OBS_LOG_ENTRY_TOO_LARGE');
-      if (!isTooLarge && !isObError(error, 'OBS_TENANT_PAGE_DAMAGED')) throw error;
-      if (isTooLarge && batch.length > 1) for (const index of batch.keys()) runAlone(index);
-      else for (const id of owners) this.#fail(id, error);
-      return;
-    }
-    const wasCrowded = batch.length > 1 && bytes >= growthMarginBytes;
-    const crowdedOut: number[] = [];
+    const succeed = (): void => this.#answerBatch(outcomes, owners, ending);
+    this.#capture(Math.max(1, transactions), { ids: owners, isCommit: false, succeed });
+    if (outcomes.some(({ kind }) => kind === 'failed')) core.shrinkWal();
+  }
+
+  #answerBatch(
+    outcomes: BatchOutcome['outcomes'],
+    owners: readonly number[],
+    ending: readonly TransactionRequest[],
+  ): void {
+    const core = must(this.#core, 'an open tenant');
     const ids: number[] = [];
     const changes: number[] = [];
     const rowids: (number | bigint)[] = [];
     for (let index = 0; index < outcomes.length; index++) {
       const outcome = must(outcomes[index], 'an outcome');
       const id = must(owners[index], 'the request of an outcome');
-      if (outcome.kind === 'failed' && wasCrowded && lacksRoom(outcome.error)) crowdedOut.push(index);
-      else if (outcome.kind === 'failed') this.#fail(id, outcome.error);
+      if (outcome.kind === 'failed') this.#fail(id, outcome.error);
       else if (outcome.kind === 'committed')
         this.#answer(id, ending.some(each => each.id === id) ? [] : outcome.results);
       else if (
@@ -188,7 +198,6 @@ export class TenantRequestHandler {
     const { visibleSequence: sequence } = core;
     if (ids.length > 0)
       this.#reply({ kind: 'written', tenant: this.#tenant, sequence, ids, changes, rowids });
-    for (const index of crowdedOut) runAlone(index);
   }
 
   /** Adds the statements and their requests to a batch, and responds to those that the guard refuses. */
@@ -212,12 +221,24 @@ export class TenantRequestHandler {
     }
   }
 
+  #serveInTurn(request: SingleRequest): void {
+    const core = this.#core;
+    if (core !== undefined && beginsWrite(request)) this.#dropSparePages(core);
+    if (
+      core?.isStaging === true &&
+      this.#held.mustWait(request, session => core.runner.isOptimistic(session))
+    )
+      this.#held.add([request], () => this.#serveInTurn(request));
+    else this.#serve(request);
+  }
+
   #serve(request: SingleRequest): void {
     const { id } = request;
     const isClients = (request.kind === 'read' || request.kind === 'step') && !request.statement.internal;
     beginStatement(isClients ? id : undefined, request.kind === 'step');
     try {
       const value = this.#run(request);
+      if (value === undefined) return;
       if (value instanceof Promise) {
         // A failed flush must end the process. `#fail` rethrows unexpected errors, which are then fatal.
         void value.then(
@@ -231,10 +252,12 @@ export class TenantRequestHandler {
       const ended =
         (request.kind === 'step' || request.kind === 'commit') && !this.#core?.runner.has(request.session);
       this.#fail(id, error, ended);
+      if (ended) this.#core?.shrinkWal();
     }
   }
 
-  #run(request: SingleRequest): Answer | Promise<Answer> {
+  /** Returns undefined for a request that its commit answers. */
+  #run(request: SingleRequest): Answer | Promise<Answer> | undefined {
     if (request.kind === 'recover') {
       assert(this.#core === undefined, 'a database is taken over once');
       this.#core = TenantCore.recover(
@@ -264,6 +287,7 @@ export class TenantRequestHandler {
         return core.lookAhead(request.chunk).then(() => null);
       case 'start':
         this.timer = request.busyMemory && new TurnTimer(request.busyMemory);
+        core.stagedFromBytes = request.stagedFromBytes;
         return core.start(request.mode, request.pageBytes, request.sizeBytesMax);
       case 'read':
         if (!request.statement.internal) core.refuseIfDamaged();
@@ -288,10 +312,20 @@ export class TenantRequestHandler {
         core.runner.closeCursor(request.session);
         return null;
       case 'commit':
-        if (core.runner.commit(request.session, request.isFinal, request.outcome)) this.#capture(1);
-        return null;
-      case 'rollback':
+        if (!core.runner.commit(request.session, request.isFinal, request.outcome)) return null;
+        this.#capture(1, this.#committer(request));
+        return undefined;
+      case 'rollback': {
+        const wasWriting = core.runner.inWriteTransaction;
         core.runner.rollback(request.session);
+        if (wasWriting) core.shrinkWal();
+        return null;
+      }
+      case 'continueStaged':
+        if (core.isStaging) this.#continueStaged(core);
+        return null;
+      case 'abandonStaged':
+        this.#abandonStaged(core, request.cause);
         return null;
       case 'apply':
         return core.apply(request.chunk, request.listsPages);
@@ -300,6 +334,8 @@ export class TenantRequestHandler {
       case 'demote':
         return core.demote(request.position, request.appliedLsn);
       case 'undo':
+        // The held writes were sent before the undo, so it must cover them.
+        this.#abandonStaged(core, request.cause);
         core.undo(request.sequence);
         return null;
       case 'prepareCopy':
@@ -318,25 +354,23 @@ export class TenantRequestHandler {
       case 'verifyPages':
         return core.verifyPages(request.first);
       case 'preparePast':
-        return core.pastState(request.path).prepare(request.record);
-      case 'surveyPast':
-        return core.pastState(request.path).pageUse();
-      case 'comparePast':
-        return core.pastState(request.path).compare(request.pages);
+        return core.preparePast(request.path, request.record);
       case 'writePast':
-        this.#announce(core.commitRedo(core.pastState(request.path).redo(request)));
-        return null;
+        core.stagePast(request.path);
+        this.#beginStaged(core, this.#committer(request));
+        return undefined;
       case 'barrier':
         return null;
       case 'catchUp':
         assert(!core.runner.inWriteTransaction, 'the writer is held');
-        return this.#announce(core.captureForeign());
+        return core.isStaging ? 0 : this.#announce(core.captureForeign());
       case 'rest':
         core.rest();
         return null;
       case 'suspend':
         return core.suspend();
       case 'close':
+        this.#abandonStaged(core, errorMessage(new ObError('OBS_SQL_SERVER_SHUTDOWN')));
         this.#core = undefined;
         return core.close().then(() => null);
       default:
@@ -344,11 +378,75 @@ export class TenantRequestHandler {
     }
   }
 
-  /** Returns the size of the redo. */
-  #capture(transactions: number): number {
-    const captured = must(this.#core, 'an open tenant').capture(transactions, this.#onRewound);
-    this.#announce(captured);
-    return captured?.commit.bytes ?? 0;
+  #dropSparePages(core: TenantCore): void {
+    if (core.isStaging) return;
+    try {
+      this.#announce(core.dropSparePages(this.#onRewound));
+    } catch (error) {
+      // The write that follows reports damage or a full disk, if they concern it.
+      if (!isRefusedCommit(error) && !isSqliteError(error) && !isObError(error, 'OBS_TENANT_FILE_FAILED'))
+        throw error;
+    }
+    if (core.isStaging) this.#reply({ kind: 'staging', tenant: this.#tenant });
+  }
+
+  #committer({ id, kind }: SingleRequest): Committers {
+    return { ids: [id], isCommit: kind === 'commit', succeed: () => this.#answer(id, null) };
+  }
+
+  /** Captures the last call's commit, and answers its requests: now, or when a staged commit takes effect. */
+  #capture(transactions: number, committers: Committers): void {
+    const core = must(this.#core, 'an open tenant');
+    try {
+      this.#announce(core.capture(transactions, this.#onRewound));
+    } catch (error) {
+      if (!isRefusedCommit(error)) throw error;
+      for (const id of committers.ids) this.#fail(id, error, committers.isCommit);
+      return;
+    }
+    if (core.isStaging) this.#beginStaged(core, committers);
+    else committers.succeed();
+  }
+
+  #beginStaged(core: TenantCore, committers: Committers): void {
+    this.#unanswered = { ...committers, sequence: core.visibleSequence };
+    this.#reply({ kind: 'staging', tenant: this.#tenant });
+  }
+
+  #continueStaged(core: TenantCore): void {
+    let entry: ReturnType<TenantCore['continueStaged']>;
+    try {
+      entry = core.continueStaged();
+    } catch (error) {
+      // A WAL that cannot grow fails this commit, and not the server.
+      const isFileError = isObError(error, 'OBS_TENANT_FILE_FAILED');
+      const cause = isFileError ? new ObError('OBS_TENANT_NO_ROOM', { why: error.message }) : error;
+      this.#endStaged(core, cause);
+      throw cause;
+    }
+    this.#announce(entry?.captured);
+    if (entry?.commits === true) {
+      this.#unanswered?.succeed();
+      this.#unanswered = undefined;
+    }
+    if (!core.isStaging) this.#endStaged(core);
+  }
+
+  /** A held write may turn out to be large too. */
+  #abandonStaged(core: TenantCore, cause: ErrorMessage): void {
+    while (core.isStaging) this.#endStaged(core, reviveError(cause));
+    core.mayHaveSparePages = true;
+  }
+
+  /** `cause` answers the commit's requests, unless it has taken effect. */
+  #endStaged(core: TenantCore, cause?: unknown): void {
+    core.endStaged();
+    this.#reply({ kind: 'staging-ended', tenant: this.#tenant });
+    // The entries so far have changed no row, so the failure does not depend on them.
+    const { ids = [], isCommit, sequence } = this.#unanswered ?? {};
+    for (const id of ids) this.#fail(id, cause, isCommit, sequence);
+    this.#unanswered = undefined;
+    for (const work of this.#held.take()) work();
   }
 
   readonly #onRewound = (): void => this.#reply({ kind: 'rewound', tenant: this.#tenant });
@@ -373,10 +471,14 @@ export class TenantRequestHandler {
     this.#reply({ kind: 'answer', id, tenant: this.#tenant, sequence, value });
   }
 
-  #fail(id: number, error: unknown, transactionEnded = false): void {
+  #fail(
+    id: number,
+    error: unknown,
+    transactionEnded = false,
+    sequence = this.#core?.visibleSequence ?? 0,
+  ): void {
     const known = error instanceof ObError ? error : statementError(error, '');
     if (!(known instanceof ObError)) throw known;
-    const sequence = this.#core?.visibleSequence ?? 0;
     this.#reply({
       kind: 'failure',
       id,
@@ -388,8 +490,9 @@ export class TenantRequestHandler {
   }
 }
 
-const lacksRoom = (error: unknown): boolean =>
-  isObError(error, 'OBS_LOG_ENTRY_TOO_LARGE') || isObError(error, 'OBS_SQL_DISK_FULL');
+/** The commit was taken out of the WAL again. */
+const isRefusedCommit = (error: unknown): boolean =>
+  isObError(error, 'OBS_TENANT_NO_ROOM') || isObError(error, 'OBS_TENANT_PAGE_DAMAGED');
 
 function begin(core: TenantCore, request: WorkerOperations['begin']['request']): TransactionStart {
   const { session, access, foreignKeys } = request;

@@ -5,20 +5,17 @@
  *
  * SQLite has one such setting, so this also enforces the growth that `transaction-limit.ts` allows.
  */
-import { statfsSync } from 'node:fs';
 import type Database from 'better-sqlite3';
 import { ObError } from '../../base/errors.ts';
-import { entryBodyBytesMax } from '../../base/limits.ts';
 import { bytesText } from '../../base/quantities.ts';
 import { type TenantUsage, usersMax, warningShare } from '../../base/tenant-usage.ts';
 import { fullDiskBytes } from '../limits.ts';
 import type { Connection } from '../pages/connection.ts';
-import { entryTooLarge } from '../pages/large-commit.ts';
 import { removesData } from '../removals.ts';
 import { isSqliteError } from '../sqlite-errors.ts';
 import type { Statement, StorageState } from '../worker-messages.ts';
 import { type CredentialUsage, readCredentialUsage } from './credential-usage.ts';
-import type { TransactionLimit } from './transaction-limit.ts';
+import { freeDiskBytes, type TransactionLimit } from './transaction-limit.ts';
 
 const sqlitePagesMax = 0xff_ff_ff_fe;
 const liftedPagesMax = 256;
@@ -65,7 +62,6 @@ export class SizeLimit {
       (isDeleting ? this.#roomToDelete(limitBytes) : limitBytes) || Number.POSITIVE_INFINITY;
     const bytes = Math.min(tenantBytes, this.transactionLimit?.databaseBytesMax ?? tenantBytes);
     this.#limitsTransaction = bytes < tenantBytes;
-    this.transactionLimit?.watch(sql);
     if (bytes === this.#enforced) return;
     this.#setLimit(bytes);
   }
@@ -150,10 +146,9 @@ export class SizeLimit {
     if (error.code !== 'OBS_SQL_DISK_FULL') return error;
     try {
       const bytes = this.#readLimit().limitBytes;
-      const { bavail, bsize } = statfsSync(this.#writer.name);
-      if (bavail * bsize < fullDiskBytes) return error;
+      if (freeDiskBytes(this.#writer.name) < fullDiskBytes) return error;
       if (this.#limitsTransaction && this.transactionLimit?.mayBeReached)
-        return entryTooLarge(entryBodyBytesMax);
+        return this.transactionLimit.error();
       if (bytes === 0 || this.#limitsTransaction) return error;
       return new ObError('OBS_TENANT_SIZE_LIMIT', { ...error.details, limit: bytesText(bytes) });
     } catch {

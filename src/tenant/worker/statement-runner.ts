@@ -409,6 +409,10 @@ export class StatementRunner {
     if (this.#writing === session && !open.connection.inTransaction) this.#ended();
   }
 
+  isOptimistic(session: SessionHandle): boolean {
+    return this.#optimistic.has(session);
+  }
+
   /** True while the session has a transaction open: a statement may have ended it. */
   has(session: SessionHandle): boolean {
     return this.#writing === session || this.#reads.has(session) || this.#optimistic.has(session);

@@ -18,8 +18,16 @@ import { decodeRedo, redoPageNumbers } from '../../codec/redo.ts';
 import { mayHaveFamilyTable } from '../column-families.ts';
 import { checksumsPath, databasePath } from '../database-path.ts';
 import type { EngineMode } from '../engine.ts';
+import { engineLimitsDefault } from '../engine-limits.ts';
+import { autoVacuumSql } from '../auto-vacuum.ts';
+import { headerOffset, suspendedVacuum } from '../pages/btree-format.ts';
 import { HeldReadMarks } from './held-read-marks.ts';
-import { failedOpenCheckBytesMax, readerCacheKibibytes, writerCacheKibibytesMin } from '../limits.ts';
+import {
+  failedOpenCheckBytesMax,
+  readerCacheKibibytes,
+  walSpareBytesMax,
+  writerCacheKibibytesMin,
+} from '../limits.ts';
 import { OpenSnapshots } from './open-snapshots.ts';
 import { CheckpointMeta } from '../pages/checkpoint-meta.ts';
 import { Checkpointer } from '../pages/checkpointer.ts';
@@ -30,18 +38,23 @@ import { DatabaseFiles } from '../pages/database-files.ts';
 import { PageChecksums, verifyClosedFile } from '../pages/page-checksums.ts';
 import { RawRedo } from '../pages/raw-redo.ts';
 import { refuseForeignHolders, resetSideFiles } from '../pages/recovery-guard.ts';
-import { type CapturedCommit, WalCapture } from '../pages/wal-capture.ts';
+import { type CapturedCommit, type TakeLarge, WalCapture } from '../pages/wal-capture.ts';
 import type { WalMark } from '../pages/wal-format.ts';
 import { WalInjector } from '../pages/wal-injector.ts';
-import { rewindWal } from '../pages/wal-rewind.ts';
-import { PastState } from './past-state.ts';
+import { rewindWal, shrinkWal } from '../pages/wal-rewind.ts';
+import { rootPages, type TargetState } from '../pages/page-source.ts';
+import { threadScratch } from '../pages/scratch.ts';
+import { SetAsideFrames } from '../pages/set-aside-frames.ts';
+import { type Steps, stageCommit } from '../pages/staged-commit.ts';
+import type { RewindRecord } from '../rewind-record.ts';
+import { openPastState, preparePastState } from './past-state.ts';
 import { RedoReader } from './redo-reader.ts';
 import type { SizeLimit } from './size-limit.ts';
 import { openReadOnly, SqlConnection } from './sql-connection.ts';
 import { isSqliteError } from '../sqlite-errors.ts';
 import { hasOutcomeRows } from '../stored-outcomes.ts';
 import { StatementRunner } from './statement-runner.ts';
-import { TransactionLimit } from './transaction-limit.ts';
+import { freeDiskBytes, TransactionLimit } from './transaction-limit.ts';
 import { UndoMarks } from './undo-marks.ts';
 import type {
   AppliedState,
@@ -64,6 +77,14 @@ import type {
 export interface NumberedCommit {
   readonly sequence: number;
   readonly commit: CapturedCommit;
+}
+
+/** A commit that is written to the log in steps. Until it ends, nothing else may write. */
+interface Staged {
+  readonly target: TargetState;
+  readonly steps: Steps;
+  readonly transactions: number;
+  readonly isVacuum: boolean;
 }
 
 const logStart: LogPosition = { lsn: lsn(0), scn: scn(0), checksum: 0 };
@@ -93,6 +114,9 @@ interface Serving {
 }
 
 export class TenantCore {
+  stagedFromBytes = engineLimitsDefault.stagedFromBytes;
+  /** A staged commit that was interrupted, here or at another replica, may have extended the file. */
+  mayHaveSparePages = true;
   readonly #directory: string;
   readonly #path: string;
   readonly #tenant: string;
@@ -118,6 +142,7 @@ export class TenantCore {
   #failedCommits = 0;
   #cacheDrops = -1;
   readonly #snapshots: OpenSnapshots;
+  #staged: Staged | undefined;
 
   private constructor(
     directory: string,
@@ -160,6 +185,7 @@ export class TenantCore {
     const { directory, tenantName, incarnation, checksumsLsn, follows, storage } = database;
     const core = new TenantCore(directory, tenantName, incarnation, checksumsLsn, true);
     core.#cacheKibibytes = cacheKibibytes;
+    core.stagedFromBytes = database.stagedFromBytes;
     core.#lastSequence = database.lastSequence;
     core.#visibleSequence = database.visibleSequence;
     core.#undoMarks = new UndoMarks(database.lastSequence);
@@ -183,6 +209,10 @@ export class TenantCore {
 
   get visibleSequence(): number {
     return this.#visibleSequence;
+  }
+
+  get isStaging(): boolean {
+    return this.#staged !== undefined;
   }
 
   get recoveryStart(): RecoveryStart {
@@ -304,7 +334,7 @@ export class TenantCore {
     this.#checksumFile.recovered(checksums.databasePages);
     const leads = reader === null;
     const openReader = () => SqlConnection.openReader(this.#path);
-    writer.sizeLimit.transactionLimit = new TransactionLimit(files, () => this.#serving?.capture);
+    writer.sizeLimit.transactionLimit = new TransactionLimit(files, () => checksums.databasePages);
     return {
       files,
       writer,
@@ -323,9 +353,8 @@ export class TenantCore {
    * Captures and numbers the last call's commit. Call directly after each call that may have committed. On a
    * damaged database it rewinds the commit instead, and throws OBS_TENANT_PAGE_DAMAGED.
    *
-   * With `onRewound`, it does the same with a commit that exceeds a log entry, and throws
-   * OBS_LOG_ENTRY_TOO_LARGE. No other commit or transaction has been built on it yet. `onRewound` is called
-   * if the commit's frames were removed or replaced.
+   * With `onRewound`, a large commit is taken out of the WAL and staged instead (`isStaging`), or refused with
+   * OBS_TENANT_NO_ROOM. Either calls `onRewound`.
    */
   capture(transactions: number, onRewound?: () => void): NumberedCommit | undefined {
     const { capture, writer } = this.#served();
@@ -334,28 +363,90 @@ export class TenantCore {
     if (writer.cacheDrops !== this.#cacheDrops) capture.writerCacheBytes = this.#cacheKibibytes * 1_024;
     this.#cacheDrops = writer.cacheDrops;
     this.#failedCommits = writer.failedCommits;
-    try {
-      const commit = this.#captureVerified(capture, transactions, onRewound !== undefined);
-      return commit && this.#numbered(commit);
-    } catch (error) {
-      if (!isObError(error, 'OBS_LOG_ENTRY_TOO_LARGE')) throw error;
-      // Such a WAL cannot be rewound, so the commit is left to the log, which refuses it.
-      if (this.#served().checkpointer.wasCopiedByAnother()) return this.capture(transactions);
-      onRewound?.();
-      return this.#commitWithoutFreePages(capture, transactions);
-    }
+    const takeLarge: TakeLarge | undefined =
+      onRewound && (frames => this.#setAside(frames, transactions, onRewound));
+    const commit = this.#captureVerified(capture, transactions, takeLarge);
+    return commit && this.#numbered(commit);
   }
 
-  #commitWithoutFreePages(capture: WalCapture, transactions: number): NumberedCommit {
-    const { frames, end } = capture.uncaptured();
-    let parts: CapturedCommit['parts'];
+  #setAside(frames: Parameters<TakeLarge>[0], transactions: number, onRewound: () => void): boolean {
+    const { checkpointer, checksums, files, runner, writer } = this.#served();
+    if ((frames.end.frame - frames.start.frame) * files.pageBytes <= this.stagedFromBytes) return false;
+    // Such a WAL cannot be rewound, so the commit is left to the log, which may refuse it.
+    if (checkpointer.wasCopiedByAnother()) return false;
+    onRewound();
+    const { isVacuumed } = writer;
+    let target: TargetState;
     try {
-      parts = frames.redoWithoutFreePages(end, transactions);
+      target = new SetAsideFrames(files, checksums, frames, rootPages(writer.connection));
     } finally {
-      this.#rewindWal(capture.position);
-      this.runner.forgetUnseen();
+      this.#rewindWal(frames.start);
+      runner.forgetUnseen();
     }
-    return this.#inject(parts);
+    this.#stage(target, transactions, isVacuumed);
+    return true;
+  }
+
+  #stage(target: TargetState, transactions: number, isVacuum: boolean): void {
+    const { checksums: current, files } = this.#served();
+    const database = {
+      current,
+      pageBytes: files.pageBytes,
+      stagedFromBytes: this.stagedFromBytes,
+      freeDiskBytes: () => freeDiskBytes(this.#path),
+    };
+    this.#staged = { target, steps: stageCommit(database, target, transactions), transactions, isVacuum };
+  }
+
+  /** Runs one step of the staged commit. Returns its entry, if any. Call `endStaged` if it throws. */
+  continueStaged(): { readonly captured: NumberedCommit; readonly commits: boolean } | undefined {
+    const { steps, isVacuum } = must(this.#staged, 'a staged commit');
+    this.#refuseIfChanged();
+    const { done, value } = steps.next();
+    if (done !== true) return value && { captured: this.#inject(value.parts), commits: value.commits };
+    if (isVacuum) this.#served().writer.vacuumed();
+    this.endStaged();
+    return undefined;
+  }
+
+  endStaged(): void {
+    // If the work of `dropSparePages` itself has failed, the writes behind it must not start it again.
+    this.mayHaveSparePages = this.#staged?.transactions !== 0;
+    this.#staged?.target.close();
+    this.#staged = undefined;
+  }
+
+  /** Gives back the pages that an interrupted staged commit has left. Call before a write, like `capture`. */
+  dropSparePages(onRewound: () => void): NumberedCommit | undefined {
+    if (!this.mayHaveSparePages) return undefined;
+    const { checksums, files, writer } = this.#served();
+    if (checksums.damage !== undefined || this.hasUncapturedCommit) return undefined;
+    this.mayHaveSparePages = false;
+    const { encoder, previous } = threadScratch();
+    checksums.followCopies();
+    checksums.read(1, previous.bytes);
+    if (previous.bytes.readUInt32BE(headerOffset.incrementalVacuum) === suspendedVacuum) {
+      try {
+        writer.exec(autoVacuumSql);
+      } catch (error) {
+        writer.commitFailed();
+        throw error;
+      }
+      return this.capture(0, onRewound);
+    }
+    const pages = Number(writer.connection.pragma('page_count', { simple: true }));
+    if (pages >= checksums.databasePages) return undefined;
+    encoder.begin(files.pageBytes);
+    return this.#inject(encoder.finish(0, pages));
+  }
+
+  /** Gives back the disk space of a large transaction that was rolled back, or of a large WAL. */
+  shrinkWal(): void {
+    if (this.#serving === undefined || this.#serving.runner.inWriteTransaction) return;
+    const { capture, files, injector, writer } = this.#serving;
+    const usedBytes = must(capture ?? injector, 'an open database is captured or injected').walBytes;
+    if (files.walFileFrames() * files.frameBytes - usedBytes > walSpareBytesMax)
+      shrinkWal(files, writer.connection);
   }
 
   #numbered(commit: CapturedCommit): NumberedCommit {
@@ -367,12 +458,16 @@ export class TenantCore {
     return { sequence, commit };
   }
 
-  #captureVerified(capture: WalCapture, transactions: number, mustFit: boolean): CapturedCommit | undefined {
+  #captureVerified(
+    capture: WalCapture,
+    transactions: number,
+    takeLarge?: TakeLarge,
+  ): CapturedCommit | undefined {
     const { checksums } = this.#served();
     // Without new commits, a damaged database can still be checkpointed and demoted.
     if (checksums.damage !== undefined && capture.hasAll()) return undefined;
     try {
-      const commit = capture.capture(transactions, mustFit);
+      const commit = capture.capture(transactions, takeLarge);
       if (commit === undefined || checksums.damage === undefined) return commit;
       this.#rewind(commit.frameStart);
     } catch (error) {
@@ -393,22 +488,26 @@ export class TenantCore {
     return captured;
   }
 
-  pastState(path: string): PastState {
+  preparePast(path: string, record: RewindRecord): WorkerOperations['preparePast']['answer'] {
+    this.#refuseIfChanged();
+    return preparePastState(path, this.#served().writer.connection, record);
+  }
+
+  /** Stages the state of a file that `preparePast` has prepared. */
+  stagePast(path: string): void {
+    const { files, runner } = this.#served();
+    runner.forget();
+    this.#stage(openPastState(path, files.pageBytes), 1, false);
+  }
+
+  #refuseIfChanged(): void {
     this.refuseIfDamaged();
     if (this.hasUncapturedCommit)
       throw new ObError('OBS_SQL_BUSY', { message: 'another program has written to the database' });
-    const { checksums, files, writer } = this.#served();
-    checksums.followCopies();
-    return new PastState(path, writer.connection, checksums, files.pageBytes);
+    this.#served().checksums.followCopies();
   }
 
   /** Commits redo on a leader, in the way that its followers will apply it. */
-  commitRedo(parts: CapturedCommit['parts']): NumberedCommit {
-    const commit = this.#inject(parts);
-    this.runner.forget();
-    return commit;
-  }
-
   #inject(parts: CapturedCommit['parts']): NumberedCommit {
     const { capture, checksums, files, runner, writer } = this.#served();
     assert(capture !== undefined && !runner.inWriteTransaction, "a leader's writer is held");
@@ -462,6 +561,7 @@ export class TenantCore {
     serving.injector = undefined;
     serving.redo = undefined;
     serving.runner.serveFromWriter(true);
+    this.mayHaveSparePages = true;
     this.#findOutcomeRows();
     return this.storage();
   }
@@ -549,6 +649,9 @@ export class TenantCore {
     if (kind === 'complete') {
       this.#newest = 'copied';
       injector?.restartLog();
+      // Only SQLite's own writes restart a WAL, and a staged commit makes none.
+      if (this.isStaging && checkpointer.truncate()) capture?.reset();
+      this.shrinkWal();
     }
     return { kind: kind === 'complete' ? 'complete' : 'held-back', position, storage: this.storage() };
   }
@@ -606,7 +709,7 @@ export class TenantCore {
   async suspend(): Promise<SuspendedDatabase | SuspendRefusal> {
     const { capture, checkpointer, checksums, injector, readMarks, redo, runner, writer } = this.#served();
     const isBetweenRecords = redo === undefined || redo.resume.lsn === redo.position.lsn;
-    const isUsed = !runner.idle || !this.#snapshots.isEmpty || this.#flush !== undefined;
+    const isUsed = !runner.idle || this.isStaging || !this.#snapshots.isEmpty || this.#flush !== undefined;
     if (isUsed || !isBetweenRecords || checksums.damage !== undefined) return 'in-use';
     if (this.#newest !== 'durable') return 'unsaved';
     await this.#checksumFile.save();
@@ -633,6 +736,7 @@ export class TenantCore {
       checksumsLsn,
       fileVersion: fileVersion(this.#path),
       sizeBytesMax: writer.sizeLimit.defaultBytes,
+      stagedFromBytes: this.stagedFromBytes,
       mayHaveFamilies,
       storage,
     };
@@ -660,6 +764,7 @@ export class TenantCore {
       pageBytes: files.pageBytes,
       databasePages: source.position.databasePages,
       walBytes: source.walBytes,
+      walSalt: source.position.salt1,
       mayHaveOutcomeRows: writer.mayHaveOutcomeRows,
     };
     const usage = capture && writer.sizeLimit.measure(size, 'if-limited');

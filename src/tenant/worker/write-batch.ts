@@ -8,8 +8,6 @@
  * the batch could satisfy or violate them, so writes to a schema that has any are never batched.
  */
 import { assert, must } from '../../base/assert.ts';
-import { ObError } from '../../base/errors.ts';
-import { entryBodyBytesMax } from '../../base/limits.ts';
 import { autoVacuumSql } from '../auto-vacuum.ts';
 import { bindable } from './cells.ts';
 import { exactMark, type OutcomeId, type RequestId, type StatementResult } from '../engine.ts';
@@ -239,7 +237,7 @@ function runInOwnTransaction(
 }
 
 /**
- * VACUUM rewrites the whole database as one log entry. It therefore runs only if that entry fits, and is
+ * VACUUM rewrites the whole database. It therefore runs only if the disk has room for that, and is
  * skipped if nothing was written since the last one: MySQL's tools request it once for each table.
  */
 function runVacuum(writer: SqlConnection, prepared: PreparedStatement): StatementResult {
@@ -249,9 +247,8 @@ function runVacuum(writer: SqlConnection, prepared: PreparedStatement): Statemen
     return { kind: 'done', changes: 0, lastInsertRowid: 0 };
   }
   if (writer.isVacuumed) return { kind: 'done', changes: 0, lastInsertRowid: 0 };
-  const bytes = writer.usedBytes;
-  if (bytes > entryBodyBytesMax)
-    throw new ObError('OBS_TENANT_VACUUM_TOO_LARGE', { bytes, limit: entryBodyBytesMax });
+  const limit = writer.sizeLimit.transactionLimit;
+  if (limit !== undefined && writer.usedBytes > limit.growthBytes) throw limit.error();
   const result = prepared.run([], 0);
   writer.vacuumed();
   return result;

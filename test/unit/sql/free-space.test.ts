@@ -1,18 +1,11 @@
 /** Clients give a tenant's free space back: with VACUUM, and in the ways MySQL's tools ask for it. */
-import { closeSync, ftruncateSync, mkdtempSync, openSync, rmSync, statSync, writeSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { statSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Connection, createConnection, type RowDataPacket } from 'mysql2/promise';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { entryBodyBytesMax } from '../../../src/base/limits.ts';
-import { SqlConnection } from '../../../src/tenant/worker/sql-connection.ts';
-import { runBatch } from '../../../src/tenant/worker/write-batch.ts';
 import { rootPassword } from '../../support/front-end.ts';
 import { outcomeOf, rows, runOnce, TenantSite } from '../../support/tenant-site.ts';
 import { startWholeFrontEnd, type WholeFrontEnd } from '../../support/whole-front-end.ts';
-
-/** The offset is within the first page of an SQLite file. */
-const databaseSizeOffset = 28;
 
 let server: WholeFrontEnd;
 let client: Connection;
@@ -111,50 +104,5 @@ test('others write meanwhile, and a standby shrinks with its primary but refuses
     await reader.close();
   } finally {
     await standby.close();
-  }
-});
-
-test('a VACUUM that the log would refuse is refused before it begins', () => {
-  const directory = mkdtempSync(join(tmpdir(), 'obs-vacuum-'));
-  const path = join(directory, 'large.db');
-  try {
-    SqlConnection.openWriter(path, 4096).close();
-    // As many pages as the log takes in one entry, and one more: a file with a hole, so that nobody has to
-    // write them.
-    const pages = entryBodyBytesMax / 4096 + 1;
-    const file = openSync(path, 'r+');
-    const header = Buffer.alloc(4);
-    header.writeUInt32BE(pages);
-    writeSync(file, header, 0, 4, databaseSizeOffset);
-    ftruncateSync(file, pages * 4096);
-    closeSync(file);
-    const writer = SqlConnection.openWriter(path, 4096);
-    const statement = { sql: 'VACUUM', parameters: [], rowsMax: 1, internal: false };
-    const { outcomes } = runBatch(writer, [{ statement, kind: 'alone' }]);
-    expect(outcomes).toMatchObject([{ kind: 'failed', error: { code: 'OBS_TENANT_VACUUM_TOO_LARGE' } }]);
-    expect(writer.usedBytes).toBe(pages * 4096);
-    writer.close();
-  } finally {
-    rmSync(directory, { recursive: true, force: true });
-  }
-});
-
-test('PRAGMA incremental_vacuum frees the pages that it is asked for, or all of them', () => {
-  const directory = mkdtempSync(join(tmpdir(), 'incremental-'));
-  const writer = SqlConnection.openWriter(join(directory, 'db'), 4_096);
-  try {
-    writer.exec(`PRAGMA auto_vacuum = INCREMENTAL; VACUUM; CREATE TABLE x (b);
-      INSERT INTO x VALUES (zeroblob(400000)); DELETE FROM x`);
-    const free = () => Number(writer.connection.pragma('freelist_count', { simple: true }));
-    const freeAfter = (sql: string) => {
-      runBatch(writer, [{ kind: 'write', statement: { sql, parameters: [], rowsMax: 0, internal: false } }]);
-      return free();
-    };
-    const before = free();
-    expect(freeAfter('PRAGMA incremental_vacuum(10)')).toBe(before - 10);
-    expect(freeAfter('PRAGMA incremental_vacuum')).toBe(0);
-  } finally {
-    writer.close();
-    rmSync(directory, { recursive: true });
   }
 });

@@ -1,20 +1,12 @@
 /** A rewind at the engine: what leaders, followers, open sessions and a recovery see. */
-import { hash, randomUUID } from 'node:crypto';
-import { rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
-import Database from 'better-sqlite3';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { ObError } from '../../../src/base/errors.ts';
 import { scn } from '../../../src/base/scalars.ts';
 import { copyApplied } from '../../../src/replica/transfer/database-copy.ts';
 import { turnOnAutoVacuum } from '../../../src/tenant/auto-vacuum.ts';
-import { relocatePages } from '../../../src/tenant/pages/relocation.ts';
 import { outcomeOf, rows, run, TenantSite } from '../../support/tenant-site.ts';
-
-// Small limits let small databases exceed a log entry.
-vi.mock('../../../src/base/limits.ts', async real => ({ ...(await real()), entryBodyBytesMax: 500_000 }));
-vi.mock('../../../src/tenant/limits.ts', async real => ({ ...(await real()), rewindSliceBytes: 262_144 }));
 
 async function query({ engine }: TenantSite, ...statements: string[]): Promise<unknown[]> {
   const session = engine.openSession({ internal: true });
@@ -38,7 +30,10 @@ const fill = Array.from(
 const inParts = (sql: string): string[] => fill.map((_, part) => `${sql} WHERE (id - 1) / 100 = ${4 - part}`);
 
 async function open(autoVacuum = false) {
-  const [leader, follower] = [await TenantSite.open(), await TenantSite.open({ mode: 'follower' })];
+  const [leader, follower] = [
+    await TenantSite.open({ engine: { limits: { stagedFromBytes: 1_000_000 } } }),
+    await TenantSite.open({ mode: 'follower' }),
+  ];
   onTestFinished(async () => {
     await Promise.all([leader.close(), follower.close()]);
     expect([...leader.fatal, ...follower.fatal]).toEqual([]);
@@ -71,11 +66,12 @@ test.each([
   ['an update of every row', false, inParts('UPDATE item SET n = 3')],
   ['overwritten rows', false, inParts('UPDATE item SET body = randomblob(3000)')],
   ['rows that were overwritten by larger ones', false, inParts('UPDATE item SET body = randomblob(4500)')],
+  ['overwritten rows with auto-vacuum', true, inParts('UPDATE item SET body = randomblob(3000)')],
   ['deleted rows', false, inParts('DELETE FROM item')],
   ['a file that shrank', true, inParts('DELETE FROM item')],
   ['a file that grew', false, fill],
 ])(
-  '%s, in a database larger than a log entry, is rewound and brought back',
+  '%s, in a database that takes several log entries, is rewound and brought back',
   async (_, autoVacuum, mistake) => {
     const { leader, save, expectEverywhere } = await open(autoVacuum);
     const [good, goodFile] = [await contentOf(leader), await save()];
@@ -142,45 +138,6 @@ test('a rewind that stops at any of its entries leaves the old state, which take
   expect(allowed).toBeGreaterThan(5);
   await expectEverywhere(good);
 });
-
-test('more overwritten data than one entry holds is refused with auto-vacuum', async () => {
-  const { leader, save, expectEverywhere } = await open(true);
-  const file = await save();
-  await query(leader, ...inParts('UPDATE item SET body = randomblob(3000)'));
-  const before = await contentOf(leader);
-  expect(await outcomeOf(leader.engine.rewindTo(file, scn(1)))).toBe('OBS_REWIND_TOO_LARGE');
-  await expectEverywhere(before);
-});
-
-test.each([512, 4096, 65_536])(
-  'relocating pages of %i bytes keeps every kind of tree intact',
-  async pageBytes => {
-    const path = join(tmpdir(), randomUUID());
-    onTestFinished(() => rmSync(path));
-    const old = new Database(path).exec(`PRAGMA page_size = ${pageBytes}; CREATE TABLE a (x UNIQUE);
-    CREATE TABLE b (x PRIMARY KEY) WITHOUT ROWID;
-    WITH RECURSIVE s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s WHERE i < 60)
-      INSERT INTO a (rowid, x) SELECT (i - 30) << 50, randomblob(i * ${pageBytes} / 25) FROM s;
-    INSERT INTO b SELECT x FROM a; DELETE FROM a WHERE rowid % 7 = 0`);
-    const digest = (database: Database.Database): string =>
-      hash(
-        'sha1',
-        Buffer.concat(
-          database.prepare<[], Buffer>('SELECT x FROM a UNION ALL SELECT x FROM b').pluck().all(),
-        ),
-      );
-    const before = digest(old);
-    const roots = old.prepare<[], number>('SELECT rootpage FROM sqlite_schema').pluck().all();
-    old.close();
-    // The largest pages pass the page of SQLite's locks, in a sparse file.
-    const mustAvoid = (pgno: number): boolean => pgno < 16_380 || pgno % 7 === 0;
-    await relocatePages(path, { pageBytes, roots, mustMove: pgno => pgno % 3 > 0, mustAvoid });
-    const moved = new Database(path);
-    expect([moved.pragma('integrity_check', { simple: true }), digest(moved)]).toEqual(['ok', before]);
-    expect(moved.pragma('page_count', { simple: true })).toBeGreaterThan(16_400);
-    moved.close();
-  },
-);
 
 test('triggers and full-text indexes go back, and users and generated ids do not', async () => {
   const { leader, follower, save } = await open();

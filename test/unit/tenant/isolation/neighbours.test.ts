@@ -2,6 +2,7 @@
  * Two tenants that start on one worker: a runaway statement of one does not stop the other, and moves lose
  * nothing.
  */
+import { setImmediate } from 'node:timers/promises';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { ObError } from '../../../../src/base/errors.ts';
 import { WorkerSignals } from '../../../../src/tenant/isolation/interrupt-check.ts';
@@ -136,4 +137,40 @@ test.each([
   await outcome;
   for (const site of sites) await site.close();
   await pool.close();
+});
+
+test('reads go on during a long write, and see the commits before it', async () => {
+  const [site] = await twoTenants();
+  await runOnce(site, 'INSERT INTO t VALUES (1), (2)');
+  const [writer, reader] = [site.engine.openSession(), site.engine.openSession()];
+  await writer.begin('write');
+  await run(writer, 'INSERT INTO t VALUES (3)');
+  const { outcome } = await startEndless(writer, 1);
+  const join = { sql: 'SELECT count(*) FROM t a JOIN t b', parameters: [], rowsMax: 1, limitMs: 60_000 };
+  expect(await reader.execute(join)).toMatchObject({ rows: [[4]] });
+  expect(await outcomeOf(reader.execute({ ...join, sql: 'SELECT * FROM t JOIN absent' }))).toBe(
+    'OBS_SQL_NO_SUCH_TABLE',
+  );
+  writer.interrupt(new ObError('OBS_SQL_INTERRUPTED'));
+  expect(await outcome).toBe('OBS_SQL_INTERRUPTED');
+});
+
+test('a read beside a long write waits until the log has committed what it saw', async () => {
+  const [site] = await twoTenants();
+  const [first, writer, reader] = [1, 2, 3].map(() => site.engine.openSession());
+  site.log.hold();
+  const inserting = run(first, 'INSERT INTO t VALUES (1)');
+  await writer.begin('write', { pipelined: true });
+  const { outcome } = await startEndless(writer, 1);
+  const sequenceOf = vi.spyOn(site.engine, 'sequenceOf');
+  let isAnswered = false;
+  const join = { sql: 'SELECT count(*) FROM t a JOIN t b', parameters: [], rowsMax: 1, limitMs: 60_000 };
+  const reading = reader.execute(join).finally(() => (isAnswered = true));
+  await until(() => sequenceOf.mock.calls.length > 0);
+  await setImmediate();
+  expect(isAnswered).toBe(false);
+  await site.log.release();
+  expect(await reading).toMatchObject({ rows: [[1]] });
+  writer.interrupt(new ObError('OBS_SQL_INTERRUPTED'));
+  await Promise.all([inserting, outcome]);
 });

@@ -60,7 +60,7 @@ test('a tenant cannot take every process', async () => {
   const outcomes = Promise.all(runaways.map(({ answer }) => outcomeOf(answer)));
   // Another spelling of the path stands for another tenant.
   const other = { ...order, path: `/${order.path}`, sql: 'SELECT count(*) FROM t' };
-  expect(await reads.start('other', other, 60_000).answer).toMatchObject({ rows: [[2]] });
+  expect(await reads.start('other', other, 60_000).answer).toMatchObject({ result: { rows: [[2]] } });
   await reads.end(order.path, new ObError('OBS_SQL_INTERRUPTED'));
   expect(new Set(await outcomes)).toEqual(new Set(['OBS_SQL_INTERRUPTED']));
   await reads.close();

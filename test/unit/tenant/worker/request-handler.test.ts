@@ -1,60 +1,82 @@
-/** A member of a batch that lacked room, and runs again after the rest of its batch has committed. */
-import { mkdtempSync, rmSync } from 'node:fs';
+/** Transactions that the disk has no room for. The handler runs on this thread, where the disk can seem small. */
+import fs, { mkdtempSync, rmSync, statSync } from 'node:fs';
+import { syncBuiltinESMExports } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { ObError } from '../../../../src/base/errors.ts';
-import { growthMarginBytes } from '../../../../src/tenant/limits.ts';
+import { databasePath } from '../../../../src/tenant/database-path.ts';
 import type { WorkerReply, WorkerRequest } from '../../../../src/tenant/worker-messages.ts';
 import { TenantRequestHandler } from '../../../../src/tenant/worker/request-handler.ts';
-import { StatementRunner } from '../../../../src/tenant/worker/statement-runner.ts';
+import { SqlConnection } from '../../../../src/tenant/worker/sql-connection.ts';
 
-const session = 1;
 const statementOf = (sql: string) => ({ sql, parameters: [], rowsMax: 10, internal: false });
-const write = (id: number, sql: string) => ({
-  kind: 'writes',
-  ...statementOf(sql),
-  ids: [id],
-  bytes: sql.length,
-  foreignKeys: false,
-});
+const insert = (rows: number): string =>
+  `WITH RECURSIVE s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s WHERE i < ${rows})
+    INSERT INTO item SELECT zeroblob(1000000) FROM s`;
 
-test.each([
-  ['stock', 'OBS_TENANT_SERIALIZATION', 0],
-  ['other', 'done', 1],
-])('an optimistic transaction that runs again after a write to %s: %s', async (table, outcome, sales) => {
+function open(freeBytes: number) {
+  vi.spyOn(fs, 'statfsSync').mockReturnValue({ bavail: freeBytes, bsize: 1 } as never);
+  syncBuiltinESMExports();
   const directory = mkdtempSync(join(tmpdir(), 'obs-handler-'));
   const replies: WorkerReply[] = [];
   const handler = new TenantRequestHandler(1, reply => replies.push(reply));
-  const send = (...requests: object[]): void => {
-    replies.length = 0;
-    for (const request of requests) handler.handle({ tenant: 1, id: 0, ...request } as WorkerRequest);
+  const send = (request: object): void => {
+    handler.handle({ tenant: 1, id: 0, ...request } as WorkerRequest);
     handler.flush();
   };
   onTestFinished(async () => {
     vi.restoreAllMocks();
+    syncBuiltinESMExports();
+    replies.length = 0;
     send({ kind: 'close' });
     await vi.waitUntil(() => replies.length > 0, { timeout: 20_000 });
     rmSync(directory, { recursive: true });
   });
+  /** Returns the code of the error, or `done`. */
+  const write = (sql: string): string => {
+    replies.length = 0;
+    send({ kind: 'writes', ...statementOf(sql), ids: [1], bytes: sql.length, foreignKeys: false });
+    const isStaging = () => replies.findLast(({ kind }) => kind.startsWith('staging'))?.kind === 'staging';
+    while (isStaging()) send({ kind: 'continueStaged' });
+    const failure = replies.find(reply => reply.kind === 'failure' && reply.id === 1);
+    return failure?.kind === 'failure' ? failure.error.code : 'done';
+  };
+  const expectOnlyNextWrite = (): void => {
+    expect(write(insert(1))).toBe('done');
+    expect(statSync(`${databasePath(directory)}-wal`).size).toBeLessThan(2_000_000);
+    send({ kind: 'read', statement: statementOf('SELECT count(*) FROM item'), mayLeave: false });
+    expect(replies.at(-1)).toMatchObject({ value: { rows: [[1]] } });
+  };
   send({ kind: 'recover', directory, tenantName: 'shop', incarnation: 'incarnation', redoTo: 0 });
-  send({ kind: 'start', mode: 'leader', pageBytes: 4096, sizeBytesMax: 0 });
-  for (const name of ['stock', 'other', 'sale']) send(write(0, `CREATE TABLE ${name} (body)`));
-  send({ kind: 'begin', session, access: 'recorded', foreignKeys: false });
-  send({ kind: 'step', session, statement: statementOf('SELECT count(*) FROM stock') });
-  send({ kind: 'beginOptimistic', session, foreignKeys: false, hasSnapshot: true });
-  send({ kind: 'step', session, statement: statementOf('INSERT INTO sale VALUES (1)') });
+  send({ kind: 'start', mode: 'leader', pageBytes: 4096, sizeBytesMax: 0, stagedFromBytes: 4_000_000 });
+  write('CREATE TABLE item (body)');
+  return { write, expectOnlyNextWrite };
+}
 
-  const runs = vi.spyOn(StatementRunner.prototype, 'runInBatch').mockImplementationOnce(() => {
-    throw new ObError('OBS_SQL_DISK_FULL', { message: 'database or disk is full' });
+test('a statement that never ends is stopped before it fills the disk, and gives its space back', () => {
+  const { write, expectOnlyNextWrite } = open(600_000_000);
+  expect(write(insert(1e12))).toBe('OBS_TENANT_NO_ROOM');
+  expectOnlyNextWrite();
+});
+
+test('a large commit is refused before its first entry if its entries would fill the disk', () => {
+  const { write, expectOnlyNextWrite } = open(15_000_000);
+  expect(write(insert(10))).toBe('OBS_TENANT_NO_ROOM');
+  expectOnlyNextWrite();
+});
+
+test('a large commit whose temporary file cannot be written changes nothing', () => {
+  const { write, expectOnlyNextWrite } = open(1e12);
+  vi.spyOn(fs, 'writeFileSync').mockImplementationOnce(() => {
+    throw new Error('ENOSPC: no space left on device');
   });
-  send(
-    { kind: 'transaction', id: 1, session, foreignKeys: false },
-    write(2, `INSERT INTO ${table} VALUES (randomblob(${growthMarginBytes}))`),
-  );
-  expect(runs).toHaveBeenCalledTimes(2);
-  const reply = replies.find(each => 'id' in each && each.id === 1);
-  expect(reply?.kind === 'failure' ? reply.error.code : reply && 'done').toBe(outcome);
-  send({ kind: 'read', statement: statementOf('SELECT count(*) FROM sale'), mayLeave: false });
-  expect(replies).toMatchObject([{ value: { rows: [[sales]] } }]);
+  expect(write(insert(10))).toBe('OBS_TENANT_NO_ROOM');
+  expectOnlyNextWrite();
+});
+
+test('a VACUUM that the disk has no room for is refused before it begins', () => {
+  const { write, expectOnlyNextWrite } = open(4e9);
+  vi.spyOn(SqlConnection.prototype, 'usedBytes', 'get').mockReturnValue(2e9);
+  expect(write('VACUUM')).toBe('OBS_TENANT_NO_ROOM');
+  expectOnlyNextWrite();
 });
