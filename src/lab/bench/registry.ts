@@ -15,6 +15,7 @@ import { fleetBench } from './fleet.ts';
 import { flushBench } from './flush.ts';
 import { lagBench } from './lag.ts';
 import { memoryBench } from './memory.ts';
+import { migrationBench } from './migration.ts';
 import { neighboursBench } from './neighbours.ts';
 import { observeBench } from './observe.ts';
 import { oltpBench } from './oltp.ts';
@@ -42,6 +43,7 @@ export const benches: readonly Bench[] = [
   memoryBench,
   fleetBench,
   neighboursBench,
+  migrationBench,
   flushBench,
   rtoBench,
   streamsBench,
