@@ -15,7 +15,15 @@ import { LocalCluster } from '../local-cluster.ts';
 import { program } from '../local-process.ts';
 import type { LocalSite } from '../local-site.ts';
 import { waitFor } from '../wait.ts';
-import { type Bench, type BenchContext, type Figures, keepOnlyLogs, measureRounds, mustBeZero, secondsOf } from './bench.ts';
+import {
+  type Bench,
+  type BenchContext,
+  type Figures,
+  keepOnlyLogs,
+  measureRounds,
+  mustBeZero,
+  secondsOf,
+} from './bench.ts';
 import { createTenants, untilLedByFirst } from './busy-tenants.ts';
 import { residentMiB } from './machine.ts';
 import { connectTo, rootPassword } from './primary-site.ts';
@@ -37,7 +45,8 @@ type Migration = keyof typeof migrations;
 
 const pollMs = 20;
 const catchUpMsMax = 600_000;
-const fingerprint = "SELECT count(*) || ' ' || sum(n) || ' ' || (SELECT count(*) FROM pragma_index_list('item')) FROM item";
+const fingerprint =
+  "SELECT count(*) || ' ' || sum(n) || ' ' || (SELECT count(*) FROM pragma_index_list('item')) FROM item";
 const pointJoin = 'SELECT count(*) FROM item a JOIN item b ON b.id = a.id + 1 WHERE a.id < 10';
 
 function generate(path: string, mebibytes: number): void {
@@ -107,7 +116,9 @@ async function measure(rome: LocalCluster, standby: LocalSite, plain: Baseline):
     migrating,
     largestUntil(migrating, () => secondsOf(() => small.query('INSERT INTO note VALUES (1)'))),
     largestUntil(migrating, () => secondsOf(() => reader.query(pointJoin))),
-    largestUntil(migrating, () => Math.max(...servers.map((server, at) => residentMiB(server) - (before[at] ?? 0)))),
+    largestUntil(migrating, () =>
+      Math.max(...servers.map((server, at) => residentMiB(server) - (before[at] ?? 0))),
+    ),
   ]);
   const leaderChanges = (await rome.proposals(['small', 'large'])) - proposals;
   await untilStandbyHasAll(rome);
@@ -155,7 +166,8 @@ async function runRound(directory: string, source: string, names: readonly Migra
 
 async function run(context: BenchContext): Promise<Figures> {
   const tableMiB = context.small ? 64 : context.long ? 2_048 : 1_024;
-  const names = context.small || context.long ? (Object.keys(migrations) as Migration[]) : (['rebuild'] as const);
+  const names =
+    context.small || context.long ? (Object.keys(migrations) as Migration[]) : (['rebuild'] as const);
   const source = join(context.directory, 'source.db');
   generate(source, tableMiB);
   const figures = await measureRounds(context, `${tableMiB} MiB`, async round => {

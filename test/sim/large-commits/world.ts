@@ -207,10 +207,9 @@ export class LargeCommitWorld {
     // With another setting, it does not share the commit.
     await other.setForeignKeys(false);
     let note: Promise<string> | undefined;
-    const outcome = await this.#migrate(
-      site,
-      () => (note = outcomeOf(run(other, 'INSERT INTO note VALUES (1)'))),
-    );
+    const outcome = await this.#migrate(site, () => {
+      note = outcomeOf(run(other, 'INSERT INTO note VALUES (1)'));
+    });
     return { outcome, noteOutcome: await note! };
   }
 
