@@ -24,7 +24,7 @@ const pageSizeExponentMax = 16;
 /** This is SQLite's own limit, SQLITE_MAX_PAGE_COUNT. */
 const databasePagesMax = 0xff_ff_ff_fe;
 /** The header holds the exponent and three varints. */
-export const headerBytesMax = 1 + 3 * varintBytesMax;
+const headerBytesMax = 1 + 3 * varintBytesMax;
 
 /** A validated redo body. The pages are still encoded; `visitRedoPages` walks them without copying. */
 export interface DecodedRedo {

@@ -158,8 +158,9 @@ export interface WorkerOperations {
   /** One autocommit statement that may write. It shares a commit with its neighbours in the message. */
   write: { request: { statement: Statement; foreignKeys: boolean }; answer: StatementResult };
   describe: {
-    request: { session: SessionHandle; sql: string; internal: boolean };
-    answer: StatementDescription;
+    /** `mayDivert`: the session has no transaction, so the pool may reply as it does to a `read`. */
+    request: { session: SessionHandle; sql: string; internal: boolean; mayDivert?: boolean };
+    answer: StatementDescription | { readonly kind: 'diverted' };
   };
   /** `upgrade` turns an upgradable or optimistic transaction into a write transaction, or ends it. */
   begin: {

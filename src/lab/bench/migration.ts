@@ -1,6 +1,6 @@
 /**
- * Migrations of a large tenant on three servers with a standby site and an archive, beside plain SQLite on the
- * same disk. Meanwhile a small tenant with the same leader commits, and a client of the large one reads.
+ * Migrations of a large tenant on three servers with a standby site and an archive, beside plain SQLite on
+ * the same disk. Meanwhile a small tenant with the same leader commits, and a client of the large one reads.
  */
 import { execFile } from 'node:child_process';
 import { copyFileSync, mkdirSync, rmSync } from 'node:fs';

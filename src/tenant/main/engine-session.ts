@@ -24,7 +24,7 @@ import { sharedWorkerMsMax } from '../isolation/interrupt-check.ts';
 import { textBytesPerMs } from '../isolation/limits.ts';
 import { StatementLimit } from '../isolation/statement-limit.ts';
 import { streamFromBytes } from '../limits.ts';
-import type { LongRead, LongReadOrder, SeenWal } from './long-reads.ts';
+import type { LongRead, LongReadOrder, LongReadResult, SeenWal } from './long-reads.ts';
 import { type AnswerTaker, PendingAnswer, UndoneAnswer } from './pending-answer.ts';
 import { startsAsRead } from '../statement-guard.ts';
 import type { SessionHandle, Statement } from '../worker-messages.ts';
@@ -35,7 +35,7 @@ export interface SessionHost extends TransactionHost {
   beginCall(isClient: boolean): void;
   forget(session: TenantSession): void;
   /** Throws OBS_TENANT_OVERLOADED. */
-  startLongRead(order: Omit<LongReadOrder, 'path'>, limitMs: number): LongRead;
+  startLongRead(order: Order, limitMs: number): LongRead;
   /**
    * Resolves when the tenant's long statements delay no other tenant. `canMove` means that the caller has no
    * open transaction.
@@ -52,6 +52,7 @@ export interface UndoCount {
   readonly ended: number;
 }
 
+type Order = Omit<LongReadOrder, 'path'>;
 type Run = () => Promise<StatementResult>;
 
 export class TenantSession implements EngineSession {
@@ -176,9 +177,16 @@ export class TenantSession implements EngineSession {
   }
 
   describe(sql: string): Promise<StatementDescription> {
-    return this.#inOrder(() =>
-      askAgain(this.#host, 'describe', { session: this.#handle, sql, internal: this.#internal }, undefined),
-    );
+    return this.#inOrder(() => this.#describe(sql));
+  }
+
+  async #describe(sql: string): Promise<StatementDescription> {
+    const internal = this.#internal;
+    const request = { session: this.#handle, sql, internal, mayDivert: !this.inTransaction };
+    const answer = await askAgain(this.#host, 'describe', request, undefined);
+    if (!('kind' in answer)) return answer;
+    const order = { sql, parameters: [], rowsMax: 0, internal, describes: true };
+    return (await this.#readDiverted(order, true, undefined))?.description ?? this.#describe(sql);
   }
 
   begin(kind: 'read' | 'write', options: BeginOptions = {}): Promise<void> {
@@ -306,23 +314,23 @@ export class TenantSession implements EngineSession {
     if (result.kind === 'needs-writer') return this.#write(statement);
     if (result.kind === 'diverted')
       return (
-        (await this.#readDiverted(statement, weak, limitMs)) ?? this.#read(statement, weak, readOnly, limitMs)
+        (await this.#readDiverted(statement, weak, limitMs))?.result ??
+        this.#read(statement, weak, readOnly, limitMs)
       );
     if (result.kind !== 'runs-long') return result;
     assert(mayLeave, 'a read leaves its worker if it may');
-    return this.#readLong({ ...statement, bytesMax: undefined }, weak, limitMs);
+    return (await this.#readLong({ ...statement, bytesMax: undefined }, weak, limitMs)).result;
   }
 
   /** Runs a read beside a long write. If a process cannot, it waits for the worker and returns undefined. */
   async #readDiverted(
-    statement: Statement,
+    order: Order,
     weak: boolean,
     limitMs: number | undefined,
-  ): Promise<StatementResult | undefined> {
+  ): Promise<LongReadResult | undefined> {
     const host = this.#host;
     try {
-      if (host.damage === null)
-        return await this.#readLong(statement, weak, limitMs ?? host.limits.lockWaitMs);
+      if (host.damage === null) return await this.#readLong(order, weak, limitMs ?? host.limits.lockWaitMs);
     } catch (error) {
       const isUnlimited = limitMs === undefined && isObError(error, 'OBS_SQL_TIMEOUT');
       if (!isUnlimited && !(isObError(error) && needsWorker.has(error.code))) throw error;
@@ -370,16 +378,16 @@ export class TenantSession implements EngineSession {
    * A read in a separate process may see uncommitted changes. Its result is sent once the log has committed
    * everything that it saw, and only if no undo happened while it ran.
    */
-  async #readLong(statement: Statement, weak: boolean, limitMs: number): Promise<StatementResult> {
+  async #readLong(order: Order, weak: boolean, limitMs: number): Promise<LongReadResult> {
     const host = this.#host;
     for (;;) {
       const claim = this.#claimOf(weak);
       const { begun, ended } = host.undone;
       if (begun === ended) {
-        this.#longRead = host.startLongRead(statement, limitMs);
+        this.#longRead = host.startLongRead(order, limitMs);
         if (this.#closed) this.#longRead.cancel(this.#closedError());
         const outcome = await this.#longRead.answer.then(
-          answer => ({ result: answer.result, seen: answer.seen }),
+          result => ({ result }),
           (error: unknown) => ({ error }),
         );
         this.#longRead = undefined;
@@ -387,7 +395,8 @@ export class TenantSession implements EngineSession {
         if ('error' in outcome && mayBeRewound(outcome.error)) await host.channel.ask('barrier', {});
         if (host.undone.begun === begun) {
           if ('error' in outcome) throw outcome.error;
-          if ((await this.#isKept(claim, outcome.seen)) && host.undone.begun === begun) return outcome.result;
+          if ((await this.#isKept(claim, outcome.result.seen)) && host.undone.begun === begun)
+            return outcome.result;
         }
       } else await host.channel.ask('barrier', {});
       host.refuseAll();

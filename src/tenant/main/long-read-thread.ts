@@ -30,6 +30,15 @@ function answerTo(order: LongReadOrder): LongReadAnswer {
     const seen = before?.change === after?.change ? after : undefined;
     const kind = guardStatement(sql, { internal });
     const statement = connection.statement(sql, kind, plannedFor);
+    if (order.describes === true && kind !== 'unknown') {
+      const { readOnly } = statement;
+      const description = {
+        parameterCount: statement.parameterCount(),
+        columns: statement.columns(),
+        readOnly,
+      };
+      return { kind: 'answer', result: { kind: 'rows', columns: [], rows: [] }, description, seen };
+    }
     if (!statement.readOnly || (kind !== 'read' && kind !== 'with'))
       throw new ObError('OBS_TENANT_READ_TRANSACTION');
     const bound = bindable(order.parameters);

@@ -12,7 +12,7 @@ import { type Clock, nodeClock } from '../../platform/clock.ts';
 import { type Cancellable, JobPool } from '../../platform/job-pool.ts';
 import { processRunner, startProcess } from '../../platform/process.ts';
 import type { BusyTime } from '../busy-time.ts';
-import type { Parameter, PlannedSchema, StatementResult } from '../engine.ts';
+import type { Parameter, PlannedSchema, StatementDescription, StatementResult } from '../engine.ts';
 import {
   longReadProcessesMax,
   longReadProcessesPerTenantMax,
@@ -28,6 +28,8 @@ export interface LongReadOrder {
   readonly rowsMax: number;
   readonly plannedFor?: PlannedSchema | undefined;
   readonly internal?: boolean | undefined;
+  /** The statement is prepared, and not run. */
+  readonly describes?: boolean;
   /** A leader may be writing to the database, so the answer says which commits it has seen. */
   readonly isServed?: boolean;
   /** Applies only to a read that would have run in its worker. */
@@ -44,6 +46,7 @@ export interface SeenWal {
 
 export interface LongReadResult {
   readonly result: StatementResult;
+  readonly description?: StatementDescription;
   /** Undefined if a commit came while the snapshot was taken. */
   readonly seen: SeenWal | undefined;
 }

@@ -323,7 +323,7 @@ export class WorkerPool {
     line.hasWrites ||= kind === 'write' || kind === 'transaction';
     line.holdsWriter ||= settler.holdsWriter === true;
     if (tenant === line.longTenant && kind === 'read') sendOvertaking(line, line.outgoing.length - 1);
-    if (kind === 'read' && line.isWriting && line.busySinceMs !== undefined) {
+    if ((kind === 'read' || kind === 'describe') && line.isWriting && line.busySinceMs !== undefined) {
       const waitMs = Math.max(0, line.busySinceMs + divertReadsAfterMs - this.#clock.now());
       line.diverting ??= this.#clock.after(waitMs, () => this.#divertReads(line));
     }
@@ -334,11 +334,13 @@ export class WorkerPool {
   #divertReads(line: Line): void {
     line.diverting = undefined;
     const { tenant } = line.signals.running;
-    const isDiverted = (request: WorkerRequest): request is ReadRequest =>
-      request.kind === 'read' && request.tenant === tenant;
-    const waiting = line.outgoing.splice(0);
-    for (const request of waiting) if (!isDiverted(request)) line.outgoing.push(request);
-    for (const { id } of waiting.filter(isDiverted))
+    const diverted: number[] = [];
+    for (const request of line.outgoing.splice(0)) {
+      const isRead = request.kind === 'read' || (request.kind === 'describe' && request.mayDivert === true);
+      if (isRead && request.tenant === tenant) diverted.push(request.id);
+      else line.outgoing.push(request);
+    }
+    for (const id of diverted)
       this.#pending.take(id).settle({ kind: 'answer', sequence: 0, value: { kind: 'diverted' } as never });
   }
 

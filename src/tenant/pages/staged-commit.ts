@@ -6,9 +6,9 @@
  * then changes the pages that are in use.
  *
  * If the switch itself would be too large, as for an update of every row, this is done twice. The first pass
- * leads to the new state with those pages relocated to the end of the file, and commits the transaction. Their
- * own places are free then, so the second pass moves them back and truncates the file. If it is interrupted,
- * the database merely has more free pages, which auto-vacuum gives back at the next write.
+ * leads to the new state with those pages relocated to the end of the file, and commits the transaction.
+ * Their own places are free then, so the second pass moves them back and truncates the file. If it is
+ * interrupted, the database merely has more free pages.
  *
  * Each step of the generators is short, so that the thread can serve other requests in between.
  */
@@ -25,7 +25,7 @@ import { Relocation } from './relocation.ts';
 import { threadScratch } from './scratch.ts';
 
 /** The entry must be applied to the database before the next step. */
-export interface StagedEntry {
+interface StagedEntry {
   readonly parts: Uint8Array<ArrayBuffer>[];
   /** The transaction takes effect with this entry. */
   readonly commits: boolean;

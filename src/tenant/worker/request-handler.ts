@@ -130,7 +130,7 @@ export class TenantRequestHandler {
   #runWrites(waiting: readonly Gathered[], foreignKeys: boolean): void {
     const core = must(this.#core, 'an open tenant');
     this.#dropSparePages(core);
-    if (core.isStaging) return this.#held.add(waiting, () => this.#runWrites(waiting, foreignKeys));
+    if (core.staged.isActive) return this.#held.add(waiting, () => this.#runWrites(waiting, foreignKeys));
     const batch: BatchMember[] = [];
     const owners: number[] = [];
     const ending: TransactionRequest[] = [];
@@ -225,7 +225,7 @@ export class TenantRequestHandler {
     const core = this.#core;
     if (core !== undefined && beginsWrite(request)) this.#dropSparePages(core);
     if (
-      core?.isStaging === true &&
+      core?.staged.isActive === true &&
       this.#held.mustWait(request, session => core.runner.isOptimistic(session))
     )
       this.#held.add([request], () => this.#serveInTurn(request));
@@ -287,7 +287,7 @@ export class TenantRequestHandler {
         return core.lookAhead(request.chunk).then(() => null);
       case 'start':
         this.timer = request.busyMemory && new TurnTimer(request.busyMemory);
-        core.stagedFromBytes = request.stagedFromBytes;
+        core.staged.stagedFromBytes = request.stagedFromBytes;
         return core.start(request.mode, request.pageBytes, request.sizeBytesMax);
       case 'read':
         if (!request.statement.internal) core.refuseIfDamaged();
@@ -322,7 +322,7 @@ export class TenantRequestHandler {
         return null;
       }
       case 'continueStaged':
-        if (core.isStaging) this.#continueStaged(core);
+        if (core.staged.isActive) this.#continueStaged(core);
         return null;
       case 'abandonStaged':
         this.#abandonStaged(core, request.cause);
@@ -363,7 +363,7 @@ export class TenantRequestHandler {
         return null;
       case 'catchUp':
         assert(!core.runner.inWriteTransaction, 'the writer is held');
-        return core.isStaging ? 0 : this.#announce(core.captureForeign());
+        return core.staged.isActive ? 0 : this.#announce(core.captureForeign());
       case 'rest':
         core.rest();
         return null;
@@ -379,15 +379,16 @@ export class TenantRequestHandler {
   }
 
   #dropSparePages(core: TenantCore): void {
-    if (core.isStaging) return;
+    if (core.staged.isActive) return;
     try {
-      this.#announce(core.dropSparePages(this.#onRewound));
+      this.#announce(core.staged.dropSparePages(() => core.capture(0, this.#onRewound)));
     } catch (error) {
       // The write that follows reports damage or a full disk, if they concern it.
-      if (!isRefusedCommit(error) && !isSqliteError(error) && !isObError(error, 'OBS_TENANT_FILE_FAILED'))
-        throw error;
+      const isExpected =
+        isSqliteError(error) || (isObError(error) && !isObError(error, 'OBS_TENANT_CAPTURE_LOST'));
+      if (!isExpected) throw error;
     }
-    if (core.isStaging) this.#reply({ kind: 'staging', tenant: this.#tenant });
+    if (core.staged.isActive) this.#reply({ kind: 'staging', tenant: this.#tenant });
   }
 
   #committer({ id, kind }: SingleRequest): Committers {
@@ -404,7 +405,7 @@ export class TenantRequestHandler {
       for (const id of committers.ids) this.#fail(id, error, committers.isCommit);
       return;
     }
-    if (core.isStaging) this.#beginStaged(core, committers);
+    if (core.staged.isActive) this.#beginStaged(core, committers);
     else committers.succeed();
   }
 
@@ -414,9 +415,9 @@ export class TenantRequestHandler {
   }
 
   #continueStaged(core: TenantCore): void {
-    let entry: ReturnType<TenantCore['continueStaged']>;
+    let entry: ReturnType<TenantCore['staged']['step']>;
     try {
-      entry = core.continueStaged();
+      entry = core.staged.step();
     } catch (error) {
       // A WAL that cannot grow fails this commit, and not the server.
       const isFileError = isObError(error, 'OBS_TENANT_FILE_FAILED');
@@ -429,18 +430,18 @@ export class TenantRequestHandler {
       this.#unanswered?.succeed();
       this.#unanswered = undefined;
     }
-    if (!core.isStaging) this.#endStaged(core);
+    if (!core.staged.isActive) this.#endStaged(core);
   }
 
   /** A held write may turn out to be large too. */
   #abandonStaged(core: TenantCore, cause: ErrorMessage): void {
-    while (core.isStaging) this.#endStaged(core, reviveError(cause));
-    core.mayHaveSparePages = true;
+    while (core.staged.isActive) this.#endStaged(core, reviveError(cause));
+    core.staged.mayHaveSparePages = true;
   }
 
   /** `cause` answers the commit's requests, unless it has taken effect. */
   #endStaged(core: TenantCore, cause?: unknown): void {
-    core.endStaged();
+    core.staged.end();
     this.#reply({ kind: 'staging-ended', tenant: this.#tenant });
     // The entries so far have changed no row, so the failure does not depend on them.
     const { ids = [], isCommit, sequence } = this.#unanswered ?? {};

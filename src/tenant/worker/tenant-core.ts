@@ -18,9 +18,6 @@ import { decodeRedo, redoPageNumbers } from '../../codec/redo.ts';
 import { mayHaveFamilyTable } from '../column-families.ts';
 import { checksumsPath, databasePath } from '../database-path.ts';
 import type { EngineMode } from '../engine.ts';
-import { engineLimitsDefault } from '../engine-limits.ts';
-import { autoVacuumSql } from '../auto-vacuum.ts';
-import { headerOffset, suspendedVacuum } from '../pages/btree-format.ts';
 import { HeldReadMarks } from './held-read-marks.ts';
 import {
   failedOpenCheckBytesMax,
@@ -42,10 +39,6 @@ import { type CapturedCommit, type TakeLarge, WalCapture } from '../pages/wal-ca
 import type { WalMark } from '../pages/wal-format.ts';
 import { WalInjector } from '../pages/wal-injector.ts';
 import { rewindWal, shrinkWal } from '../pages/wal-rewind.ts';
-import { rootPages, type TargetState } from '../pages/page-source.ts';
-import { threadScratch } from '../pages/scratch.ts';
-import { SetAsideFrames } from '../pages/set-aside-frames.ts';
-import { type Steps, stageCommit } from '../pages/staged-commit.ts';
 import type { RewindRecord } from '../rewind-record.ts';
 import { openPastState, preparePastState } from './past-state.ts';
 import { RedoReader } from './redo-reader.ts';
@@ -53,8 +46,9 @@ import type { SizeLimit } from './size-limit.ts';
 import { openReadOnly, SqlConnection } from './sql-connection.ts';
 import { isSqliteError } from '../sqlite-errors.ts';
 import { hasOutcomeRows } from '../stored-outcomes.ts';
+import { StagedWriter } from './staged-writer.ts';
 import { StatementRunner } from './statement-runner.ts';
-import { freeDiskBytes, TransactionLimit } from './transaction-limit.ts';
+import { TransactionLimit } from './transaction-limit.ts';
 import { UndoMarks } from './undo-marks.ts';
 import type {
   AppliedState,
@@ -77,14 +71,6 @@ import type {
 export interface NumberedCommit {
   readonly sequence: number;
   readonly commit: CapturedCommit;
-}
-
-/** A commit that is written to the log in steps. Until it ends, nothing else may write. */
-interface Staged {
-  readonly target: TargetState;
-  readonly steps: Steps;
-  readonly transactions: number;
-  readonly isVacuum: boolean;
 }
 
 const logStart: LogPosition = { lsn: lsn(0), scn: scn(0), checksum: 0 };
@@ -114,9 +100,15 @@ interface Serving {
 }
 
 export class TenantCore {
-  stagedFromBytes = engineLimitsDefault.stagedFromBytes;
-  /** A staged commit that was interrupted, here or at another replica, may have extended the file. */
-  mayHaveSparePages = true;
+  readonly staged = new StagedWriter<NumberedCommit>({
+    served: () => this.#served(),
+    refuseIfChanged: () => this.#refuseIfChanged(),
+    rewindUnseen: mark => {
+      this.#rewindWal(mark);
+      this.runner.forgetUnseen();
+    },
+    inject: parts => this.#inject(parts),
+  });
   readonly #directory: string;
   readonly #path: string;
   readonly #tenant: string;
@@ -142,7 +134,6 @@ export class TenantCore {
   #failedCommits = 0;
   #cacheDrops = -1;
   readonly #snapshots: OpenSnapshots;
-  #staged: Staged | undefined;
 
   private constructor(
     directory: string,
@@ -185,7 +176,7 @@ export class TenantCore {
     const { directory, tenantName, incarnation, checksumsLsn, follows, storage } = database;
     const core = new TenantCore(directory, tenantName, incarnation, checksumsLsn, true);
     core.#cacheKibibytes = cacheKibibytes;
-    core.stagedFromBytes = database.stagedFromBytes;
+    core.staged.stagedFromBytes = database.stagedFromBytes;
     core.#lastSequence = database.lastSequence;
     core.#visibleSequence = database.visibleSequence;
     core.#undoMarks = new UndoMarks(database.lastSequence);
@@ -209,10 +200,6 @@ export class TenantCore {
 
   get visibleSequence(): number {
     return this.#visibleSequence;
-  }
-
-  get isStaging(): boolean {
-    return this.#staged !== undefined;
   }
 
   get recoveryStart(): RecoveryStart {
@@ -353,7 +340,7 @@ export class TenantCore {
    * Captures and numbers the last call's commit. Call directly after each call that may have committed. On a
    * damaged database it rewinds the commit instead, and throws OBS_TENANT_PAGE_DAMAGED.
    *
-   * With `onRewound`, a large commit is taken out of the WAL and staged instead (`isStaging`), or refused with
+   * With `onRewound`, a large commit is taken out of the WAL and staged instead, or refused with
    * OBS_TENANT_NO_ROOM. Either calls `onRewound`.
    */
   capture(transactions: number, onRewound?: () => void): NumberedCommit | undefined {
@@ -364,80 +351,9 @@ export class TenantCore {
     this.#cacheDrops = writer.cacheDrops;
     this.#failedCommits = writer.failedCommits;
     const takeLarge: TakeLarge | undefined =
-      onRewound && (frames => this.#setAside(frames, transactions, onRewound));
+      onRewound && (frames => this.staged.takeLarge(frames, transactions, onRewound));
     const commit = this.#captureVerified(capture, transactions, takeLarge);
     return commit && this.#numbered(commit);
-  }
-
-  #setAside(frames: Parameters<TakeLarge>[0], transactions: number, onRewound: () => void): boolean {
-    const { checkpointer, checksums, files, runner, writer } = this.#served();
-    if ((frames.end.frame - frames.start.frame) * files.pageBytes <= this.stagedFromBytes) return false;
-    // Such a WAL cannot be rewound, so the commit is left to the log, which may refuse it.
-    if (checkpointer.wasCopiedByAnother()) return false;
-    onRewound();
-    const { isVacuumed } = writer;
-    let target: TargetState;
-    try {
-      target = new SetAsideFrames(files, checksums, frames, rootPages(writer.connection));
-    } finally {
-      this.#rewindWal(frames.start);
-      runner.forgetUnseen();
-    }
-    this.#stage(target, transactions, isVacuumed);
-    return true;
-  }
-
-  #stage(target: TargetState, transactions: number, isVacuum: boolean): void {
-    const { checksums: current, files } = this.#served();
-    const database = {
-      current,
-      pageBytes: files.pageBytes,
-      stagedFromBytes: this.stagedFromBytes,
-      freeDiskBytes: () => freeDiskBytes(this.#path),
-    };
-    this.#staged = { target, steps: stageCommit(database, target, transactions), transactions, isVacuum };
-  }
-
-  /** Runs one step of the staged commit. Returns its entry, if any. Call `endStaged` if it throws. */
-  continueStaged(): { readonly captured: NumberedCommit; readonly commits: boolean } | undefined {
-    const { steps, isVacuum } = must(this.#staged, 'a staged commit');
-    this.#refuseIfChanged();
-    const { done, value } = steps.next();
-    if (done !== true) return value && { captured: this.#inject(value.parts), commits: value.commits };
-    if (isVacuum) this.#served().writer.vacuumed();
-    this.endStaged();
-    return undefined;
-  }
-
-  endStaged(): void {
-    // If the work of `dropSparePages` itself has failed, the writes behind it must not start it again.
-    this.mayHaveSparePages = this.#staged?.transactions !== 0;
-    this.#staged?.target.close();
-    this.#staged = undefined;
-  }
-
-  /** Gives back the pages that an interrupted staged commit has left. Call before a write, like `capture`. */
-  dropSparePages(onRewound: () => void): NumberedCommit | undefined {
-    if (!this.mayHaveSparePages) return undefined;
-    const { checksums, files, writer } = this.#served();
-    if (checksums.damage !== undefined || this.hasUncapturedCommit) return undefined;
-    this.mayHaveSparePages = false;
-    const { encoder, previous } = threadScratch();
-    checksums.followCopies();
-    checksums.read(1, previous.bytes);
-    if (previous.bytes.readUInt32BE(headerOffset.incrementalVacuum) === suspendedVacuum) {
-      try {
-        writer.exec(autoVacuumSql);
-      } catch (error) {
-        writer.commitFailed();
-        throw error;
-      }
-      return this.capture(0, onRewound);
-    }
-    const pages = Number(writer.connection.pragma('page_count', { simple: true }));
-    if (pages >= checksums.databasePages) return undefined;
-    encoder.begin(files.pageBytes);
-    return this.#inject(encoder.finish(0, pages));
   }
 
   /** Gives back the disk space of a large transaction that was rolled back, or of a large WAL. */
@@ -497,7 +413,7 @@ export class TenantCore {
   stagePast(path: string): void {
     const { files, runner } = this.#served();
     runner.forget();
-    this.#stage(openPastState(path, files.pageBytes), 1, false);
+    this.staged.begin(openPastState(path, files.pageBytes), 1);
   }
 
   #refuseIfChanged(): void {
@@ -561,7 +477,7 @@ export class TenantCore {
     serving.injector = undefined;
     serving.redo = undefined;
     serving.runner.serveFromWriter(true);
-    this.mayHaveSparePages = true;
+    this.staged.mayHaveSparePages = true;
     this.#findOutcomeRows();
     return this.storage();
   }
@@ -650,7 +566,7 @@ export class TenantCore {
       this.#newest = 'copied';
       injector?.restartLog();
       // Only SQLite's own writes restart a WAL, and a staged commit makes none.
-      if (this.isStaging && checkpointer.truncate()) capture?.reset();
+      if (this.staged.isActive && checkpointer.truncate()) capture?.reset();
       this.shrinkWal();
     }
     return { kind: kind === 'complete' ? 'complete' : 'held-back', position, storage: this.storage() };
@@ -709,7 +625,8 @@ export class TenantCore {
   async suspend(): Promise<SuspendedDatabase | SuspendRefusal> {
     const { capture, checkpointer, checksums, injector, readMarks, redo, runner, writer } = this.#served();
     const isBetweenRecords = redo === undefined || redo.resume.lsn === redo.position.lsn;
-    const isUsed = !runner.idle || this.isStaging || !this.#snapshots.isEmpty || this.#flush !== undefined;
+    const isUsed =
+      !runner.idle || this.staged.isActive || !this.#snapshots.isEmpty || this.#flush !== undefined;
     if (isUsed || !isBetweenRecords || checksums.damage !== undefined) return 'in-use';
     if (this.#newest !== 'durable') return 'unsaved';
     await this.#checksumFile.save();
@@ -736,7 +653,7 @@ export class TenantCore {
       checksumsLsn,
       fileVersion: fileVersion(this.#path),
       sizeBytesMax: writer.sizeLimit.defaultBytes,
-      stagedFromBytes: this.stagedFromBytes,
+      stagedFromBytes: this.staged.stagedFromBytes,
       mayHaveFamilies,
       storage,
     };

@@ -1,7 +1,7 @@
 /**
- * Limits how much one transaction can grow its database, so that a runaway statement does not fill the disk of
- * all tenants. A large commit needs room for its new pages about three times: in a temporary file, in the log
- * and in the database file. SQLite's `max_page_count` enforces the limit (`size-limit.ts`).
+ * Limits how much one transaction can grow its database, so that a runaway statement does not fill the disk
+ * of all tenants. A large commit needs room for its new pages about three times: in a temporary file, in the
+ * log and in the database file. SQLite's `max_page_count` enforces the limit (`size-limit.ts`).
  */
 import { statfsSync } from 'node:fs';
 import { ObError } from '../../base/errors.ts';

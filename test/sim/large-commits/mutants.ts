@@ -2,7 +2,7 @@
 import { RedoEncoder } from '../../../src/codec/redo.ts';
 import { Relocation } from '../../../src/tenant/pages/relocation.ts';
 import { SetAsideFrames } from '../../../src/tenant/pages/set-aside-frames.ts';
-import { TenantCore } from '../../../src/tenant/worker/tenant-core.ts';
+import { StagedWriter } from '../../../src/tenant/worker/staged-writer.ts';
 import type { Mutant } from '../mutation.ts';
 import { during, skip, wrap } from '../patch.ts';
 
@@ -11,8 +11,8 @@ export const largeCommitMutants: readonly Mutant[] = [
     mistake: 'a page that is in use is written ahead of the switch',
     patches: [
       during(
-        TenantCore.prototype,
-        it => it.continueStaged,
+        StagedWriter.prototype,
+        it => it.step,
         wrap(
           RedoEncoder.prototype,
           it => it.wholePage,
@@ -49,7 +49,7 @@ export const largeCommitMutants: readonly Mutant[] = [
   },
   {
     mistake: 'the pages of an interrupted commit stay in the file',
-    patches: [skip(TenantCore.prototype, it => it.dropSparePages)],
+    patches: [skip(StagedWriter.prototype, it => it.dropSparePages)],
     caughtBy: /^K13:/,
     seed: 1,
     seedsMax: 1,

@@ -148,6 +148,11 @@ test('reads go on during a long write, and see the commits before it', async () 
   const { outcome } = await startEndless(writer, 1);
   const join = { sql: 'SELECT count(*) FROM t a JOIN t b', parameters: [], rowsMax: 1, limitMs: 60_000 };
   expect(await reader.execute(join)).toMatchObject({ rows: [[4]] });
+  expect(await reader.describe('DELETE FROM t WHERE n = ?')).toEqual({
+    parameterCount: 1,
+    columns: [],
+    readOnly: false,
+  });
   expect(await outcomeOf(reader.execute({ ...join, sql: 'SELECT * FROM t JOIN absent' }))).toBe(
     'OBS_SQL_NO_SUCH_TABLE',
   );
