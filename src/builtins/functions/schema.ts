@@ -79,11 +79,12 @@ export const schemaFunctions: FunctionTable = {
   },
   view_query: { scalar: sql => viewQuery(String(sql)) },
   declared_trigger: { scalar: (name, sql) => JSON.stringify(triggerOf(String(name), String(sql))) },
-  // `mysqldump` writes no rows for a FEDERATED table.
+  // `mysqldump` writes no rows for a FEDERATED table. Those of a `vec0` table cannot be computed again, so
+  // they are dumped even if they do not load.
   table_engine: {
     scalar: sql => {
       const virtual = virtualTableOf(String(sql));
-      return virtual === null || storesRows(virtual) ? 'InnoDB' : 'FEDERATED';
+      return virtual === null || virtual.module === 'vec0' || storesRows(virtual) ? 'InnoDB' : 'FEDERATED';
     },
   },
   declared_text: {
