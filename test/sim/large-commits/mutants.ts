@@ -31,8 +31,8 @@ export const largeCommitMutants: readonly Mutant[] = [
     mistake: 'the second pass does not restore the pointers of unchanged pages',
     patches: [skip(SetAsideFrames.prototype, it => it.keep)],
     caughtBy: /^K12:/,
-    seed: 2,
-    seedsMax: 16,
+    seed: 11,
+    seedsMax: 1,
   },
   {
     mistake: 'the switch of the first pass lacks the pages that stay in place',
