@@ -9,7 +9,7 @@ export const dataErrors = {
   OBS_SCRIPT_CASCADING_DROP: {
     message:
       "dropping table '{table}' would also delete or change the rows of table '{child}' that refer to it",
-    hint: 'The table was not dropped. To replace it with a copy, run the script with --migration NAME, which keeps those rows. To get rid of them, delete the rows of the table first.',
+    hint: 'The table was not dropped. To replace it with a copy, use obstandby sql --migration NAME or migrate() of a libSQL client, which keep those rows, and create its triggers and indexes again there. To get rid of them, delete the rows of the table first.',
   },
   OBS_SCRIPT_TEXT: { message: 'line {line} of the script has {what}', hint: '{nextStep}' },
   OBS_SCRIPT_DIALECTS: {
@@ -52,7 +52,7 @@ export const dataErrors = {
   },
   OBS_MIGRATION_FOREIGN_KEY: {
     message: 'the migration violates a foreign key, or needs one to cascade: {why}',
-    hint: 'Nothing was changed. Cascades do not run in a migration that alters or rebuilds a table or turns foreign keys off; if a statement needs them, give it a migration of its own.',
+    hint: 'Nothing was changed. Cascades do not run in a migration that alters or rebuilds a table or turns foreign keys off; if a statement needs them, give it a migration of its own. Before you drop a table for good, delete its rows in such a migration.',
   },
   OBS_TENANT_SIZE_LIMIT: {
     message: 'The database is full: the statement would take it beyond its size limit of {limit}',

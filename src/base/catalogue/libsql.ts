@@ -40,7 +40,7 @@ export const libsqlErrors = {
   OBS_SQL_LIBSQL_ALTER: {
     message:
       "libSQL's ALTER COLUMN ... TO is not supported; rebuild the table in a migration, as drizzle-kit generate writes it with the dialect 'sqlite'. Do not use drizzle-kit push, which can delete the rows that refer to the table",
-    hint: 'Apply the file with obstandby sql --migration or drizzle-kit migrate, which keep those rows.',
+    hint: 'Apply the file with obstandby sql --migration or drizzle-kit migrate, which keep those rows. Create the triggers and indexes of the table again in it.',
     mysql: { number: 1064, sqlState: '42000' },
   },
   OBS_LIBSQL_REQUEST: {

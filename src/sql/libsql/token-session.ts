@@ -19,6 +19,7 @@ import { pieceResultBytesMax, tokenCheckMs } from '../limits.ts';
 import { dialectVariable } from '../native/tenant-dialect.ts';
 import { mayWrite } from '../plan-writes.ts';
 import { mayMoveSession } from '../proxy-connection.ts';
+import { refuseCascadingDrop } from '../scripts/cascading-drop.ts';
 import type { Session, StatementAnswer } from '../session.ts';
 import type { SessionHost } from '../session-host.ts';
 import { readUser } from '../users.ts';
@@ -57,6 +58,8 @@ export class TokenSession {
   /** As it was at login, like the connection's. */
   readonly #commandBytesMax: number;
   #checkedAt: number;
+  /** The open transaction has turned foreign keys off, which had no effect. */
+  #expectsNoCascades = false;
 
   constructor(session: Session, { clock, limits, observer }: SessionHost) {
     this.#observer = observer;
@@ -92,7 +95,14 @@ export class TokenSession {
     const [text = '', second] = await this.#session.translator.split(source);
     if (second !== undefined) throw new ObError('OBS_SQL_ONE_STATEMENT');
     if (options.describes === true) return [JSON.stringify(await this.#describe(text))];
+    this.#expectsNoCascades &&= this.#session.inTransaction;
+    if (this.#expectsNoCascades) await refuseCascadingDrop(text, query => this.#rowsOf(query));
     return this.#execute(await this.#rewrite(text), options);
+  }
+
+  async #rowsOf(text: string): Promise<readonly (readonly unknown[])[]> {
+    const answer = await this.#session.run({ text, textIsBytes: false }, []);
+    return answer.kind === 'rows' ? answer.rows : [];
   }
 
   /** Detects revocation by replication or DROP USER. The hash distinguishes a new token of the same name. */
@@ -115,7 +125,10 @@ export class TokenSession {
     mustBeSqlite(text, head);
     const words = head.map(token => token.text).join(' ');
     // SQLite ignores this inside a transaction, and generated migrations rely on that.
-    if (this.#session.inTransaction && /^pragma (\S+ \. )?foreign_keys [=(]/.test(words)) return noText;
+    if (this.#session.inTransaction && /^pragma (\S+ \. )?foreign_keys [=(]/.test(words)) {
+      this.#expectsNoCascades ||= /\b(0|off|no|false)\b/i.test(text);
+      return noText;
+    }
     // A schema statement takes no parameters, and its text is stored.
     if (/^(create|alter) /.test(words)) return { ...noText, sql: exactMark + text };
     return numberParameters(exactMark + text);

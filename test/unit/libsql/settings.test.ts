@@ -70,6 +70,28 @@ test.each([
   expect(await response.json()).toMatchObject(refusal);
 });
 
+test('a rebuild that turns foreign keys off too late is refused where it would delete the child rows', async () => {
+  const rebuild = (table: string) => [
+    'PRAGMA foreign_keys=OFF',
+    'CREATE TABLE copy (id INTEGER PRIMARY KEY)',
+    `INSERT INTO copy SELECT * FROM ${table}`,
+    `DROP TABLE ${table}`,
+    `ALTER TABLE copy RENAME TO ${table}`,
+  ];
+  const cascades = { code: 'OBS_SCRIPT_CASCADING_DROP' };
+  await expect(client.batch(rebuild('parent'), 'write')).rejects.toMatchObject(cascades);
+  const transaction = await client.transaction('write');
+  await transaction.batch(rebuild('parent').slice(0, 3));
+  await expect(transaction.execute('DROP TABLE parent')).rejects.toMatchObject(cascades);
+  await transaction.rollback();
+  await client.migrate(rebuild('parent'));
+  await client.batch(
+    ['CREATE TABLE childless (id)', ...rebuild('childless'), 'DROP TABLE childless'],
+    'write',
+  );
+  expect(await children()).toBe(2);
+});
+
 test('a batch of nothing but a setting is refused', async () => {
   await expect(client.batch(['PRAGMA recursive_triggers = ON'])).rejects.toMatchObject(refusal);
 });

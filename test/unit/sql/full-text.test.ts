@@ -157,3 +157,30 @@ test('a transaction finds its own rows, and takes them back', async () => {
   expect(await found('owl')).toEqual([]);
   await root.query("INSERT INTO docs (docs) VALUES ('integrity-check')");
 });
+
+test.each([
+  ['(k TEXT PRIMARY KEY, n INT, body TEXT)', 'MODIFY n BIGINT', 2],
+  ['(k TEXT, n INT, body TEXT)', 'ALGORITHM=COPY', 2],
+  ['(k TEXT, n INTEGER PRIMARY KEY, body TEXT)', 'DROP PRIMARY KEY', 20],
+  ['(k TEXT, n INT, body TEXT)', 'ADD COLUMN id INT AUTO_INCREMENT PRIMARY KEY', 1],
+])(
+  'the index of a content table %s finds the same rows after ALTER TABLE %s',
+  async (columns, change, rowid) => {
+    await root.query("SET ob_sql_dialect = 'sqlite'");
+    for (const sql of [
+      'DROP TABLE IF EXISTS fruit',
+      'DROP TABLE IF EXISTS fruit_words',
+      `CREATE TABLE fruit ${columns}`,
+      'CREATE VIRTUAL TABLE fruit_words USING fts5(body, content=fruit)',
+      "INSERT INTO fruit VALUES ('a', 10, 'apple'), ('b', 20, 'pear'), ('c', 30, 'plum')",
+      "DELETE FROM fruit WHERE k = 'a'",
+      "INSERT INTO fruit_words (fruit_words) VALUES ('rebuild')",
+      "SET ob_sql_dialect = 'mysql'",
+      `ALTER TABLE fruit ${change}`,
+    ])
+      await root.query(sql);
+    expect(await rows("SELECT rowid, body FROM fruit_words WHERE fruit_words MATCH 'pear'")).toEqual([
+      [rowid, 'pear'],
+    ]);
+  },
+);

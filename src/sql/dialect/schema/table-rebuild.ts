@@ -6,6 +6,7 @@
  */
 import { ObError } from '../../../base/errors.ts';
 import { partsOf, storedTable } from '../../../base/stored-schema.ts';
+import { virtualTableOf } from '../../../base/virtual-table.ts';
 import { localFunction, utcFunction } from '../../../builtins/values/value-functions.ts';
 import { isString, valueType } from '../../../builtins/values/value-type.ts';
 import type { SchemaQuery, TableColumn, TableShape } from '../../plan.ts';
@@ -21,7 +22,7 @@ import { readsClock, storedConstant, storingAs, zoned } from '../print/column-va
 import { decimalText } from '../print/decimals.ts';
 import { quoteName, quoteText, textOf } from '../print/fragment.ts';
 import { dropSearchSql, fullTextKeys } from './full-text-keys.ts';
-import { isFullTextTrigger } from './shadow-tables.ts';
+import { isFullTextSql, isFullTextTrigger } from './shadow-tables.ts';
 import { isNativeTable } from './native-definitions.ts';
 import { defaultMode } from '../lex/portable-text.ts';
 import { declaredTable } from '../session/show-create.ts';
@@ -84,6 +85,28 @@ export const zeroOf = (column: ColumnDefinition): string =>
   /^enum\(('(?:[^']|'')*')/.exec(column.declared.type ?? '')?.[1] ??
   storedConstant(implicitDefault(column.type), column.declared.type, column.name);
 
+/** The column that is the table's row id, if any. Any other primary key has an index. */
+async function rowidColumn(query: SchemaQuery, table: string): Promise<string | undefined> {
+  const name = quoteText(table);
+  const { rows } = await query(`SELECT name FROM pragma_table_info(${name})
+    WHERE pk = 1 AND NOT EXISTS (SELECT 1 FROM pragma_index_list(${name}) WHERE origin = 'pk')`);
+  return rows[0]?.[0]?.toString();
+}
+
+/** Rebuilds the full-text indexes that find the table's rows by their row ids. */
+async function reindexContent(query: SchemaQuery, table: string): Promise<void> {
+  const { rows } = await query(`SELECT name, sql FROM sqlite_schema WHERE ${isFullTextSql}`);
+  for (const [name, sql] of rows) {
+    const options = virtualTableOf(String(sql))?.options;
+    if (!sameName(options?.get('content') ?? null, table)) continue;
+    if (!rowidNames.includes(options?.get('content_rowid')?.toLowerCase() ?? 'rowid')) continue;
+    const index = quoteName(String(name));
+    await query(`INSERT INTO ${index} (${index}) VALUES ('rebuild')`);
+  }
+}
+
+const rowidNames: readonly string[] = ['rowid', '_rowid_', 'oid'];
+
 /** `dropped`: lower-case names whose values go, even if a new column has the name. */
 export async function rebuildTable(
   query: SchemaQuery,
@@ -132,12 +155,22 @@ export async function rebuildTable(
     // MySQL reuses the number of a check that the same statement drops, but not that of a foreign key.
     [...draft.constraints, ...storedTable(shape.name, shape.sql).foreignKeys].map(({ name }) => name),
   );
-  if (filled.length === 0) filled.push(['rowid', 'NULL']);
+  // Other tables may refer to rows by their row ids, as a full-text index with external content does.
+  const names = [...shape.columns, ...draft.columns].map(({ name }) => name.toLowerCase());
+  const rowid = rowidNames.find(name => !names.includes(name)) ?? 'rowid';
+  const oldRowid = quoteName(`${shape.name}$rowid`);
+  const oldKey = await rowidColumn(query, shape.name);
   for (const sql of [
-    `CREATE TABLE ${copy} AS SELECT * FROM ${table}`,
+    `CREATE TABLE ${copy} AS SELECT ${rowid} AS ${oldRowid}, * FROM ${table}`,
     ...fullTextKeys(shape).flatMap(key => dropSearchSql(shape.name, key.name)),
     `DROP TABLE ${table}`,
     create,
+  ])
+    await query(sql);
+  const newKey = await rowidColumn(query, shape.name);
+  const keepsRowids = newKey === undefined && !names.includes(rowid);
+  if (keepsRowids || filled.length === 0) filled.push([rowid, keepsRowids ? oldRowid : 'NULL']);
+  for (const sql of [
     ...sequence.map(
       ([last]) => `INSERT INTO sqlite_sequence (name, seq) VALUES (${stored}, ${String(last)})`,
     ),
@@ -150,4 +183,6 @@ export async function rebuildTable(
       .map(item => item.sql),
   ])
     await query(sql);
+  const keepsKey = newKey !== undefined && sameName(oldKey ?? null, newKey) && before(newKey) !== undefined;
+  if (!keepsRowids && !keepsKey) await reindexContent(query, shape.name);
 }
