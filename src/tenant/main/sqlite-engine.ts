@@ -374,8 +374,8 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
       return await writePastState(this, this.#log, path, untilScn);
     } finally {
       this.modeChanges += 1;
-      turn.release();
       await this.#staging.ended;
+      turn.release();
     }
   }
 

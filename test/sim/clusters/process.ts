@@ -204,9 +204,13 @@ export class SimProcess {
   }
 
   /** Messages from the worker wait in an inbox, and are delivered in their order when a response is due. */
-  #attach(workers: WorkerPool, ...[onCaptured, onDamage]: Parameters<WorkerPool['attach']>): WorkerChannel {
+  #attach(
+    workers: WorkerPool,
+    ...[onCaptured, onDamage, , onEvent]: Parameters<WorkerPool['attach']>
+  ): WorkerChannel {
     const inbox: (() => void)[] = [];
     let tenant = '';
+    let endRewindIo: ((last: () => void) => void) | undefined;
     const channel = workers.attach(
       captured =>
         inbox.push(() => {
@@ -214,6 +218,13 @@ export class SimProcess {
           onCaptured(captured);
         }),
       error => inbox.push(() => onDamage?.(error)),
+      undefined,
+      event => {
+        const deliver = () => onEvent?.(event);
+        inbox.push(deliver);
+        // A staged commit needs time to pass. Its answer is delivered with that of one of its steps.
+        if (event === 'staging') endRewindIo?.(deliver);
+      },
     );
     const handle = { close: () => channel.ask('close', {}).finally(() => channel.release()) };
     this.#handles.add(handle);
@@ -225,6 +236,7 @@ export class SimProcess {
       if (kind === 'makeDurable' && tenant !== 'sys') this.count('flush', `checkpoint ${tenant}`);
       const response = () =>
         new Promise<() => void>(resolve => {
+          if (kind === 'writePast') endRewindIo = resolve;
           channel.send(kind, request, {
             settle(settled) {
               const deliver = () => settler.settle(settled);
