@@ -361,8 +361,13 @@ export class TenantCore {
     if (this.#serving === undefined || this.#serving.runner.inWriteTransaction) return;
     const { capture, files, injector, writer } = this.#serving;
     const usedBytes = must(capture ?? injector, 'an open database is captured or injected').walBytes;
-    if (files.walFileFrames() * files.frameBytes - usedBytes > walSpareBytesMax)
+    if (files.walFileFrames() * files.frameBytes - usedBytes <= walSpareBytesMax) return;
+    try {
       shrinkWal(files, writer.connection);
+    } catch (error) {
+      // Another program has the write lock. The next checkpoint tries again.
+      if (!isObError(error, 'OBS_TENANT_FILE_IN_USE')) throw error;
+    }
   }
 
   #numbered(commit: CapturedCommit): NumberedCommit {
