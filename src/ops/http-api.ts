@@ -103,7 +103,6 @@ const statuses: Partial<Record<ErrorCode, number>> = {
   OBS_API_TOKEN_RESTRICTED: 403,
   OBS_API_OWN_TOKEN: 403,
   OBS_SERVER_NO_SUCH_TENANT: 404,
-  OBS_API_TOO_MANY_STREAMS: 429,
 };
 
 function noSchemas(): never {

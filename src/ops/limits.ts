@@ -47,8 +47,6 @@ export const busiestTenantsMax = 5;
 export const busyPercentMin = 1;
 /** Timeout of a request for another server's load. It is longer than that server's wait for its disk. */
 export const loadCallMs = 2_000;
-/** Open dashboards of one server. */
-export const eventStreamsMax = 32;
 /** Unused login codes, and how long each is valid. */
 export const loginCodesMax = 64;
 export const loginCodeMs = 600_000;

@@ -184,11 +184,6 @@ export const serverErrors = {
     message: 'this login URL was already used, has expired, or is older than the running server',
     hint: 'Get a new one: obstandby dashboard.',
   },
-  OBS_API_TOO_MANY_STREAMS: {
-    kind: 'unavailable',
-    message: 'this server already has {max} open dashboards',
-    hint: 'Close one, or open the dashboard of another server of the cluster.',
-  },
   OBS_API_BAD_REQUEST: {
     message: 'invalid request: {what}',
     hint: 'POST a JSON object to /api/v1/<operation>; GET /api/v1 lists the operations. Nothing was changed.',

@@ -37,13 +37,19 @@ async function createTenants({ api }: LocalSite, count: number, context: BenchCo
   await Promise.all(Array.from({ length: parallelCreates }, create));
 }
 
-async function get(site: LocalSite, path: string, signal: AbortSignal | null = null): Promise<Response> {
+async function get(site: LocalSite, path: string): Promise<Response> {
   const response = await fetch(new URL(path, `http://${site.addresses.httpAddress}`), {
     headers: { authorization: `Bearer ${site.token}` },
-    signal,
   });
   if (!response.ok) throw new Error(`GET ${path} returned ${response.status}`);
   return response;
+}
+
+async function pollAsPage(site: LocalSite, closed: AbortSignal): Promise<void> {
+  while (!closed.aborted) {
+    const response = await get(site, '/dashboard/overview?limit=50');
+    await sleep(((await response.json()) as { intervalMs: number }).intervalMs);
+  }
 }
 
 async function measureDashboardCpu(site: LocalSite, tenants: number, context: BenchContext): Promise<number> {
@@ -58,10 +64,8 @@ async function measureDashboardCpu(site: LocalSite, tenants: number, context: Be
   const { cost } = await measureRounds(context, 'Percent of a core', async () => {
     const closed = await percentOfCore();
     const closing = new AbortController();
-    const { body } = await get(site, '/dashboard/events?limit=50', closing.signal);
-    const reading = must(body, 'an event stream').pipeTo(new WritableStream());
-    const open = await Promise.race([percentOfCore(), reading.then(() => Number.NaN)]);
-    closing.abort();
+    const measuring = percentOfCore().finally(() => closing.abort());
+    const [open] = await Promise.all([measuring, pollAsPage(site, closing.signal)]);
     return { closed, open, cost: open - closed };
   });
   return cost;

@@ -1,7 +1,7 @@
 /**
- * Samples the status of all tenants of the site, records their lag, and publishes overviews. All viewers
+ * Samples the status of all tenants of the site, records their lag, and serves overviews. All viewers
  * share one sample, and the interval grows with the number of tenants, so the cost of watching stays bounded.
- * If a sample fails, nothing is published and viewers see their data go stale.
+ * If a sample fails, viewers see their data go stale.
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import { lagsOf, largestLags } from '../../api/status/lags.ts';
@@ -60,7 +60,6 @@ const siteKey = 'site';
 
 export class Monitor {
   readonly #options: MonitorOptions;
-  readonly #watchers = new Set<(overview: Overview) => void>();
   #latest: Sample | null = null;
   #sampling: Promise<Sample> | null = null;
   #root: (Pick<SiteStatus, 'jobs' | 'site'> & { readonly at: number }) | null = null;
@@ -75,19 +74,6 @@ export class Monitor {
     this.#options = options;
     this.#savedAt = options.clock.now();
     this.#schedule(idleSampleMs);
-  }
-
-  get watchers(): number {
-    return this.#watchers.size;
-  }
-
-  /** Calls `watcher` with each new overview. Returns a function that unsubscribes it. */
-  watch(watcher: (overview: Overview) => void): () => void {
-    this.#watchers.add(watcher);
-    const fresh = this.#fresh();
-    if (fresh !== null) watcher(fresh.overview);
-    if (this.#watchers.size === 1) this.#schedule(fresh?.overview.intervalMs ?? 0);
-    return () => this.#watchers.delete(watcher);
   }
 
   async overview(): Promise<Overview> {
@@ -143,8 +129,7 @@ export class Monitor {
   async #tick(): Promise<void> {
     const { lags, clock, history, logger, save } = this.#options;
     try {
-      if (this.#watchers.size > 0) await this.#sample();
-      else this.#record(await lags());
+      this.#record(await lags());
     } catch (error) {
       // A monitoring error must not stop the server.
       if (!isSurvivable(error))
@@ -158,11 +143,7 @@ export class Monitor {
         this.#saving = null;
       });
     }
-    this.#schedule(
-      this.#watchers.size > 0
-        ? (this.#latest?.overview.intervalMs ?? watchedSampleMs)
-        : sampleMsWithoutViewers(this.#tenantCount),
-    );
+    this.#schedule(sampleMsWithoutViewers(this.#tenantCount));
   }
 
   #sample(): Promise<Sample> {
@@ -179,8 +160,7 @@ export class Monitor {
     const [tenants, cluster] = await Promise.all([operations.tenants(), operations.cluster()]);
     const intervalMs = Math.max(watchedSampleMs, tenants.length * watchedSampleMsPerTenant);
     const isRootKnown = (): boolean => this.#root !== null && started - this.#root.at < 3 * intervalMs;
-    // A stream gets the root service's findings with its next sample, but a single request has no next one.
-    if (!isRootKnown() && this.#watchers.size === 0) await Promise.race([asked, delay(watchedSampleMs)]);
+    if (!isRootKnown()) await Promise.race([asked, delay(watchedSampleMs)]);
     const root = isRootKnown() ? this.#root : null;
     const time = this.#record(tenants.map(info => ({ ...info, lags: lagsOf(info) })));
     const status = {
@@ -195,7 +175,6 @@ export class Monitor {
     };
     const overview = { time, intervalMs, ...overviewOf(status, info => history.trend(keyOf(info))) };
     this.#latest = { status, overview, expires: clock.now() + intervalMs };
-    for (const watcher of this.#watchers) watcher(overview);
     return this.#latest;
   }
 
@@ -209,9 +188,6 @@ export class Monitor {
       operations.site().catch(() => null),
     ]);
     this.#root = { jobs, site, at: clock.now() };
-    // With many tenants, the next sample would be long in coming.
-    const isAwaited = jobs !== null && this.#sampling === null && this.#latest?.status.jobs === null;
-    if (isAwaited && this.#watchers.size > 0) this.#schedule(0);
     this.#isAskingRoot = false;
   }
 

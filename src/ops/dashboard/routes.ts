@@ -1,15 +1,12 @@
 /** The dashboard's routes. The page is public; its data needs a session or the API token. */
-import { PassThrough } from 'node:stream';
-import { constants, createGzip } from 'node:zlib';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import { historyRanges } from '../../api/status/overview-types.ts';
 import { questions } from '../../api/status/survival-types.ts';
-import { ObError } from '../../base/errors.ts';
 import type { HttpAccess } from '../http-access.ts';
 import { openRoute } from '../http-admission.ts';
 import { parse } from '../http-checks.ts';
-import { eventStreamsMax, loginCodeMs } from '../limits.ts';
+import { loginCodeMs } from '../limits.ts';
 import { type Asset, loadAssets } from './assets.ts';
 import type { Monitor } from './monitor.ts';
 import { selectTenants } from './overview.ts';
@@ -95,37 +92,4 @@ export function addDashboardRoutes(app: FastifyInstance, access: HttpAccess, mon
     access.check(request, 'session');
     return monitor().tenant(request.params.name, parse(rangeQuery, request.query).range);
   });
-  app.get('/dashboard/events', { exposeHeadRoute: false }, (request, reply) => {
-    access.check(request, 'session');
-    return streamOverviews(monitor(), access, request, reply);
-  });
-}
-
-/** Sends server-sent events until the session ends. A slow reader misses overviews; none are queued. */
-function streamOverviews(
-  monitor: Monitor,
-  access: HttpAccess,
-  request: FastifyRequest,
-  reply: FastifyReply,
-): FastifyReply {
-  const selected = parse(selection, request.query);
-  if (monitor.watchers >= eventStreamsMax)
-    throw new ObError('OBS_API_TOO_MANY_STREAMS', { max: eventStreamsMax });
-  if (acceptsGzip(request)) reply.header('content-encoding', 'gzip');
-  const events = acceptsGzip(request)
-    ? createGzip({ flush: constants.Z_SYNC_FLUSH, level: 1 })
-    : new PassThrough();
-  events.write('retry: 1000\n\n');
-  const unwatch = monitor.watch(overview => {
-    if (!events.writable || events.writableNeedDrain) return;
-    if (access.credentialOf(request) !== null)
-      events.write(`data: ${JSON.stringify(selectTenants(overview, selected))}\n\n`);
-    else events.end();
-  });
-  events.once('close', unwatch);
-  return reply
-    .header('cache-control', 'no-store')
-    .header('x-accel-buffering', 'no')
-    .type('text/event-stream')
-    .send(events);
 }

@@ -3,7 +3,7 @@ import { ApiClient } from '../../../../src/client/api-client.ts';
 import { LagHistory } from '../../../../src/ops/dashboard/lag-history.ts';
 import { Monitor } from '../../../../src/ops/dashboard/monitor.ts';
 import { HttpApi } from '../../../../src/ops/http-api.ts';
-import { eventStreamsMax, loginCodeMs, sessionMs, watchedSampleMs } from '../../../../src/ops/limits.ts';
+import { loginCodeMs, sessionMs } from '../../../../src/ops/limits.ts';
 import { silentLogger } from '../../../../src/platform/logger.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 import { tenantInfo } from '../../../support/tenant-info.ts';
@@ -72,21 +72,18 @@ test('the page is public, has a strict policy, and all its files are served by t
   expect((await get('/assets/..%2F..%2Fpackage.json')).status).toBe(404);
 });
 
-test.each([
-  '/dashboard/overview',
-  '/dashboard/events',
-  '/dashboard/lag',
-  '/dashboard/load',
-  '/dashboard/tenants/t1',
-])('%s needs a valid session', async path => {
-  const { cookie } = await logIn();
-  const extended = cookie.replace(/=\d/, '=9');
-  for (const headers of [{}, { cookie: extended }, { authorization: 'Bearer wrong' }])
-    expect(await refusal(get(path, headers))).toEqual([401, 'OBS_API_UNAUTHORIZED']);
-  expect((await get(path, { cookie })).status).toBe(200);
-  clock.stall(sessionMs);
-  expect((await get(path, { cookie })).status).toBe(401);
-});
+test.each(['/dashboard/overview', '/dashboard/lag', '/dashboard/load', '/dashboard/tenants/t1'])(
+  '%s needs a valid session',
+  async path => {
+    const { cookie } = await logIn();
+    const extended = cookie.replace(/=\d/, '=9');
+    for (const headers of [{}, { cookie: extended }, { authorization: 'Bearer wrong' }])
+      expect(await refusal(get(path, headers))).toEqual([401, 'OBS_API_UNAUTHORIZED']);
+    expect((await get(path, { cookie })).status).toBe(200);
+    clock.stall(sessionMs);
+    expect((await get(path, { cookie })).status).toBe(401);
+  },
+);
 
 test('a login code works once, and not after it has expired', async () => {
   const [code, late] = [await newCode(), await newCode()];
@@ -141,30 +138,8 @@ test('a session changes roles from its own page, and nothing else', async () => 
 test('an unknown tenant, range or selection is refused', async () => {
   const session = await logIn();
   expect(await refusal(get('/dashboard/tenants/nope', session))).toEqual([404, 'OBS_SERVER_NO_SUCH_TENANT']);
-  for (const path of ['tenants/t1?range=1y', 'overview?limit=-1', 'events?lacking=luck'])
+  for (const path of ['tenants/t1?range=1y', 'overview?limit=-1', 'overview?lacking=luck'])
     expect(await refusal(get(`/dashboard/${path}`, session))).toEqual([400, 'OBS_API_BAD_REQUEST']);
-});
-
-test('an event stream sends overviews, and ends with its session', async () => {
-  const events = (await get('/dashboard/events', await logIn())).body.pipeThrough(new TextDecoderStream());
-  clock.advance(0);
-  let text = '';
-  for await (const chunk of events) {
-    text += chunk;
-    if (text.includes('"site":"rome"')) clock.stall(sessionMs + watchedSampleMs);
-  }
-  expect(text.match(/^data: /gm)).toHaveLength(1);
-  await expect.poll(() => backend.monitor.watchers).toBe(0);
-});
-
-test('event streams are limited, and a closed one frees its place', async () => {
-  const session = await logIn();
-  const streams = await Promise.all(
-    Array.from({ length: eventStreamsMax }, () => get('/dashboard/events', session)),
-  );
-  expect(await refusal(get('/dashboard/events', session))).toEqual([429, 'OBS_API_TOO_MANY_STREAMS']);
-  await streams[0].body.cancel();
-  await expect.poll(() => backend.monitor.watchers).toBe(eventStreamsMax - 1);
 });
 
 test('probes need no token, and fail until the server serves', async () => {
