@@ -12,6 +12,7 @@ import { type Disk, type DiskFile, nodeDisk } from '../../../src/platform/disk.t
 import type { WorkerChannel, WorkerPool } from '../../../src/tenant/main/worker-pool.ts';
 import { driftingClock } from '../../support/sim/clock.ts';
 import type { CostKind } from './costs.ts';
+import './open-files.ts';
 import type { Scheduler } from './scheduler.ts';
 
 type Methods = Record<string, (...parameters: unknown[]) => Promise<unknown>>;
