@@ -76,7 +76,7 @@ export interface TenantInfo {
   readonly logMode: 'ARCHIVELOG' | 'NOARCHIVELOG';
   /** Present if the tenant belongs to a group and its leader reports the group. */
   readonly group?: { readonly name: string; readonly members: readonly string[] };
-  /** Absent unless a leader running this release reports it. */
+  /** Absent unless the tenant's leader reports it. */
   readonly protection?: ProtectionInfo;
   /** Why the tenant failed to open, or null. If set, the role is the last known and all positions are 0. */
   readonly failure: ReplicaFailure | null;

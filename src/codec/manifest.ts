@@ -14,7 +14,7 @@ import type { LogStreamId, Lsn, RoleEpoch, Scn, WallMicros } from '../base/scala
 import { branded, hash, key, type Parsed, position, whole } from './archive-schema.ts';
 import { manifestBytesMax } from './limits.ts';
 
-/** Only manifests that depend on inline log have this version. Others keep 1, which every release reads. */
+/** Only manifests that depend on inline log have this version. Others keep version 1. */
 const inlineVersion = 2;
 /** Every manifest of a prunable chain has this version. */
 const prunableVersion = 3;

@@ -15,7 +15,10 @@ const time = z.number().min(0).transform(monoMs);
 const name = z.string().min(1).max(128);
 const proposal = whole.transform(proposalId);
 
-/** A leader's view of a follower. Release 0.2.0 parks only if its log ends at `end` and is all committed. */
+/**
+ * A leader's view of a follower. One whose grants lack `isLasting` parks only if its log ends at `end` and is
+ * all committed.
+ */
 const offer = z.object({
   proposal,
   version: z.object({ proposalId: proposal, sequence: whole }),
@@ -72,7 +75,7 @@ const grant = z.object({
   answers: z.array(answer).max(serverLeaseAnswersMax),
   /** The number of commands received. */
   acknowledged: whole,
-  /** The sender's followers may stay parked while their log grows. Release 0.2.0 omits this. */
+  /** The sender's followers may stay parked while their log grows. */
   isLasting: z.boolean().default(false),
 });
 export type LeaseGrant = z.output<typeof grant>;

@@ -7,8 +7,8 @@
  *
  * Anything but the ordinary flow of log wakes all followers in the same step, and does not wait for them: the
  * lease goes on from the last grant. So no follower is parked while a record changes, during a transfer, or
- * while the disk is slow (C3, E9). A follower of release 0.2.0 does not ask for a lost commit notice, so any
- * write wakes it (Q8).
+ * while the disk is slow (C3, E9). A follower whose grants lack `isLasting` does not ask for a lost commit
+ * notice, so any write wakes it (Q8).
  *
  * A stream with an arbiter keeps its renewals: degrading a member relies on them.
  */
@@ -35,7 +35,7 @@ interface Place {
   readonly peer: PeerProgress;
   /** Null if it was not responding. */
   readonly offer: QuiesceOffer | null;
-  /** It is known to be of a release that stays parked while the log grows. */
+  /** Its server has said that it stays parked while the log grows. */
   isLasting: boolean;
 }
 

@@ -17,8 +17,8 @@
  * renews those that remain. A grant after a longer outage than `serverLeaseGapMsMax` ends the session instead
  * (Q6). Withdrawals cost work, so an overloaded server makes them later, and fewer (`patience.ts`).
  *
- * Offers are made only to a server that answers heartbeats, so streams keep their own renewals with release
- * 0.1.0.
+ * Offers are made only to a server that answers heartbeats, so streams keep their own renewals with any
+ * other.
  */
 import { type MonoMs, monoMs } from '../base/scalars.ts';
 import { serverLeaseOrdersMax } from '../codec/limits.ts';
@@ -222,7 +222,7 @@ export class ServerLeaseHolder<S> {
       // Waiting is safe: leases are computed from `grantedAt`, whether or not the streams are told.
       if (isLate && !this.#hasHadGrace) this.#hasHadGrace = true;
       else {
-        // A server that is connected and has never answered is of an earlier release.
+        // A server that is connected and has never answered does not count as down.
         this.#isDown = this.#knowsLeases || !isConnected;
         if (this.#stamp !== null)
           effects = this.#withdrawExpired(patienceMs > 0 ? lateWithdrawalsMax : expiredWithdrawalsMax);

@@ -124,7 +124,7 @@ export const auditedObjectsMax = 100_000;
 export const operatorLoginMs = 60_000;
 export const operatorLoginsMax = 64;
 
-/** The most values of an IN list that are looked up by range in a `_bin` column of an earlier release. */
+/** The most values of an IN list that are looked up by range in a `_bin` column that is stored unpadded. */
 export const paddedRangesMax = 500;
 
 /** The characters of a statement that the process list shows. */

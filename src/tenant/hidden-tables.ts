@@ -43,7 +43,7 @@ export const hiddenTables: Readonly<Record<string, HiddenTable>> = {
   __obs_isolation: ofTheTenant,
   __obs_optimistic: ofTheTenant,
   __obs_accept_differences: ofTheTenant,
-  // Only release 0.7.0 reads it.
+  // Stored tenants may have it. `__obs_accept_differences` decides the setting.
   __obs_refuse_differences: ofTheTenant,
   __obs_foreign_keys_off: ofTheTenant,
   __obs_local_zone: ofTheTenant,

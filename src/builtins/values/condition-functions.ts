@@ -18,7 +18,8 @@ import { runningContext } from './trigger-context.ts';
 
 /**
  * `(hasNoParent, table)`: whether a cascade is changing a trigger's row, and not a statement on that table.
- * Triggers store the name, so it is that of a function for which release 0.7.0 returns the first argument.
+ * Triggers store the name. A server without this check has a function of that name which returns its first
+ * argument, so it can still run them.
  */
 export const cascadeFunction = `${functionPrefix}checked_condition`;
 

@@ -1,6 +1,6 @@
 /**
- * Makes stored views and triggers nest the JSON of a subquery. Up to release 0.7.0 they were stored as they
- * were written, and the API's adoption still stores them so.
+ * Makes stored views and triggers nest the JSON of a subquery. A tenant may hold them as they were written,
+ * for example after the API's adoption.
  */
 import { isObError, unlessFailed } from '../../base/errors.ts';
 import { doubleQuoted } from '../../base/sqlite-script.ts';

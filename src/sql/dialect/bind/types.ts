@@ -33,7 +33,7 @@ export interface Collation {
   readonly declared?: string;
   /** A `binary` collation that ignores trailing spaces: SQLite's `RTRIM`. */
   readonly pads?: boolean;
-  /** It pads, but an earlier release stored its column and indexes with SQLite's `BINARY`. */
+  /** It pads, but its column and indexes are stored with SQLite's `BINARY`. */
   readonly isStoredUnpadded?: boolean;
 }
 

@@ -39,7 +39,7 @@ function parseView(text: string): ViewQuery | undefined {
       ? { query: statement.query, columns, tables: tables.map(({ name }) => name.text) }
       : undefined;
   } catch (error) {
-    if (error instanceof ObError) return undefined; // An earlier release accepted the text.
+    if (error instanceof ObError) return undefined; // A stored view may have text that the parser refuses.
     throw error;
   }
 }

@@ -127,7 +127,7 @@ const keyCheck = (what: string, remedy: string, reads: readonly string[], holds:
   holds: ({ binder }) => [isOff(binder, 'unique_checks') ? '1' : holds],
 });
 
-/** Up to release 0.7.0, a primary key on a prefix had no index on it. */
+/** Checks a primary key on a prefix that is stored without an index on that prefix. */
 function prefixChecks(shape: TableShape): RowCheck[] {
   if (hasIndex(shape, indexName(shape.name, 'PRIMARY') + prefixIndexSuffix)) return [];
   const primary = partsOf(shape.sql).parts.find(({ words }) => words[0] === 'PRIMARY');
@@ -139,7 +139,7 @@ function prefixChecks(shape: TableShape): RowCheck[] {
   });
 }
 
-/** A dump may bring a collation that the server lacks, and earlier releases stored keys without theirs. */
+/** A dump may bring a collation that the server lacks, and a key may be stored without its collation. */
 function collationChecks(shape: TableShape, key: TableKey): RowCheck[] {
   const [table, texts] = [quoteName(shape.name), partTexts(shape, key)];
   const what = `the key '${key.name}' of '${shape.name}' does not find this duplicate`;

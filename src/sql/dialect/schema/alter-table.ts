@@ -219,7 +219,7 @@ class Alteration {
     return found.rows.length > 0;
   }
 
-  /** Asks for a rebuild, which stores the table as this release does. */
+  /** Asks for a rebuild, which stores the table in the form of a new one. */
   copyRows(): void {
     this.#pending ??= draftOf(this.#shape);
   }
@@ -282,7 +282,7 @@ class Alteration {
 
   async #addColumn(cursor: TokenCursor, ifNotExists: boolean): Promise<void> {
     const column = columnBeforePosition(cursor);
-    // Releases up to 0.7.0 stored a view's `*`, which must not gain the column.
+    // A view may be stored with its `*`, which must not gain the column.
     await retranslateViews(this.#query, this.#shape.name);
     const { columns } = this.#pending ?? this.#shape;
     if (ifNotExists && columns.some(({ name }) => sameName(name, column.name))) {

@@ -126,7 +126,7 @@ function firingStatement({ name, columns }: TableShape, event: string): string {
 export const stampedOf = (shape: TableShape): readonly string[] =>
   stampedColumns(shape.attached.find(item => item.name === stampName(shape.name))?.sql ?? '');
 
-/** Up to release 0.7.0, a foreign key's action set the table's ON UPDATE columns. */
+/** Whether the stored trigger sets the table's ON UPDATE columns also at a foreign key's action. */
 export function stampsOnActions(shape: TableShape): boolean {
   const stamp = shape.attached.find(item => item.name === stampName(shape.name))?.sql.toLowerCase() ?? '';
   return actedColumns(shape).some(name => stamp.includes(`new.${quoteName(name)} collate binary`));
