@@ -18,6 +18,7 @@ export const entries = [
   'columnstore/store/thread',
   'lab/background-load-process',
   'lab/bench/apply-reader',
+  'lab/bench/interfaces/plain-libsql',
   'lab/bench/stream-node',
   'ops/dashboard/bundle',
   'platform/lookup-process',
@@ -39,8 +40,10 @@ export const entries = [
 const external = [
   '@aws-sdk/*',
   '@duckdb/*',
+  '@libsql/*',
   'better-sqlite3',
   'bullmq',
+  'drizzle-orm',
   'esbuild',
   'ioredis',
   'mysql2',

@@ -24,7 +24,7 @@ const run = async (command: string, words: string[], cwd = directory): Promise<s
   (await promisify(execFile)(command, words, { cwd })).stdout;
 
 /** Only the benchmarks and the build use these, and they say so if they are missing. */
-const developmentOnly = ['esbuild', 'playwright-core'];
+const developmentOnly = /^(esbuild|playwright-core|drizzle-orm|@libsql\/client)(\/|$)/;
 
 /** Imports every package that the bundle names, from the place of the install. */
 async function importEveryPackage(): Promise<void> {
@@ -41,7 +41,7 @@ async function importEveryPackage(): Promise<void> {
   );
   for (const name of ['ioredis', 'bullmq', '@aws-sdk/client-s3', 'mysql2/promise', duckdbPackage])
     assert(names.has(name), `the bundle has no import of ${name}`);
-  const needed = [...names].filter(name => !developmentOnly.includes(name));
+  const needed = [...names].filter(name => !developmentOnly.test(name));
   const client = pathToFileURL(join(dist, 'client/library/entry.js')).href;
   const script = [...needed, client].map(name => `await import(${JSON.stringify(name)});`).join('');
   await run(process.execPath, ['--input-type=module', '--eval', script], installed);

@@ -17,6 +17,7 @@ interface BenchOptions {
   readonly minutes?: string;
   readonly tenants?: string;
   readonly keep?: string;
+  readonly only?: string;
   readonly singleServer?: boolean;
   readonly correctnessOnly?: boolean;
 }
@@ -25,6 +26,14 @@ function numberOf(flag: string, text: string): number {
   const value = Number(text);
   if (Number.isFinite(value) && value >= 0) return value;
   throw usageError(`${flag} must be a non-negative number, not '${text}'`);
+}
+
+function selectedParts(text: string, bench: string, parts: readonly string[] | undefined): string[] {
+  if (parts === undefined) throw usageError(`the benchmark '${bench}' has no parts that --only could select`);
+  const names = text.split(',').map(name => name.trim());
+  const unknown = names.find(name => !parts.includes(name));
+  if (unknown === undefined) return names;
+  throw usageError(`--only must name some of ${parts.join(', ')}, not '${unknown}'`);
 }
 
 export function addBench(program: CliCommand): void {
@@ -39,7 +48,7 @@ export function addBench(program: CliCommand): void {
     .option('--directory <dir>', 'directory on the disk to measure (default: the temporary directory)')
     .option(
       '--small',
-      'commit: use one server instead of three; arbitration --long: use fewer kills; observe: use 10 tenants; day, fleet, proxy, archive, restore, columnstore: only check that it runs',
+      'commit: use one server instead of three; arbitration --long: use fewer kills; observe: use 10 tenants; day, interfaces, fleet, proxy, archive, restore, columnstore: only check that it runs',
     )
     .option(
       '--minutes <n>',
@@ -50,6 +59,7 @@ export function addBench(program: CliCommand): void {
       'day, fleet: number of tenants (default: 200 for day; 50 for fleet, or 5000 with --long)',
     )
     .option('--keep <dir>', 'fleet: keep the tenants in this directory, and reuse them in later runs')
+    .option('--only <names>', 'interfaces: run only these kinds of work, separated by commas')
     .option('--single-server', 'fleet: give the primary site one server instead of three, and no archive')
     .option(
       '--correctness-only',
@@ -61,6 +71,7 @@ export function addBench(program: CliCommand): void {
       'bench day',
       'bench commit --json',
       'bench commit --small',
+      'bench interfaces --only point-read,batch',
       'bench rto --long',
       'bench fleet --correctness-only',
     )
@@ -96,6 +107,7 @@ export function addBench(program: CliCommand): void {
         minutes,
         tenants,
         keep: options.keep,
+        only: options.only === undefined ? undefined : selectedParts(options.only, name, bench.parts),
         singleServer: options.singleServer,
         correctnessOnly: options.correctnessOnly,
       });

@@ -37,6 +37,8 @@ export interface BenchContext {
   /** A directory in which the data that was set up outlasts the run. */
   readonly keep?: string | undefined;
   readonly singleServer?: boolean | undefined;
+  /** The selected `parts`. Undefined selects all. */
+  readonly only?: readonly string[] | undefined;
   /** A missed speed target does not fail the run. */
   readonly correctnessOnly?: boolean | undefined;
 }
@@ -49,6 +51,8 @@ export interface Bench {
   readonly smallGoals?: Readonly<Record<string, Goal>>;
   /** The rounds without `--long` or `--rounds`, if the usual number would take too long. */
   readonly shortRounds?: number;
+  /** The names that `--only` can select. */
+  readonly parts?: readonly string[];
   readonly run: (context: BenchContext) => Promise<Figures>;
 }
 
@@ -162,19 +166,28 @@ export function percentile(values: readonly number[], share: number): number {
   return sorted[Math.min(sorted.length - 1, Math.floor(share * sorted.length))] ?? Number.NaN;
 }
 
-export async function measureRounds<Round extends Figures>(
+/** Returns the figures of each round. */
+export async function collectRounds<Round extends Figures>(
   context: BenchContext,
   title: string,
   measure: (round: number) => Round | Promise<Round>,
   count = context.rounds,
-): Promise<Round> {
-  const rounds: Figures[] = [];
+): Promise<Round[]> {
+  const rounds: Round[] = [];
   while (rounds.length < count) {
     const figures = await measure(rounds.length);
     rounds.push(figures);
     const texts = Object.entries(figures).map(([name, value]) => `${name} ${rounded(value)}`);
     context.note(`${title}, round ${rounds.length}: ${texts.join(', ')}`);
   }
+  return rounds;
+}
+
+/** Returns the median of each figure. */
+export async function measureRounds<Round extends Figures>(
+  ...parameters: Parameters<typeof collectRounds<Round>>
+): Promise<Round> {
+  const rounds: Figures[] = await collectRounds(...parameters);
   return Object.fromEntries(
     Object.keys(rounds[0] ?? {}).map(name => [name, median(rounds.map(round => round[name] ?? Number.NaN))]),
   ) as Round;

@@ -2,17 +2,14 @@
  * Migrations of a large tenant on three servers with a standby site and an archive, beside plain SQLite on
  * the same disk. Meanwhile a small tenant with the same leader commits, and a client of the large one reads.
  */
-import { execFile } from 'node:child_process';
 import { copyFileSync, mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
-import { promisify } from 'node:util';
 import Database from 'better-sqlite3';
 import type { Connection } from 'mysql2/promise';
 import { must } from '../../base/assert.ts';
 import { LocalCluster } from '../local-cluster.ts';
-import { program } from '../local-process.ts';
 import type { LocalSite } from '../local-site.ts';
 import { waitFor } from '../wait.ts';
 import {
@@ -27,6 +24,7 @@ import {
 import { createTenants, untilLedByFirst } from './busy-tenants.ts';
 import { residentMiB } from './machine.ts';
 import { connectTo, rootPassword } from './primary-site.ts';
+import { runCommand } from './tools.ts';
 
 const migrations = {
   rebuild: [
@@ -154,8 +152,7 @@ async function runRound(directory: string, source: string, names: readonly Migra
   await using setup = await connectTo(leader, 'small');
   await setup.query('CREATE TABLE note (n INT)');
   const words = ['tenant', 'create', 'large', '--from-sqlite', source, '--primary-zone', 'zone1'];
-  const env = { ...process.env, OBSTANDBY_PASSWORD: rootPassword };
-  await promisify(execFile)(process.execPath, [program, ...words, '--config', leader.configFile], { env });
+  await runCommand(leader, words, { OBSTANDBY_PASSWORD: rootPassword });
   await oslo.call('standby-follow', await rome.call('standby-credential', { site: oslo.name }));
   const standby = must(oslo.servers[0], 'the server of the standby site');
   await untilStandbyHasAll(rome);

@@ -13,6 +13,7 @@ import { continuityBench } from './continuity.ts';
 import { dayBench } from './day.ts';
 import { fleetBench } from './fleet.ts';
 import { flushBench } from './flush.ts';
+import { interfacesBench } from './interfaces/interfaces.ts';
 import { lagBench } from './lag.ts';
 import { memoryBench } from './memory.ts';
 import { migrationBench } from './migration.ts';
@@ -31,6 +32,7 @@ import { vectorsBench } from './vectors.ts';
 
 export const benches: readonly Bench[] = [
   dayBench,
+  interfacesBench,
   captureBench,
   commitBench,
   oltpBench,

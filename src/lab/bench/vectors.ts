@@ -1,11 +1,8 @@
 /** Compares a tenant's search for the nearest vectors, through the libSQL port, with sqlite-vec by itself. */
-import { execFile } from 'node:child_process';
 import { join } from 'node:path';
-import { promisify } from 'node:util';
 import Database from 'better-sqlite3';
 import { load } from 'sqlite-vec';
 import { freePort } from '../free-port.ts';
-import { program } from '../local-process.ts';
 import { LocalSite } from '../local-site.ts';
 import {
   type Bench,
@@ -16,6 +13,7 @@ import {
   mustBeZero,
   secondsOf,
 } from './bench.ts';
+import { runCommand } from './tools.ts';
 
 const dimensions = 768;
 const searchesPerRound = 9;
@@ -60,10 +58,8 @@ async function run(context: BenchContext): Promise<Figures> {
   const port = await freePort();
   await using site = new LocalSite('vectors', context.directory, process.env, { libsql: { port } });
   await site.start();
-  const obstandby = async (...words: string[]): Promise<string> =>
-    (await promisify(execFile)(process.execPath, [program, ...words, '--config', site.configFile])).stdout;
-  await obstandby('tenant', 'create', 'bench', '--from-sqlite', plain.name);
-  const token = (await obstandby('token', 'create', 'bench', '--tenant', 'bench')).trim();
+  await runCommand(site, ['tenant', 'create', 'bench', '--from-sqlite', plain.name]);
+  const token = (await runCommand(site, ['token', 'create', 'bench', '--tenant', 'bench'])).trim();
   await ask(port, token, 'CREATE INDEX item_idx ON item (libsql_vector_idx(embedding))');
 
   const inProcess = (sql: string) => (vector: Buffer) =>
