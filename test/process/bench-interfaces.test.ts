@@ -33,3 +33,13 @@ test.for([
     stderr: expect.stringMatching(message),
   });
 });
+
+test('a run fails if it lacks a program for the work that --only names', async () => {
+  const words = [program, 'bench', 'interfaces', '--only', 'dump'];
+  await expect(
+    promisify(execFile)(process.execPath, words, { env: { PATH: '/nonexistent' } }),
+  ).rejects.toMatchObject({
+    code: 1,
+    stderr: expect.stringMatching(/mysqldump is not on the PATH[^]*selectedButSkipped is 1/),
+  });
+});

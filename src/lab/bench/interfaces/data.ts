@@ -34,7 +34,7 @@ export const largeSize: Size = {
   tenants: 20,
 };
 
-export const customers = 1_000;
+const customers = 1_000;
 const cities = ['Oslo', 'rome', 'Zürich', 'lima'];
 const wordsInArticle = 12;
 const vocabulary = 1_000;

@@ -59,14 +59,17 @@ async function run(context: BenchContext): Promise<Figures> {
     outcomes.push(...(await measureCommands(context, commands, size, installed.has('sqlite3'))));
   outcomes.sort((one, other) => parts.indexOf(one.work) - parts.indexOf(other.work));
   context.note(`\nTimes for one operation, as median (range):\n\n${tableOf(outcomes)}\n`);
-  return figuresOf(outcomes);
+  const skipped = (context.only ?? []).filter(name => !outcomes.some(outcome => outcome.work === name));
+  return { selectedButSkipped: skipped.length, ...figuresOf(outcomes) };
 }
+
+const gates = { wrongResults: mustBeZero, selectedButSkipped: mustBeZero };
 
 export const interfacesBench: Bench = {
   name: 'interfaces',
   description: 'ordinary work through both ports and the command line, beside MySQL and plain SQLite',
-  goals: { missedTargets: { atMost: 0 }, wrongResults: mustBeZero },
-  smallGoals: { wrongResults: mustBeZero },
+  goals: { missedTargets: { atMost: 0 }, ...gates },
+  smallGoals: gates,
   parts,
   run,
 };

@@ -26,7 +26,7 @@ export interface Session {
 }
 
 /** `index` counts the operations of a run, over all its clients. */
-export type Operation = (index: number) => Promise<unknown>;
+type Operation = (index: number) => Promise<unknown>;
 
 export interface SqlWork {
   readonly name: string;
