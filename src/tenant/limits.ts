@@ -46,6 +46,8 @@ export const reopenCheckBytes = 1_048_576;
 export const statementsCachedMax = 256;
 /** Longer SQL texts are prepared on every use. */
 export const statementTextCachedMax = 8_192;
+/** The same for a text that reads SQLite's schema. Queries of `information_schema` become long. */
+export const schemaQueryTextCachedMax = 32_768;
 /** Results of up to this many rows are fetched in one call into SQLite. */
 export const fastRowsMax = 512;
 /** The column limit for that fast path, which checks each column of every row. */

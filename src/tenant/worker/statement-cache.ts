@@ -24,6 +24,7 @@ import {
   fastBytesMax,
   fastColumnsMax,
   fastRowsMax,
+  schemaQueryTextCachedMax,
   statementsCachedMax,
   statementTextCachedMax,
 } from '../limits.ts';
@@ -384,6 +385,10 @@ function allOf(
 const limitable = /^\s*select\b/i;
 const unlimitable = /\blimit\b|--|\/\*|;/i;
 
+const isCacheable = (sql: string): boolean =>
+  sql.length <= statementTextCachedMax ||
+  (sql.length <= schemaQueryTextCachedMax && sql.includes(' FROM sqlite_schema '));
+
 export class StatementCache {
   readonly loopCatalog: LoopCatalog;
   readonly #connection: Connection;
@@ -432,7 +437,7 @@ export class StatementCache {
       this.loopCatalog,
       this.#insertTargets,
     );
-    if (sql.length > statementTextCachedMax) return statement;
+    if (!isCacheable(sql)) return statement;
     if (this.#seen.delete(sql)) {
       statement.prepareLimited();
       this.#kept.set(sql, statement);
@@ -462,7 +467,7 @@ export class GuardCache {
   readonly #clients = new Map<string, StatementKind>();
 
   kind(sql: string, internal: boolean): StatementKind {
-    if (internal || sql.length > statementTextCachedMax) return guardStatement(sql, { internal });
+    if (internal || !isCacheable(sql)) return guardStatement(sql, { internal });
     const known = this.#clients.get(sql);
     if (known !== undefined) return known;
     const kind = guardStatement(sql, { internal });
