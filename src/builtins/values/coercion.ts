@@ -131,10 +131,14 @@ function bits(value: Value, max: bigint, column: string): bigint {
   return whole;
 }
 
+/** A double holds every number of so few digits. */
+const shortFraction = /^-?\d{1,9}\.\d{1,6}$/;
+
 /** SQLite stores a DECIMAL as an integer or a double. A value that neither holds exactly is refused. */
 function decimal(value: Value, type: TypeOf<'decimal'>, column: string): Cell {
-  if (typeof value === 'number' && isStoredAs(value, type))
-    return Number.isInteger(value) ? BigInt(value) : value;
+  const short = typeof value === 'string' && shortFraction.test(value) ? Number(value) : value;
+  if (typeof short === 'number' && isStoredAs(short, type))
+    return Number.isInteger(short) ? BigInt(short) : short;
   const given = parseDecimal(typeof value === 'number' ? withoutNoise(value, type.scale) : textOf(value));
   if (given === null) throw notNumber('decimal', value, column);
   const number = rounded(given, type.scale);

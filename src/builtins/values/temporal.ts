@@ -9,6 +9,9 @@ const delimited = new RegExp(
   String.raw`^(\d{4}|\d\d)${mark}(\d\d?)${mark}(\d\d?)` +
     String.raw`(?:(?:T| +)(\d\d?)(?:${mark}(\d\d?)(?:${mark}(\d\d?)(?:\.(\d*))?)?)?(Z|[-+]\d\d:\d\d)?)?$`,
 );
+/** A datetime as it is stored, on a day that its month has in every year. */
+const storedForm =
+  /^\d{4}-(?!02-(?:29|3)|(?:0[469]|11)-31)(?:0[1-9]|1[0-2])-(?:0[1-9]|[12]\d|3[01]) (?:[01]\d|2[0-3]):[0-5]\d:[0-5]\d$/;
 const compact = /^(\d{4}|\d\d)(\d\d)(\d\d)(?:T?(\d\d)(\d\d)(\d\d)(?:\.(\d*))?)?$/;
 const delimitedTime = /^(-?)(?:(\d\d?) )?(\d{1,3}):(\d\d?)(?::(\d\d?))?(?:\.(\d*))?$/;
 const compactTime = /^(-?)()(?:(\d{1,3}(?=\d{4}\b))?(\d\d?(?=\d\d\b)))?(\d\d?)(?:\.(\d*))?$/;
@@ -33,6 +36,7 @@ function offsetMinutes(offset: string): number {
  * NO_ZERO_DATE.
  */
 export function canonicalDatetime(text: string, digits: number): string | null {
+  if (storedForm.test(text)) return digits === 0 ? text : `${text}.${'0'.repeat(digits)}`;
   const found = delimited.exec(text.trim()) ?? compact.exec(text.trim());
   if (found === null) return null;
   const [written = 0, month = 0, day = 0, hour = 0, minute = 0, second = 0] = [1, 2, 3, 4, 5, 6].map(index =>

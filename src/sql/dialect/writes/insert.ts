@@ -151,7 +151,7 @@ function refuseOwnColumns(shape: TableShape, value: WrittenValue): void {
 }
 
 function rowValue(target: Target, written: WrittenValue, destination: Destination, scope: Scope): Fragment {
-  if (isZero(written) && generatesForZero(target, destination)) return ['NULL'];
+  if (generatesForZero(target, destination) && isZero(written)) return ['NULL'];
   if (target.shape !== null) refuseOwnColumns(target.shape, written);
   const value = writtenValue(target.printer, written, destination, scope);
   if (written.kind === 'string' || written.kind === 'number' || written.kind === 'bytes') return value;
