@@ -10,6 +10,12 @@ export const jsonDepthMax = 100;
 /** Steps of one LIKE beyond a few passes over its text: about a second. A function cannot be interrupted. */
 export const likeStepsMax = 1e8;
 
+/** Characters of a pattern that is left to SQLite's LIKE. */
+export const shortcutPatternMax = 64;
+
+/** The longest sort key whose buffer a thread keeps. */
+export const reusedKeyWeightsMax = 256;
+
 /** Words and operators of one full-text query. */
 export const searchTermsMax = 200;
 

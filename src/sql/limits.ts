@@ -127,6 +127,14 @@ export const operatorLoginsMax = 64;
 /** The most values of an IN list that are looked up by range in a `_bin` column that is stored unpadded. */
 export const paddedRangesMax = 500;
 
+/** A shortcut repeats its operands, so their number in a statement and their literals are bounded. */
+export const shortcutsMax = 8;
+export const shortcutLiteralMax = 256;
+/** A longer statement has none, since it may be near SQLite's limits on parameters and expression height. */
+export const shortcutTokensMax = 1_500;
+/** Characters of a text that is left to SQLite's LIKE, which then takes fewer steps than `likeStepsMax`. */
+export const shortcutTextMax = 1_000_000;
+
 /** The characters of a statement that the process list shows. */
 export const shownStatementMax = 1_024;
 /** A statement that takes this long is logged, up to these numbers of lines in a window. */

@@ -32,6 +32,9 @@ function parse(name: string, text: Value): Json {
   }
 }
 
+/** A JSON string without escapes. */
+const plainString = /^"[ !#-[\]-\uffff]*"$/;
+
 const isWildcard = (step: PathStep): boolean => typeof step === 'object';
 
 function pathOf(name: string, text: Value, takesWildcards = false): PathStep[] {
@@ -129,6 +132,7 @@ export const jsonVersions: ClientFunctions = {
     return formatJson(paths.length > 1 || paths.flat().some(isWildcard) ? values : values[0]);
   }, any),
   json_unquote: strict(text => {
+    if (typeof text === 'string' && plainString.test(text)) return text.slice(1, -1);
     const value = parse('json_unquote', text);
     return typeof value === 'string' && value.startsWith('"')
       ? (JSON.parse(value) as string)

@@ -6,6 +6,7 @@
 import type { Database } from 'better-sqlite3';
 import type { Cell } from '../../base/cell.ts';
 import { decimalFunctions } from '../values/decimal-arithmetic.ts';
+import { shortcutFunctions } from '../values/shortcut-operands.ts';
 import { collationFunctions } from '../values/sort-keys.ts';
 import { valueFunctions } from '../values/value-functions.ts';
 import { registerVectorFunctions } from '../vectors/functions.ts';
@@ -31,6 +32,7 @@ const tables: readonly FunctionTable[] = [
   decimalFunctions,
   serverVersions,
   collationFunctions,
+  shortcutFunctions,
   textSearchFunctions,
 ];
 

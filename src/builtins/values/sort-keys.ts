@@ -8,7 +8,7 @@ import { allWeights, collated, type CollatedOperation, type Weights } from '../.
 import { ObError } from '../../base/errors.ts';
 import { asBytes, asText, type Value } from '../functions/arguments.ts';
 import { type FunctionTable, functionPrefix } from '../functions/definition.ts';
-import { likeStepsMax } from '../limits.ts';
+import { likeStepsMax, reusedKeyWeightsMax } from '../limits.ts';
 import { weightTables } from './weight-tables.ts';
 
 type Level = keyof typeof weightTables;
@@ -44,8 +44,10 @@ function unlistedWeights(level: Level, code: number): readonly number[] {
   return [0xfbc0 + (code >> 15), (code & 0x7fff) | 0x8000];
 }
 
+const tableOf = (level: Level): Table => (tables[level] ??= decode(level));
+
 function appendWeights(text: string, level: Level, into: number[]): number[] {
-  const { starts, weights } = (tables[level] ??= decode(level));
+  const { starts, weights } = tableOf(level);
   for (let at = 0; at < text.length; at++) {
     const code = text.codePointAt(at) ?? 0;
     if (code > 0xffff) at++;
@@ -60,7 +62,8 @@ function appendWeights(text: string, level: Level, into: number[]): number[] {
 function letterWeights(text: string, weights: Weights): number[] {
   if (weights === 'uca900' || weights === 'uca900as') return appendWeights(text, 'uca900', []);
   const all = appendWeights(text, weights, []);
-  const [space] = appendWeights(' ', weights, []);
+  const table = tableOf(weights);
+  const space = table.weights[table.starts[0x20] ?? 0];
   while (all.at(-1) === space) all.pop();
   return all;
 }
@@ -100,16 +103,28 @@ export function positionIn(text: string, wanted: string, weights: Exclude<Weight
   return 0;
 }
 
-function bytesOf(weights: readonly number[]): Buffer {
-  const bytes = Buffer.allocUnsafe(weights.length * 2);
-  for (let at = 0; at < weights.length; at++) bytes.writeUInt16BE(weights[at] ?? 0, at * 2);
+function bytesOf(weights: readonly number[], bytes: Buffer = Buffer.allocUnsafe(weights.length * 2)): Buffer {
+  for (let at = 0; at < weights.length; at++) {
+    const weight = weights[at] ?? 0;
+    bytes[2 * at] = weight >> 8;
+    bytes[2 * at + 1] = weight;
+  }
   return bytes;
 }
 
-const [anyText, anyCharacter] = [-1, -2];
+/** A buffer for each number of weights. SQLite copies a function's result, so the next call may reuse it. */
+const keyBuffers: Buffer[] = [];
+
+function transientKey(weights: readonly number[]): Buffer {
+  const { length } = weights;
+  if (length > reusedKeyWeightsMax) return bytesOf(weights);
+  return bytesOf(weights, (keyBuffers[length] ??= Buffer.alloc(2 * length)));
+}
+
+export const [anyText, anyCharacter] = [-1, -2];
 
 /** The code points of a LIKE pattern, and its wildcards. */
-function parsePattern(pattern: string, escape: Cell | undefined): number[] {
+export function parsePattern(pattern: string, escape: Cell | undefined): number[] {
   const [characters, mark] = [Array.from(pattern), asText(escape ?? '')];
   const parts: number[] = [];
   for (let at = 0; at < characters.length; at++) {
@@ -184,7 +199,7 @@ function successor(prefix: readonly number[]): Buffer {
 function functionsOf(weights: Weights): Record<CollatedOperation, (first: Value, ...rest: Cell[]) => Cell> {
   const like = likeFunction(weights);
   return {
-    key: text => bytesOf(weightsOfText(asText(text), weights)),
+    key: text => transientKey(weightsOfText(asText(text), weights)),
     tag: text => {
       const key = weightsOfText(asText(text), weights);
       return Buffer.concat([

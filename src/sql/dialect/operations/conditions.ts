@@ -50,6 +50,8 @@ import {
 import { spellingsOf } from '../print/lenient-columns.ts';
 import type { Printer } from '../print/printer.ts';
 import { columnsOf, converted, printQuery, reading } from '../print/queries.ts';
+import { withEqualityShortcut, withFieldShortcut } from '../print/shortcuts.ts';
+import { sqliteField } from './json.ts';
 import {
   custom,
   define,
@@ -119,7 +121,10 @@ function compare(printer: Printer, first: Value, operator: string, second: Value
           at === 0 ? side : sql`(${side})`,
         )
       : comparable(printer, [left, right], isEquality);
-  return infix(a, operator === '<=>' ? 'IS' : operator, b, isEquality ? rank.equality : rank.order);
+  const exact = infix(a, operator === '<=>' ? 'IS' : operator, b, isEquality ? rank.equality : rank.order);
+  if (operator !== '=' && operator !== '<>') return exact;
+  const [column, other] = left.kind === 'column' ? [left, right] : [right, left];
+  return withEqualityShortcut(printer, exact, column, [other], operator === '<>');
 }
 
 /** Keeps the column's index in use for an equality that SQLite could not look up. */
@@ -145,7 +150,13 @@ const comparison = custom(
     );
     if (isCondition === true && name === '=') {
       const narrowed = (condition: Fragment, value: Value, other: Value): Fragment =>
-        printer.indexes.withCaseRange(withRanges(printer, condition, value, [other]), value, other);
+        withFieldShortcut(
+          printer,
+          printer.indexes.withCaseRange(withRanges(printer, condition, value, [other]), value, other),
+          value,
+          sqliteField(printer, value),
+          other,
+        );
       return narrowed(narrowed(exact, left, right), right, left);
     }
     if (isCondition !== true || swapped(name) === name) return exact;
@@ -201,7 +212,7 @@ function inList({ args: [value, ...list], isCondition }: Call, printer: Printer)
   const tests = (list.length === 0 ? [[]] : [...classes.values()]).map(members => {
     const [left = [], ...values] = comparable(printer, [value, ...members], true);
     const exact = printer.indexes.withUnquotedRanges(
-      within(left, listed(values)),
+      withEqualityShortcut(printer, within(left, listed(values)), value, members),
       value,
       members.map(member => [member, member]),
     );

@@ -40,6 +40,17 @@ const arrow: Exclude<Form, string> = (args, call, printer) =>
     ? extracted(args, call, printer)
     : infix(args[0], '->', args[1], rank.concatenation);
 
+/** SQLite's `->>` for a value that unquotes a field of a JSON column; null for any other value. */
+export function sqliteField(printer: Printer, value: Value): Fragment | null {
+  const isUnquoted = isCall(value, 'json_unquote');
+  const field = isUnquoted ? value.args[0] : value;
+  if (!isCall(field, ...(isUnquoted ? ['json_extract', '->'] : ['->>'])) || field.args.length !== 2)
+    return null;
+  const [document, path] = field.args;
+  if (document.kind !== 'column' || document.type.kind !== 'json' || !isSqlitePath(path)) return null;
+  return infix(printer.value(document), '->>', printer.value(path), rank.concatenation);
+}
+
 const sqliteArrow: Form = ([document, path]) => infix(document, '->', path, rank.concatenation);
 
 /**

@@ -17,6 +17,7 @@ import {
   sql,
 } from '../print/fragment.ts';
 import type { Printer } from '../print/printer.ts';
+import { withLikeShortcut } from '../print/shortcuts.ts';
 import { matchSql } from '../schema/full-text-keys.ts';
 import {
   custom,
@@ -112,7 +113,8 @@ function like({ args: [value, pattern, escape], isCondition }: Call, printer: Pr
   }
   const weights = weightsIn(printer, commonCollation([value.type, pattern.type]));
   if (weights !== undefined) {
-    const match = called(collated('like', weights), given, subject, mark);
+    const exact = called(collated('like', weights), given, subject, mark);
+    const match = withLikeShortcut(printer, exact, value, pattern, escape);
     const hasPrefix =
       pattern.kind === 'parameter' || (pattern.kind === 'string' && /^[^%_]/.test(pattern.text));
     if (isCondition !== true || !hasPrefix || value.kind !== 'column' || printer.isPortable) return match;

@@ -1,12 +1,14 @@
 /** Prints grouping and sort keys for values whose stored forms SQLite orders differently from MySQL. */
 import { functionPrefix } from '../../../builtins/functions/definition.ts';
 import { isCall, type Value } from '../bind/typed-tree.ts';
-import { unquotedCollation } from '../bind/types.ts';
+import { hasDate, unquotedCollation } from '../bind/types.ts';
 import type { SortKey } from '../parse/tree.ts';
 import { checkOrder, collationKey, weightsIn } from './collations.ts';
 import { asDocument, asNumber, settled } from './conversions.ts';
 import { bare, called, type Fragment, infix, joined, rank, sql } from './fragment.ts';
 import type { Printer } from './printer.ts';
+import { isUnstored } from './shortcuts.ts';
+import { isSqliteFormat } from './sqlite-dates.ts';
 
 /**
  * An SQLite value that is ordered as MySQL orders documents. That of a JSON number or string is the number or
@@ -49,9 +51,23 @@ function reference(printer: Printer, value: Value): Fragment {
 
 const meantBy = (value: Value): Value => (value.kind === 'item' ? value.value : value);
 
+/**
+ * Such a text needs no sort key, which would take a call of JavaScript for each row. Its fields have a fixed
+ * width, so two texts first differ in a digit, a year's sign, or AM and PM, which sort as their bytes do.
+ */
+const isFormattedDate = (printer: Printer, value: Value): boolean =>
+  isCall(value, 'date_format') &&
+  hasDate(value.args[0].type) &&
+  value.args[1].kind === 'string' &&
+  isSqliteFormat(value.args[1].text) &&
+  isUnstored(printer);
+
 /** For GROUP BY, PARTITION BY and DISTINCT. */
 export function groupKey(printer: Printer, value: Value): Fragment {
-  if (needsGroupKey(printer, value)) return collationKey(printer, printer.value(value), value);
+  if (needsGroupKey(printer, value)) {
+    const text = printer.value(value);
+    return isFormattedDate(printer, meantBy(value)) ? text : collationKey(printer, text, value);
+  }
   return value.type.kind === 'json' ? jsonKey(printer, meantBy(value)) : reference(printer, value);
 }
 

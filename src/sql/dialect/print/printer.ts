@@ -2,7 +2,7 @@
 import { losesDigits } from '../../../base/decimal.ts';
 import type { ObError } from '../../../base/errors.ts';
 import { localFunction } from '../../../builtins/values/value-functions.ts';
-import { translationStepsMax } from '../../limits.ts';
+import { shortcutsMax, translationStepsMax } from '../../limits.ts';
 import type { Binder } from '../bind/binder.ts';
 import type { Value } from '../bind/typed-tree.ts';
 import type { CallClauses, Window } from '../parse/tree.ts';
@@ -36,6 +36,8 @@ export class Printer {
   /** The value decides which rows are read or written. */
   isInCondition = false;
   isStrictWrite = false;
+  /** The comparisons that may still get a shortcut (`shortcuts.ts`). */
+  shortcutsLeft: number = shortcutsMax;
   #stepsLeft: number;
 
   constructor(binder: Binder, isPortable: boolean) {
