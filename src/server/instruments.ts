@@ -119,8 +119,7 @@ export class Instruments implements ReplicaObserver, SqlObserver {
         return session.owesNotice;
       },
       execute: request => {
-        const { statements } = this.#work;
-        statements.set(tenant, (statements.get(tenant) ?? 0) + 1);
+        this.#count(tenant, 1);
         return session.inTransaction || startsAsRead(request.sql)
           ? session.execute(request)
           : this.#timed(this.#commits, session.execute(request));
@@ -129,10 +128,14 @@ export class Instruments implements ReplicaObserver, SqlObserver {
         const started = this.#clock.now();
         const results = await session.executeWhole(transaction);
         if (results === undefined) return undefined;
-        const { statements } = this.#work;
-        statements.set(tenant, (statements.get(tenant) ?? 0) + results.length);
+        this.#count(tenant, results.length);
         this.#commits.observe((this.#clock.now() - started) / 1_000);
         return results;
+      },
+      executeChain: async (requests, bytesMax) => {
+        const outcome = (await session.executeChain?.(requests, bytesMax)) ?? { results: [] };
+        this.#count(tenant, outcome.results.length);
+        return outcome;
       },
       begin(kind, options) {
         writes = kind === 'write';
@@ -147,6 +150,11 @@ export class Instruments implements ReplicaObserver, SqlObserver {
       interrupt: reason => session.interrupt(reason),
       close: () => session.close(),
     };
+  }
+
+  #count(tenant: string, more: number): void {
+    const { statements } = this.#work;
+    statements.set(tenant, (statements.get(tenant) ?? 0) + more);
   }
 
   disk(disk: Disk): Disk {

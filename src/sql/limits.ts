@@ -103,6 +103,8 @@ export const translationNiceness = 5;
 export const wholeTransactionBytesMax = 262_144;
 /** A piece of a libSQL batch ends after the statement whose result takes it beyond this size. */
 export const pieceResultBytesMax = 262_144;
+/** The writes of a piece that cross to the worker together. Translating them holds up other connections. */
+export const chainStatementsMax = 128;
 export const wholeTransactionWaitShare = 0.1;
 /** A result takes at most this many times its size in the engine when it is encoded for a client. */
 export const encodedResultFactor = 64;

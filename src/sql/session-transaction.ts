@@ -4,8 +4,9 @@
  */
 import { isObError, ObError } from '../base/errors.ts';
 import { status } from '../mysql/wire-constants.ts';
-import type { EngineSession, StatementRequest, StatementResult } from '../tenant/engine.ts';
+import type { ChainOutcome, EngineSession, StatementRequest, StatementResult } from '../tenant/engine.ts';
 import { firstWord, mayNameTable, mayVary } from '../tenant/statement-guard.ts';
+import { plainRunner } from './identified-command.ts';
 import { isolationVariable } from './isolation.ts';
 import { PendingSavepoints } from './pending-savepoints.ts';
 import type { EnginePlan, TransactionPlan } from './plan.ts';
@@ -251,6 +252,29 @@ export class SessionTransaction {
     // A transaction that has its snapshot or the writer is not held up by a table lock.
     const waits = this.#core.isInEngine ? this.#writesOptimistically : request.weak !== true;
     return this.#call(waits || this.#tables.isHeld ? () => this.#behindGate(run) : run);
+  }
+
+  /** Nothing stands between a further write and the engine. */
+  get takesChain(): boolean {
+    const { phase, terms } = this.#core;
+    return phase === 'writing' && !terms.isOptimistic && this.#state.runner === plainRunner;
+  }
+
+  /** Like `execute` for each of these writes. Requires `takesChain`. */
+  async executeChain(requests: readonly StatementRequest[], bytesMax: number): Promise<ChainOutcome> {
+    this.#step({ kind: 'wrote' });
+    let results: ChainOutcome['results'] = [];
+    try {
+      await this.#state.owner.tenant.admit();
+      await this.#call(async engine => {
+        const outcome = await engine.executeChain?.(requests, bytesMax);
+        results = outcome?.results ?? [];
+        if (outcome?.failure !== undefined) throw outcome.failure;
+      });
+      return { results };
+    } catch (failure) {
+      return { results, failure };
+    }
   }
 
   /**

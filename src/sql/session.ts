@@ -10,9 +10,8 @@ import { must, unreachable } from '../base/assert.ts';
 import type { Cell, Column } from '../base/cell.ts';
 import { isObError, ObError, reviveError } from '../base/errors.ts';
 import { backquoted } from '../base/sqlite-script.ts';
-import { isTokenUser } from '../base/tenant-token.ts';
 import { status } from '../mysql/wire-constants.ts';
-import type { DoneResult, EngineSession, StatementResult } from '../tenant/engine.ts';
+import type { DoneResult, EngineSession, StatementRequest, StatementResult } from '../tenant/engine.ts';
 import { runAlter } from './alter-runner.ts';
 import { applyClause, runProcedure } from './client-statements.ts';
 import { ColumnstoreQueries } from './columnstore-queries.ts';
@@ -21,10 +20,12 @@ import { executeDatabaseStatement, readDatabaseInfo } from './database-statement
 import { withInternalSession } from './internal-session.ts';
 import {
   encodedResultFactor,
+  pieceResultBytesMax,
   translationRetriesMax,
   wholeTransactionBytesMax,
   wholeTransactionWaitShare,
 } from './limits.ts';
+import { kill, visibleSessions } from './other-sessions.ts';
 import type {
   AlterPlan,
   EnginePlan,
@@ -34,7 +35,6 @@ import type {
   Privilege,
   RowsAnswer,
   SchemaQuery,
-  SessionRow,
 } from './plan.ts';
 import {
   awaitWholeDoubles,
@@ -60,7 +60,7 @@ import { type SessionOwner, SessionState } from './session-state.ts';
 import { type Progress, SessionTransaction, usesData } from './session-transaction.ts';
 import { type StatementText, StatementTranslator } from './statement-translator.ts';
 import { executeUserStatement } from './user-statements.ts';
-import { type ClientStatement, type WholeStep, wholePlans } from './whole-plans.ts';
+import { type ClientStatement, chainedPlan, type WholeStep, wholePlans } from './whole-plans.ts';
 
 interface DoneAnswer {
   readonly kind: 'ok';
@@ -311,15 +311,11 @@ export class Session {
     // They wait and commit together, so the first after the BEGIN stands for all.
     this.watcher?.begin(statements[1]?.text ?? '');
     const parametersOf = (step: number) => statements[step + 1]?.parameters ?? [];
-    const requestOf = ({ plan, plannedFor }: WholeStep, step: number) => {
-      this.#mustBeAllowed(plan);
-      return { plan, ...this.#request(plan, parametersOf(step)), plannedFor };
-    };
     try {
       await this.#mustHoldLocks(undefined);
       if (!(await transaction.admitsWhole())) return false;
       const requests = await wholePlans(this.translator, statements)
-        .then(steps => steps?.map(requestOf))
+        .then(steps => steps?.map((step, index) => this.#stepRequest(step, parametersOf(index))))
         .catch(() => undefined);
       if (requests === undefined) return false;
       const whole = {
@@ -345,6 +341,50 @@ export class Session {
       this.#state.noteError(error);
       throw error;
     }
+  }
+
+  /**
+   * Runs the leading plain writes of `statements` as a chain (`EngineSession.executeChain`). Yields each answer
+   * with the session as it is after that statement, and throws as `run` does. It yields nothing if the first
+   * statement needs `run`. `bytesMax`: the room for the encoded results, which only the last may exceed.
+   */
+  async *runChain(
+    statements: AsyncIterable<ClientStatement>,
+    bytesMax: number,
+  ): AsyncGenerator<StatementAnswer> {
+    if (!this.#transaction.takesChain || this.#locks.holdsAny || this.#transaction.forbidsWrites(false))
+      return;
+    const chain: { statement: ClientStatement; request: StatementRequest & WholeStep }[] = [];
+    try {
+      for await (const statement of statements) {
+        const step = await chainedPlan(this.translator, statement);
+        if (step === undefined) break;
+        chain.push({ statement, request: this.#stepRequest(step, statement.parameters) });
+      }
+    } catch (error) {
+      // `run` meets that error again, after the statements before it.
+      if (!isObError(error)) throw error;
+    }
+    if (chain[0] === undefined || !this.#transaction.takesChain) return;
+    this.watcher?.begin(chain[0].statement.text);
+    const room = Math.min(pieceResultBytesMax, bytesMax / encodedResultFactor);
+    const { results, failure } = await this.#transaction.executeChain(
+      chain.map(({ request }) => request),
+      room,
+    );
+    for (const [index, { statement, request }] of chain.entries()) {
+      const result = results[index];
+      if (result === undefined && failure === undefined) return;
+      this.#state.clearWarnings();
+      if (result === undefined)
+        return yield await this.#afterFailure(failure, statement, statement.parameters);
+      yield this.#executed(request.plan, result, statement.parameters);
+    }
+  }
+
+  #stepRequest({ plan, plannedFor }: WholeStep, parameters: readonly Cell[]): StatementRequest & WholeStep {
+    this.#mustBeAllowed(plan);
+    return { plan, ...this.#request(plan, parameters), plannedFor };
   }
 
   /** Runs SQL_CALC_FOUND_ROWS. The count runs first, as a streamed result keeps the engine session busy. */
@@ -548,7 +588,7 @@ export class Session {
       case 'warnings':
         return this.#state.warningRows(plan);
       case 'kill':
-        return this.#kill(plan);
+        return this.#answer(kill(plan, this.#state, this.#host));
       case 'tables':
         throw new ObError('OBS_SQL_STATEMENT_UNSETTLED');
       case 'error':
@@ -668,7 +708,7 @@ export class Session {
       rowsMax: this.#host.limits.resultRowsMax,
       query: this.#query,
       dialect: this.#state,
-      sessions: () => this.#visibleSessions(),
+      sessions: () => visibleSessions(this.#state, this.#host),
     });
   }
 
@@ -703,31 +743,6 @@ export class Session {
     return withInternalSession(tenant.engine, {}, async session =>
       this.#answer(await executeUserStatement(plan.statement, { ...context, session })),
     );
-  }
-
-  #kill({ connectionId, query }: Extract<Plan, { kind: 'kill' }>): DoneAnswer {
-    const connection = this.#host.connection(connectionId, this.#state.tenant);
-    if (connectionId !== this.#state.connectionId && connection?.belongsTo(this.owner) !== true)
-      this.#mustHold('SUPER');
-    if (connection === undefined) {
-      throw new ObError('OBS_SQL_NO_SUCH_CONNECTION', { connection: connectionId });
-    }
-    if (!query) connection.kill();
-    else if (!connection.interrupt())
-      return { ...plainOk, info: 'No read was running; a write is interrupted only if it runs long' };
-    return plainOk;
-  }
-
-  /** Statements are shown by the rule of KILL, and never to another tenant, not even to sys. */
-  #visibleSessions(): readonly SessionRow[] {
-    const { sys, tenant } = this.#state;
-    const { user, privileges } = this.owner;
-    const showsStatement = (row: SessionRow): boolean =>
-      row.tenant === tenant && (holds(privileges, 'SUPER') || (row.user === user && !isTokenUser(user)));
-    return this.#host
-      .sessions()
-      .filter(row => sys || row.tenant === tenant)
-      .map(row => (showsStatement(row) ? row : { ...row, statement: undefined }));
   }
 
   /** Every statement passes here before any of it runs, including its implicit commit. */

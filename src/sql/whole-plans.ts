@@ -1,6 +1,7 @@
 /**
- * Translates a transaction that arrived whole, before any of it runs. Must give the plans that its statements
- * would get one by one, so it refuses those that may depend on what an earlier one did.
+ * Translates statements that run together, before any of them runs: a transaction that arrived whole, or a
+ * chain of writes in an open one. Must give the plans that they would get one by one, so it refuses those that
+ * may depend on what an earlier one did.
  */
 import { setImmediate } from 'node:timers/promises';
 import type { Cell } from '../base/cell.ts';
@@ -22,13 +23,26 @@ export interface WholeStep {
 /** The session's counters, in either dialect. */
 const mayReadSession = /last_insert_|row_count|found_rows|changes|@@/i;
 
+const isIndependent = ({ text }: StatementText): boolean =>
+  text.length < largeTextMin && !mayReadSession.test(text);
+
+/** The plan of a write that can join a chain. */
+export async function chainedPlan(
+  translator: StatementTranslator,
+  statement: ClientStatement,
+): Promise<WholeStep | undefined> {
+  if (!isIndependent(statement)) return undefined;
+  const [plan, other] = await translator.translate(statement, statement.parameters);
+  const isWrite = plan !== undefined && other === undefined && isPlainData(plan) && mayWrite(plan);
+  return isWrite ? { plan, plannedFor: translator.plannedFor } : undefined;
+}
+
 /** The plans between BEGIN and COMMIT, or undefined if the statements must run one by one. */
 export async function wholePlans(
   translator: StatementTranslator,
   statements: readonly ClientStatement[],
 ): Promise<WholeStep[] | undefined> {
-  if (statements.some(({ text }) => text.length >= largeTextMin || mayReadSession.test(text)))
-    return undefined;
+  if (!statements.every(isIndependent)) return undefined;
   const steps: WholeStep[] = [];
   for (const [index, statement] of statements.entries()) {
     if ((index + 1) % statementsPerTurn === 0) await setImmediate();

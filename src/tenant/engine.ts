@@ -164,6 +164,12 @@ export interface StatementDescription {
   readonly readOnly: boolean;
 }
 
+export interface ChainOutcome {
+  readonly results: readonly StatementResult[];
+  /** The error of the statement after those. */
+  readonly failure?: unknown;
+}
+
 /**
  * One client's session. Calls run in order. Writes outside a transaction may share a SQLite commit with those
  * of other sessions, but each stays atomic. A write transaction holds the tenant's writer from `begin` on.
@@ -181,6 +187,12 @@ export interface EngineSession {
    * commit cannot be acknowledged.
    */
   executeWhole(transaction: WholeTransaction): Promise<readonly StatementResult[] | undefined>;
+  /**
+   * Runs short writes in a transaction that holds the writer, with one crossing to the worker. The chain ends
+   * at a failure, and at the latest with the result that takes all beyond `bytesMax`. The remaining statements
+   * have then had no effect.
+   */
+  executeChain?(requests: readonly StatementRequest[], bytesMax: number): Promise<ChainOutcome>;
   describe(sql: string): Promise<StatementDescription>;
   /**
    * `read` takes a snapshot without the writer. `write` waits for the writer, and may continue an upgradable

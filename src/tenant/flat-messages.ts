@@ -10,7 +10,7 @@
  */
 import type { Cell, Column } from '../base/cell.ts';
 import type { TenantUsage } from '../base/tenant-usage.ts';
-import type { StatementResult } from './engine.ts';
+import type { DoneResult, StatementResult } from './engine.ts';
 import { columnListsKeptMax, columnListTextMax, fastRowsMax } from './limits.ts';
 import type {
   Statement,
@@ -30,7 +30,7 @@ type Rows = Extract<StatementResult, { kind: 'rows' }>;
 type Whole<Fields> = { [Name in keyof Required<Fields>]: Fields[Name] };
 
 /** A mark precedes the values of each flattened request or reply. Unflattened objects have none. */
-const mark = { writes: 1, captured: 2, written: 3, read: 4, step: 5, rows: 6 } as const;
+const mark = { writes: 1, captured: 2, written: 3, read: 4, step: 5, rows: 6, done: 7 } as const;
 
 /** Redo bodies from this size on are transferred; a smaller one is cheaper to copy. */
 export const handedOverBytesMin = 16_384;
@@ -43,7 +43,7 @@ export function flattenRequests(requests: readonly WorkerRequest[]): FlatMessage
       flat.push(mark.read, request.id, request.tenant, request.mayLeave);
       pushStatement(flat, request.statement);
     } else if (request.kind === 'step') {
-      flat.push(mark.step, request.id, request.tenant, request.session, request.hidesRowid);
+      flat.push(mark.step, request.id, request.tenant, request.session, request.hidesRowid, request.chain);
       pushStatement(flat, request.statement);
     } else flat.push(request);
   }
@@ -72,6 +72,7 @@ export function flattenReplies({ finished, replies }: WorkerMessage): {
   for (const reply of replies) {
     if (reply.kind === 'written') pushWritten(flat, reply);
     else if (reply.kind === 'answer' && isSmallResult(reply.value)) pushRows(flat, reply, reply.value);
+    else if (reply.kind === 'answer' && isPlainDone(reply.value)) pushDone(flat, reply, reply.value);
     else if (reply.kind !== 'captured') flat.push(reply);
     else if (reply.bytes < handedOverBytesMin) pushCaptured(flat, reply);
     else {
@@ -90,6 +91,7 @@ export function unflattenReplies(flat: FlatMessage): WorkerMessage {
     const first = values.next();
     if (first === mark.captured) replies.push(readCaptured(values));
     else if (first === mark.rows) replies.push(readRows(values));
+    else if (first === mark.done) replies.push(readDone(values));
     else replies.push(first === mark.written ? readWritten(values) : (first as WorkerReply));
   }
   return { finished, replies };
@@ -158,6 +160,7 @@ const readStep = (values: Values): Whole<Request<'step'>> => ({
   tenant: values.number(),
   session: values.number(),
   hidesRowid: values.next() as boolean | undefined,
+  chain: values.next() as Request<'step'>['chain'],
   statement: readStatement(values),
 });
 
@@ -171,6 +174,24 @@ function isSmallResult(value: unknown): value is Rows {
     result.rows.length <= fastRowsMax
   );
 }
+
+/** The result of a write that has only its counts. */
+export function isPlainDone(value: unknown): value is DoneResult {
+  const result = value as StatementResult | null;
+  return result?.kind === 'done' && !result.remembered && !result.rowid && !result.warnings;
+}
+
+function pushDone(flat: unknown[], { id, tenant, sequence }: Reply<'answer'>, result: DoneResult): void {
+  flat.push(mark.done, id, tenant, sequence, result.changes, result.lastInsertRowid);
+}
+
+const readDone = (values: Values): Reply<'answer'> => ({
+  kind: 'answer',
+  id: values.number(),
+  tenant: values.number(),
+  sequence: values.number(),
+  value: { kind: 'done', changes: values.number(), lastInsertRowid: values.next() as number | bigint },
+});
 
 /** The worker's cache. A prepared statement always returns the same column list object. */
 const textsOfColumns = new WeakMap<readonly Column[], string>();

@@ -181,7 +181,13 @@ export interface WorkerOperations {
    * must keep the writer.
    */
   step: {
-    request: { session: SessionHandle; statement: Statement; hidesRowid?: boolean | undefined };
+    request: {
+      session: SessionHandle;
+      statement: Statement;
+      hidesRowid?: boolean | undefined;
+      /** The first step of a chain has the room for its results. A `next` one is answered with null if it ended. */
+      chain?: number | 'next' | undefined;
+    };
     answer: StatementResult | null;
   };
   /**

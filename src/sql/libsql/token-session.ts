@@ -2,8 +2,10 @@
  * Serves the command of `mysql/libsql-command.ts` in the session of a tenant token, by SQLite's rules where
  * they differ from MySQL's. A token's session runs no other command.
  */
+import { must } from '../../base/assert.ts';
 import { isFatal, isObError, ObError } from '../../base/errors.ts';
 import { lastUseMark } from '../../base/last-use.ts';
+import { TextCache } from '../../base/text-cache.ts';
 import {
   failureMark,
   type LibsqlOptions,
@@ -15,7 +17,7 @@ import {
 } from '../../mysql/libsql-command.ts';
 import type { Clock } from '../../platform/clock.ts';
 import { exactMark } from '../../tenant/engine.ts';
-import { pieceResultBytesMax, tokenCheckMs } from '../limits.ts';
+import { chainStatementsMax, pieceResultBytesMax, tokenCheckMs } from '../limits.ts';
 import { dialectVariable } from '../native/tenant-dialect.ts';
 import { mayWrite } from '../plan-writes.ts';
 import { mayMoveSession } from '../proxy-connection.ts';
@@ -39,11 +41,14 @@ import { isReadOnlyToken } from './tokens.ts';
 
 const noText: NumberedText = { sql: '', names: [], uses: [] };
 
-/** The statements of `whole`, each with the options that it would have alone. */
-function* statementsIn(
-  script: string,
-  { whole = [], bytesMax }: LibsqlOptions,
-): Generator<readonly [string, LibsqlOptions]> {
+/** The commonest statements. They are SQLite's, and no session's state bears on their text. */
+const usesRows = /^\s*(?:select|insert|update|delete)\s/i;
+const numberedTexts = new TextCache<Promise<NumberedText>>();
+
+/** A statement of `whole`, with the options that it would have alone. */
+type GivenStatement = readonly [sql: string, options: LibsqlOptions];
+
+function* statementsIn(script: string, { whole = [], bytesMax }: LibsqlOptions): Generator<GivenStatement> {
   let from = 0;
   for (const { length, args, named_args, want_rows } of whole) {
     yield [script.slice(from, from + length), { args, named_args, want_rows, isFirst: false, bytesMax }];
@@ -91,9 +96,7 @@ export class TokenSession {
       return this.#session.inTransaction
         ? this.#executePiece(sql, options)
         : this.#executeWhole(sql, options);
-    const source = { text: sql, textIsBytes: false };
-    const [text = '', second] = await this.#session.translator.split(source);
-    if (second !== undefined) throw new ObError('OBS_SQL_ONE_STATEMENT');
+    const text = await this.#onlyStatement(sql);
     if (options.describes === true) return [JSON.stringify(await this.#describe(text))];
     this.#expectsNoCascades &&= this.#session.inTransaction;
     if (this.#expectsNoCascades) await refuseCascadingDrop(text, query => this.#rowsOf(query));
@@ -117,6 +120,7 @@ export class TokenSession {
 
   /** The text is empty for a statement that does nothing. */
   async #rewrite(text: string): Promise<NumberedText> {
+    if (usesRows.test(text)) return numberedTexts.of(text, own => numberParameters(exactMark + own));
     const head = headOf(text);
     if (head.length === 0) return noText;
     const control = transactionStatement(text, head);
@@ -173,18 +177,22 @@ export class TokenSession {
     return [JSON.stringify(describedColumns(hasRows ? answer.columns : [])), JSON.stringify(counts)];
   }
 
-  /** Runs each statement as its own command would, so a piece saves only the crossings between them. */
+  /** Each statement has the result and the effect that it would have in a command of its own. */
   async #executePiece(script: string, options: LibsqlOptions): Promise<readonly string[]> {
     const session = this.#session;
+    const statements = [...statementsIn(script, options)];
     const results: string[] = [];
     let bytes = 0;
-    for (const [sql, given] of statementsIn(script, options)) {
+    while (results.length < statements.length) {
       if (!session.inTransaction || bytes > Math.min(pieceResultBytesMax, options.bytesMax)) break;
       if (this.#clock.now() - this.#checkedAt >= tokenCheckMs) await this.#checkToken();
+      const next = statements.slice(results.length, results.length + chainStatementsMax);
       try {
-        const text = (await this.#run(sql, { ...given, bytesMax: options.bytesMax - bytes })).join('\n');
-        results.push(text);
-        bytes += Buffer.byteLength(text);
+        for await (const lines of this.#executeLeading(next, options.bytesMax - bytes)) {
+          const text = lines.join('\n');
+          results.push(text);
+          bytes += Buffer.byteLength(text);
+        }
       } catch (error) {
         if (!isObError(error) || isFatal(error) || session.mustClose) throw error;
         if (session.owner.purpose !== undefined && mayMoveSession(error)) throw error;
@@ -196,20 +204,51 @@ export class TokenSession {
     return [results.join('\n\n')];
   }
 
+  /** Runs at least the first statement, and yields the lines of each that has run. */
+  async *#executeLeading(
+    statements: readonly GivenStatement[],
+    bytesMax: number,
+  ): AsyncGenerator<readonly string[]> {
+    const { state } = this.#session.parts;
+    let [count, changes, room] = [0, state.totalChanges, bytesMax];
+    for await (const answer of this.#session.runChain(this.#forSession(statements), bytesMax)) {
+      const [, given] = must(statements[count++], 'the statement of an answer');
+      const rows = answer.kind === 'rows' ? await rowLines(answer, { ...given, bytesMax: room }) : [];
+      yield this.#head(answer, changes).concat(rows);
+      changes = state.totalChanges;
+      for (const row of rows) room -= Buffer.byteLength(row) + 1;
+    }
+    const [sql, given] = must(statements[0], 'a statement');
+    if (count === 0) yield await this.#run(sql, { ...given, bytesMax });
+  }
+
+  /** Throws the error of a statement that is refused before it runs. */
+  async *#forSession(statements: Iterable<GivenStatement>): AsyncGenerator<ClientStatement> {
+    for (const [sql, given] of statements) {
+      const text = await this.#onlyStatement(sql);
+      // It ends a transaction that arrived whole, and so is not open yet.
+      const isCommit = !usesRows.test(text) && transactionStatement(text, headOf(text)) === 'COMMIT';
+      const numbered = isCommit ? { ...noText, sql: 'COMMIT' } : await this.#rewrite(text);
+      yield {
+        text: numbered.sql,
+        textIsBytes: false,
+        parameters: parametersOf(argumentsOf(numbered, given)),
+      };
+    }
+  }
+
+  async #onlyStatement(sql: string): Promise<string> {
+    const [text = '', second] = await this.#session.translator.split({ text: sql, textIsBytes: false });
+    if (second !== undefined) throw new ObError('OBS_SQL_ONE_STATEMENT');
+    return text;
+  }
+
   /** Returns no lines if the statements must run one by one. */
   async #executeWhole(script: string, options: LibsqlOptions): Promise<readonly string[]> {
     const { whole = [], bytesMax } = options;
-    const statements: ClientStatement[] = [];
+    let statements: ClientStatement[];
     try {
-      for (const [sql, given] of statementsIn(script, options)) {
-        const source = { text: sql, textIsBytes: false };
-        const [text = '', second] = await this.#session.translator.split(source);
-        if (second !== undefined) return [];
-        const control = transactionStatement(text, headOf(text));
-        const numbered = control === 'COMMIT' ? { ...noText, sql: control } : await this.#rewrite(text);
-        const parameters = parametersOf(argumentsOf(numbered, given));
-        statements.push({ text: numbered.sql, textIsBytes: false, parameters });
-      }
+      statements = await Array.fromAsync(this.#forSession(statementsIn(script, options)));
     } catch (error) {
       if (isObError(error)) return [];
       throw error;

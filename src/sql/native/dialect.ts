@@ -8,6 +8,7 @@
 import { isObError, ObError } from '../../base/errors.ts';
 import { lastUseMark } from '../../base/last-use.ts';
 import { firstToken, splitScript, sqliteTokens, tokenName } from '../../base/sqlite-script.ts';
+import { TextCache } from '../../base/text-cache.ts';
 import { dialectStatementsMax } from '../limits.ts';
 import type { Dialect, DialectContext, LexicalMode, Plan, Privilege } from '../plan.ts';
 import { schemaNeedsOf } from '../privileges.ts';
@@ -17,7 +18,7 @@ import { followsTable, tableListSql, withoutHiddenObjects } from './hidden-objec
 import { withNestedJson } from './json-subqueries.ts';
 import { refuseStoredClock } from './local-zone.ts';
 import { planSessionPragma, readPragma } from './pragmas.ts';
-import { refuseStoredCounters, withSessionCounters } from './session-counters.ts';
+import { mayCallCounter, refuseStoredCounters, withSessionCounters } from './session-counters.ts';
 import { dialectVariable } from './tenant-dialect.ts';
 import { refuseStoredSearch, withVectorSearches } from './vector-searches.ts';
 
@@ -63,6 +64,11 @@ const withMysqlDialect = (plan: Plan): Plan =>
       }
     : plan;
 
+/** The plans of any other text are the same in every session. */
+const mayReadSession = (sql: string): boolean => /pragma/i.test(sql) || mayCallCounter(sql);
+
+const sharedPlans = new TextCache<readonly Plan[] | null>();
+
 export class NativeDialect implements Dialect {
   readonly #mysql: Dialect;
 
@@ -90,11 +96,9 @@ export class NativeDialect implements Dialect {
       : misreadValue(text, context.clientName);
     if (what !== undefined) return [{ kind: 'error', error: new ObError('OBS_SQL_NOT_SUPPORTED', { what }) }];
     try {
-      checkSqliteSize(text);
-      const words = wordsOf(text);
-      if (words[0] === 'pragma') return pragmaPlans(text, words, context);
-      const plan = planOf(text, words, context);
-      if (plan !== null) return [plan];
+      const plansOf = (sql: string): readonly Plan[] | null => sqlitePlans(sql, context);
+      const plans = mayReadSession(text) ? plansOf(text) : sharedPlans.of(text, plansOf);
+      if (plans !== null) return plans;
     } catch (error) {
       if (!isObError(error)) throw error;
       return [{ kind: 'error', error }];
@@ -105,6 +109,14 @@ export class NativeDialect implements Dialect {
 }
 
 /** Null for a statement of the MySQL dialect. */
+function sqlitePlans(sql: string, context: DialectContext): readonly Plan[] | null {
+  checkSqliteSize(sql);
+  const words = wordsOf(sql);
+  if (words[0] === 'pragma') return pragmaPlans(sql, words, context);
+  const plan = planOf(sql, words, context);
+  return plan === null ? null : [plan];
+}
+
 function planOf(sql: string, words: readonly string[], context: DialectContext): Plan | null {
   const [verb = '', object = ''] = words;
   const isSystem = (word: string, at: number): boolean =>

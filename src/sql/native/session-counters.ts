@@ -8,7 +8,7 @@ import type { DialectContext } from '../plan.ts';
 import { type Call, callsIn, edited, type Nodes, splitAt, tokenTree } from './token-tree.ts';
 
 const counterNames = /^(last_insert_rowid|changes|total_changes)$/;
-const mayCallCounter = (sql: string): boolean => /last_insert_rowid|changes/i.test(sql);
+export const mayCallCounter = (sql: string): boolean => /last_insert_rowid|changes/i.test(sql);
 const counterCalls = (nodes: Nodes): Call[] =>
   callsIn(nodes, counterNames).filter(({ list }) => list.inside?.length === 0);
 

@@ -48,12 +48,12 @@ export const readTenantDialect = (engine: TenantEngine): Promise<TenantDialect> 
       `SELECT sum(name = '__obs_dialect'), sum(name = '__obs_collation'), sum(name = '__obs_database'), length(CAST('a' AS BLOB)),
         sum(name = '__obs_local_zone' OR ${mentionsModifierSql}), sum(${mayNestJsonSql}) FROM sqlite_schema`,
     );
-    const [name] =
-      Number(hasDialect) === 0 ? [] : await firstRow(session, 'SELECT name FROM __obs_dialect LIMIT 1');
-    const [collation] =
-      Number(hasCollation) === 0 ? [] : await firstRow(session, 'SELECT name FROM __obs_collation');
-    const [databaseName] =
-      Number(hasName) === 0 ? [] : await firstRow(session, 'SELECT name FROM __obs_database');
+    const nameIn = (table: string, exists: Cell | undefined): string =>
+      Number(exists) === 0 ? 'NULL' : `(SELECT name FROM ${table})`;
+    const [name, collation, databaseName] = await firstRow(
+      session,
+      `SELECT ${nameIn('__obs_dialect', hasDialect)}, ${nameIn('__obs_collation', hasCollation)}, ${nameIn('__obs_database', hasName)}`,
+    );
     return {
       dialect: name === 'sqlite' ? 'sqlite' : 'mysql',
       isUtf16: Number(letterBytes) === 2,

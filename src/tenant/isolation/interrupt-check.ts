@@ -106,6 +106,9 @@ export function beginStatement(id: number | undefined, inTransaction: boolean): 
   isAnnounced = false;
 }
 
+/** The statement that began last was reported to the main thread as a long one. */
+export const hasRunLong = (): boolean => isAnnounced;
+
 export const sharedWorkerMsMax = (inTransaction: boolean): number =>
   inTransaction ? longTransactionStatementMs : longStatementMs;
 

@@ -9,6 +9,7 @@ import { assert } from '../../base/assert.ts';
 import { isObError, ObError } from '../../base/errors.ts';
 import type {
   BeginOptions,
+  ChainOutcome,
   CommitOutcome,
   EngineSession,
   RowStream,
@@ -92,20 +93,8 @@ export class TenantSession implements EngineSession {
   }
 
   execute(request: StatementRequest): Promise<StatementResult> {
-    const { sql, parameters, rowsMax, limitMs, streamedRowsMax, requestId, plannedFor } = request;
-    const { weak = this.#weak, internal = this.#internal } = request;
-    const bytesMax = streamedRowsMax === undefined ? undefined : streamFromBytes;
-    const pragmas = this.#pragmas?.();
-    const statement: Statement = {
-      sql,
-      parameters,
-      rowsMax,
-      internal,
-      bytesMax,
-      requestId,
-      pragmas,
-      plannedFor,
-    };
+    const { sql, limitMs, streamedRowsMax, weak = this.#weak } = request;
+    const statement = this.#statementOf(request);
     const readOnly = request.readOnly === true;
     this.#lockWaitMs = request.lockWaitMs;
     const isLarge = sql.length >= textBytesPerMs * sharedWorkerMsMax(this.inTransaction);
@@ -129,6 +118,46 @@ export class TenantSession implements EngineSession {
           this.#transaction.throwNotice();
           return this.#openStream({ ...statement, rowsMax: streamedRowsMax }, weak, inTransaction);
         });
+      }
+    });
+  }
+
+  #statementOf(request: StatementRequest): Statement {
+    const { sql, parameters, rowsMax, requestId, plannedFor, internal = this.#internal } = request;
+    const bytesMax = request.streamedRowsMax === undefined ? undefined : streamFromBytes;
+    return {
+      sql,
+      parameters,
+      rowsMax,
+      internal,
+      bytesMax,
+      requestId,
+      pragmas: this.#pragmas?.(),
+      plannedFor,
+    };
+  }
+
+  executeChain(requests: readonly StatementRequest[], bytesMax: number): Promise<ChainOutcome> {
+    return this.#inOrder(async () => {
+      const [claim, results] = [this.#claimOf(false), [] as StatementResult[]];
+      const statements = requests.map(request => this.#statementOf(request));
+      // One limit serves them all, since a statement that runs long is the chain's last.
+      this.#limit.begin(requests[0]?.sql ?? '', requests[0]?.timeoutMs);
+      const steps = this.#transaction.chain(statements, bytesMax, claim, this.#limit);
+      const ended = Promise.allSettled(steps);
+      try {
+        for (const [index, statement] of statements.entries()) {
+          this.#limit.sql = statement.sql;
+          const again: Run = () => this.#transaction.step(statement, claim, this.#limit, statement);
+          const result = await steps[index]?.catch(error => this.#afterFailure(error, true, again));
+          if (result === null || result === undefined) break;
+          results.push(result);
+        }
+        return { results };
+      } catch (failure) {
+        return isWorthStreaming(failure) && this.inTransaction ? { results } : { results, failure };
+      } finally {
+        await ended;
       }
     });
   }

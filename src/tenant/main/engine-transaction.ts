@@ -215,7 +215,21 @@ export class EngineTransaction {
     assert(open !== undefined, 'a step runs in a transaction');
     if (open.kind === 'optimistic') return this.#stepOptimistic(open, statement, claim, limit, request);
     // Only an optimistic step is answered with null.
-    return this.#step(open, statement, claim, limit) as Promise<StatementResult>;
+    return this.#step(open, { session: this.#session, statement }, claim, limit) as Promise<StatementResult>;
+  }
+
+  /** Sends all steps at once. Those after the end of the chain give null. */
+  chain(
+    statements: readonly Statement[],
+    bytesMax: number,
+    claim: number | undefined,
+    limit: StatementLimit,
+  ): Promise<StatementResult | null>[] {
+    const [open, session] = [this.#open, this.#session];
+    assert(open?.kind === 'write', 'a chain runs in a transaction that holds the writer');
+    return statements.map((statement, index) =>
+      this.#step(open, { session, statement, chain: index === 0 ? bytesMax : 'next' }, claim, limit),
+    );
   }
 
   /** The transaction stays optimistic if it cannot acquire the writer. */
@@ -227,7 +241,8 @@ export class EngineTransaction {
     request: StatementRequest,
   ): Promise<StatementResult> {
     try {
-      const attempt = () => this.#step(open, statement, claim, limit, request.hidesRowid);
+      const step = { session: this.#session, statement, hidesRowid: request.hidesRowid };
+      const attempt = () => this.#step(open, step, claim, limit);
       const result = request.needsWriter === true ? null : await this.#inSharedTurn(open.lockWaitMs, attempt);
       if (result !== null) return result;
       await this.#takeWriter(open);
@@ -246,16 +261,16 @@ export class EngineTransaction {
 
   async #step(
     open: Open,
-    statement: Statement,
+    request: WorkerOperations['step']['request'],
     claim: number | undefined,
     limit: StatementLimit,
-    hidesRowid?: boolean,
   ): Promise<StatementResult | null> {
+    const { statement } = request;
     if (open.kind === 'write')
       open.mayDeferKeys ||=
         ((statement.pragmas ?? 0) & deferForeignKeysBit) !== 0 || definingWords.has(firstWord(statement.sql));
     try {
-      return await this.#sendStep({ session: this.#session, statement, hidesRowid }, claim, limit, open);
+      return await this.#sendStep(request, claim, limit, open);
     } catch (error) {
       if (error instanceof EndedTransaction) {
         this.#ended(open);

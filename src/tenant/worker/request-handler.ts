@@ -8,7 +8,9 @@
 import { assert, must, unreachable } from '../../base/assert.ts';
 import { isObError, ObError, reviveError } from '../../base/errors.ts';
 import { TurnTimer } from '../busy-time.ts';
-import { beginStatement } from '../isolation/interrupt-check.ts';
+import type { StatementResult } from '../engine.ts';
+import { isPlainDone } from '../flat-messages.ts';
+import { beginStatement, hasRunLong } from '../isolation/interrupt-check.ts';
 import {
   batchBytesMax,
   batchStatementsMax,
@@ -17,6 +19,7 @@ import {
   writerCacheKibibytesMin,
 } from '../limits.ts';
 import { isSqliteError, statementError } from '../sqlite-errors.ts';
+import { resultBytes } from './cells.ts';
 import { beginsWrite, HeldRequests } from './held-requests.ts';
 import { type NumberedCommit, TenantCore } from './tenant-core.ts';
 import {
@@ -55,6 +58,8 @@ export class TenantRequestHandler {
   /** The owners of a staged commit that has not taken effect yet, and the newest commit before it. */
   #unanswered: (Committers & { readonly sequence: number }) | undefined;
   readonly #held = new HeldRequests();
+  /** The room left for the results of the writer's chain of steps. It has ended unless this is positive. */
+  #chainBytes = 0;
 
   constructor(tenant: number, reply: (reply: WorkerReply) => void) {
     this.#tenant = tenant;
@@ -182,13 +187,7 @@ export class TenantRequestHandler {
       if (outcome.kind === 'failed') this.#fail(id, outcome.error);
       else if (outcome.kind === 'committed')
         this.#answer(id, ending.some(each => each.id === id) ? [] : outcome.results);
-      else if (
-        outcome.result.kind === 'rows' ||
-        outcome.result.remembered ||
-        outcome.result.rowid ||
-        outcome.result.warnings
-      )
-        this.#answer(id, outcome.result);
+      else if (!isPlainDone(outcome.result)) this.#answer(id, outcome.result);
       else {
         ids.push(id);
         changes.push(outcome.result.changes);
@@ -300,8 +299,9 @@ export class TenantRequestHandler {
         core.runner.beginOptimistic(request);
         return null;
       case 'step':
-        if (!request.statement.internal) core.refuseIfDamaged();
-        return core.runner.step(request.session, request.statement, core.visibleSequence, request.hidesRowid);
+        return request.chain === undefined
+          ? step(core, request)
+          : this.#stepInChain(core, request, request.chain);
       case 'openCursor':
         if (!request.inTransaction) core.beginRead(request.session);
         return core.runner.openCursor(request.session, request.statement, !request.inTransaction);
@@ -376,6 +376,16 @@ export class TenantRequestHandler {
       default:
         return unreachable(request);
     }
+  }
+
+  /** A step that fails, runs long or uses up the room ends its chain. */
+  #stepInChain(core: TenantCore, request: StepRequest, chain: number | 'next'): StatementResult | null {
+    if (chain === 'next' && this.#chainBytes <= 0) return null;
+    const room = chain === 'next' ? this.#chainBytes : chain;
+    this.#chainBytes = 0;
+    const result = step(core, request);
+    if (result !== null && !hasRunLong()) this.#chainBytes = room - resultBytes(result);
+    return result;
   }
 
   #dropSparePages(core: TenantCore): void {
@@ -506,6 +516,11 @@ function begin(core: TenantCore, request: WorkerOperations['begin']['request']):
   return { mayRefuseCommit: core.runner.mayRefuseCommit };
 }
 
+function step(core: TenantCore, { session, statement, hidesRowid }: StepRequest): StatementResult | null {
+  if (!statement.internal) core.refuseIfDamaged();
+  return core.runner.step(session, statement, core.visibleSequence, hidesRowid);
+}
+
 /** At the WAL limit, a leader's copy waits for readers. Snapshots in this thread cannot end meanwhile. */
 function copy(core: TenantCore, { end, readersWaitMs }: WorkerOperations['copy']['request']): CopiedState {
   const work = () => core.copy(end, readersWaitMs);
@@ -514,6 +529,7 @@ function copy(core: TenantCore, { end, readersWaitMs }: WorkerOperations['copy']
     : core.runner.withoutSnapshots(core.visibleSequence, work);
 }
 
+type StepRequest = WorkerOperations['step']['request'];
 type TransactionRequest = Extract<WorkerRequest, { readonly kind: 'transaction' }>;
 /** The requests that share commits. */
 type Gathered = RepeatedWrite | TransactionRequest;

@@ -11,6 +11,7 @@ import { createToken, startLibsql, type TestLibsql } from '../../support/libsql-
 import { startWholeFrontEnd, type WholeFrontEnd } from '../../support/whole-front-end.ts';
 
 const statementBytesMax = 4_096;
+const responseBytesMax = 1_048_576;
 const offers = vi.spyOn(TenantSession.prototype, 'executeWhole');
 const ranWhole = (): boolean => offers.mock.settledResults.some(({ value }) => value !== undefined);
 let server: WholeFrontEnd;
@@ -19,7 +20,7 @@ let authToken: string;
 
 beforeAll(async () => {
   server = await startWholeFrontEnd({ limits: { ...frontEndLimits, statementBytesMax } });
-  port = await startLibsql(server.port);
+  port = await startLibsql(server.port, { responseBytesMax });
   authToken = await createToken(server, 'app');
 });
 afterAll(async () => {
@@ -94,6 +95,9 @@ const anyStep = fc.record({
       'INSERT INTO t (v) VALUES (NULL)',
       "INSERT INTO t (v) VALUES ('a;\n\n!😀')",
       'INSERT INTO t (v) VALUES (last_insert_rowid() + changes()) RETURNING id, v',
+      'INSERT INTO t (v) VALUES (NULL), (NULL) RETURNING id',
+      'INSERT INTO t (v) VALUES (1)',
+      'INSERT OR IGNORE INTO t (v) VALUES (1)',
       'INSERT OR FAIL INTO t (v) VALUES (NULL), (1)',
       'INSERT OR ROLLBACK INTO t (v) VALUES (1)',
       `INSERT INTO t (v) VALUES (nullif(1, length('${'x'.repeat(statementBytesMax / 3)}') > 0))`,
@@ -128,6 +132,7 @@ test('a transaction that travels in pieces has the responses and effects of its 
 test('a long batch takes few commands, and its failure names the statement and undoes all', async () => {
   const client = await reset();
   const commands = vi.spyOn(SqlSession.prototype, 'run');
+  const singles = vi.spyOn(TenantSession.prototype, 'execute');
   const rows = Array.from({ length: 1_100 }, (_, n) => ({
     sql: 'INSERT INTO t (v) VALUES (?)',
     args: [n + 2],
@@ -144,6 +149,18 @@ test('a long batch takes few commands, and its failure names the statement and u
   // This server's small limit for a command leaves room for about 30 statements.
   expect(commands.mock.calls.length).toBeLessThan(rows.length / 20);
   commands.mockRestore();
+  expect(singles.mock.calls.length).toBeLessThan(20);
+  singles.mockRestore();
+});
+
+test('no write of a piece runs after one whose result is too large', async () => {
+  await reset();
+  const large = `INSERT INTO t (v) VALUES (3) RETURNING zeroblob(${responseBytesMax})`;
+  const texts = ['INSERT INTO t (v) VALUES (2)', large, 'INSERT INTO t (v) VALUES (4)', 'DELETE FROM t'];
+  const middle = texts.map((sql, index) => step(sql, { type: 'ok', step: index }));
+  const inPieces = await responseTo('/* not whole */ BEGIN', middle);
+  expect(JSON.stringify(inPieces)).toContain('OBS_LIBSQL_RESPONSE_TOO_LARGE');
+  expect(inPieces).toEqual(await responseTo('/* not whole */ BEGIN', middle.map(apart)));
 });
 
 test("the stock client's batch runs whole", async () => {
