@@ -12,4 +12,6 @@ export function setV8Flag(flag: string): void {
 export function tuneRuntime(): void {
   // When no processor is free, a minor collection would wait for its helper threads.
   setV8Flag('--no-parallel-scavenge');
+  // Otherwise every few tens of megabytes of buffers start a major collection, however large the heap is.
+  setV8Flag('--external-memory-accounted-in-global-limit');
 }

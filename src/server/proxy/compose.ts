@@ -8,6 +8,7 @@ import { addressText, isLocalHost, type NetAddress, netAddress } from '../../bas
 import { askConfigServer } from '../../client/route-request.ts';
 import { nodeClock as clock, sleep } from '../../platform/clock.ts';
 import { nodeLogger } from '../../platform/logger.ts';
+import { tuneRuntime } from '../../platform/runtime-settings.ts';
 import { SignUpRelay } from '../../proxy/sign-up-relay.ts';
 import { trustOnly } from '../security/authorities.ts';
 import { watchCertificates } from '../security/certificate-watch.ts';
@@ -58,6 +59,7 @@ export async function runProxy(
   config: ProxyConfig,
   onReady: (addresses: ProxyAddresses) => void,
 ): Promise<void> {
+  tuneRuntime();
   const { metricsToken, authorities, libsqlCertificate } = loadProxyFiles(config);
   const logger = nodeLogger(config.logLevel);
   const signalled = Promise.race(['SIGTERM', 'SIGINT'].map(signal => once(process, signal)));
