@@ -36,6 +36,20 @@ export function formatDecimal({ units, scale }: Decimal): string {
 
 /** The number with `scale` fraction digits. Unless it `rounds`, a number that has more keeps them. */
 export function fixedText(value: number | bigint, scale: number, rounds: boolean): string {
+  return paddedText(value, scale) ?? exactFixedText(value, scale, rounds);
+}
+
+/** Nearly every stored decimal is short and has nothing to round, so it only lacks zeros. */
+function paddedText(value: number | bigint, scale: number): string | undefined {
+  const text = String(value);
+  if (text.length > exactDigits || !/^-?\d+(?:\.\d+)?$/.test(text)) return undefined;
+  const point = text.indexOf('.');
+  if (point < 0) return scale === 0 ? text : `${text}.${'0'.repeat(scale)}`;
+  return text.length - point - 1 <= scale ? text.padEnd(point + 1 + scale, '0') : undefined;
+}
+
+/** `fixedText` for any number. */
+export function exactFixedText(value: number | bigint, scale: number, rounds: boolean): string {
   const decimal = parseDecimal(rounds ? withoutNoise(value, scale) : value);
   if (decimal === null) return String(value);
   return formatDecimal(rounded(decimal, rounds ? scale : Math.max(scale, decimal.scale)));

@@ -11,8 +11,16 @@ export interface SqliteToken {
   readonly end: number;
 }
 
-const wordPattern = /@@|[\w$\u0080-\uffff]+/y;
-const closers: Readonly<Record<string, string>> = { "'": "'", '"': '"', '`': '`', '[': ']' };
+/** Letters, digits, `_`, `$`, and everything beyond ASCII. */
+const wordCodes = Uint8Array.from({ length: 128 }, (_, code) =>
+  Number(/[\w$]/.test(String.fromCharCode(code))),
+);
+
+function wordEnd(sql: string, from: number): number {
+  let at = from;
+  while (at < sql.length && wordCodes[sql.charCodeAt(at)] !== 0) at += 1;
+  return at;
+}
 
 /** Skips spaces, byte order marks and, unless `withComments`, comments. */
 export function* sqliteTokens(
@@ -27,20 +35,23 @@ export function* sqliteTokens(
   for (let at = from; at < sql.length;) {
     const start = at;
     const first = sql.charAt(at);
-    const closer = closers[first];
-    if (first === ' ' || (first >= '\t' && first <= '\r') || first === '\ufeff') at += 1;
-    else if ((first === '-' && sql[at + 1] === '-') || (first === '/' && sql[at + 1] === '*')) {
+    const code = sql.charCodeAt(at);
+    if (code === 0x20 || (code >= 0x09 && code <= 0x0d) || code === 0xfeff) at += 1;
+    else if (wordCodes[code] !== 0) {
+      at = wordEnd(sql, at);
+      yield { text: sql.slice(start, at).toLowerCase(), start, end: at };
+    } else if ((first === '-' && sql[at + 1] === '-') || (first === '/' && sql[at + 1] === '*')) {
       at = after(first === '-' ? '\n' : '*/', at + 2);
       if (withComments) yield { text: '--', start, end: at };
-    } else if (closer !== undefined) {
+    } else if (first === "'" || first === '"' || first === '`' || first === '[') {
+      const closer = first === '[' ? ']' : first;
       do at = after(closer, at + 1);
       while (first === closer && sql[at] === closer);
       yield { text: first === "'" ? "'" : '"', start, end: at };
     } else {
-      wordPattern.lastIndex = at;
-      const text = wordPattern.exec(sql)?.[0] ?? first;
+      const text = first === '@' && sql[at + 1] === '@' ? '@@' : first;
       at += text.length;
-      yield { text: text.toLowerCase(), start, end: at };
+      yield { text, start, end: at };
     }
   }
 }

@@ -8,7 +8,7 @@
  */
 import type { Cell, Column } from '../base/cell.ts';
 import { parseJson } from '../codec/json-bytes.ts';
-import { parseTemporal } from './temporal.ts';
+import { temporalKindOf } from './temporal.ts';
 import { charset, columnFlag, type } from './wire-constants.ts';
 
 type Rows = readonly (readonly Cell[])[];
@@ -274,7 +274,7 @@ function fits(column: ColumnType, seen: Survey, rows: Rows, position: number): b
         !seen.integers &&
         !seen.reals &&
         !seen.blobs &&
-        everyText(rows, position, value => parseTemporal(value)?.kind === temporalKind(column.type))
+        everyText(rows, position, value => temporalKindOf(value) === temporalKind(column.type))
       );
     case type.json:
       return !seen.integers && !seen.reals && !seen.blobs && everyText(rows, position, isJson);

@@ -19,21 +19,25 @@ export interface Temporal {
   readonly micros: number;
 }
 
-const datePattern = /^(\d{4})-(\d\d)-(\d\d)(?: ([01]\d|2[0-3]):([0-5]\d):([0-5]\d)(?:\.(\d{1,6}))?)?$/;
+const datePattern =
+  /^(\d{4})-(0\d|1[0-2])-([0-2]\d|3[01])(?: ([01]\d|2[0-3]):([0-5]\d):([0-5]\d)(?:\.(\d{1,6}))?)?$/;
 const timePattern = /^(-?)(\d{2,3}):([0-5]\d):([0-5]\d)(?:\.(\d{1,6}))?$/;
+
+/** The kind that `parseTemporal` would give, at a fraction of its cost. */
+export function temporalKindOf(text: string): Temporal['kind'] | undefined {
+  if (datePattern.test(text)) return text.includes(' ') ? 'datetime' : 'date';
+  return timePattern.test(text) ? 'time' : undefined;
+}
 
 export function parseTemporal(text: string): Temporal | undefined {
   const date = datePattern.exec(text);
   if (date !== null) {
-    const month = Number(date[2]);
-    const day = Number(date[3]);
-    if (month > 12 || day > 31) return undefined;
     return {
       kind: date[4] === undefined ? 'date' : 'datetime',
       negative: false,
       year: Number(date[1]),
-      month,
-      day,
+      month: Number(date[2]),
+      day: Number(date[3]),
       hour: Number(date[4] ?? 0),
       minute: Number(date[5] ?? 0),
       second: Number(date[6] ?? 0),

@@ -29,8 +29,9 @@ export async function numberParameters(text: string): Promise<NumberedText> {
   let [sql, from, yieldAt] = ['', 0, scannedCharactersPerTurn];
   for (const { start } of /[?:@$]/.test(text) ? sqliteTokens(text) : []) {
     if (start > yieldAt) yieldAt = await setImmediate(start + scannedCharactersPerTurn);
+    if (start < from || !'?:@$'.includes(text.charAt(start))) continue;
     parameter.lastIndex = start;
-    const name = start < from ? undefined : parameter.exec(text)?.[0];
+    const name = parameter.exec(text)?.[0];
     if (name === undefined) continue;
     const index = /^\?\d/.test(name) ? Number(name.slice(1)) - 1 : (indexes.get(name) ?? names.length);
     if (index < 0 || index >= parametersMax || uses.length >= parametersMax)

@@ -120,7 +120,7 @@ function sqlitePlans(sql: string, context: DialectContext): readonly Plan[] | nu
 function planOf(sql: string, words: readonly string[], context: DialectContext): Plan | null {
   const [verb = '', object = ''] = words;
   const isSystem = (word: string, at: number): boolean =>
-    word === '@@' || (systemSchemas.has(word) && words[at + 1] === '.');
+    word === '@@' || (words[at + 1] === '.' && systemSchemas.has(word));
   if (words.some(isSystem) || (schemaVerbs.has(verb) && !schemaObjects.has(object))) return null;
   // MySQL clients ask for these by themselves.
   if (verb === 'select' && sessionFunctions.has(object) && words[2] === '(' && !words.includes('from'))
@@ -190,20 +190,22 @@ function dataPlan(sql: string, words: readonly string[]): Plan {
   const alsoNeeds: Privilege[] = [];
   if (words.some(word => readingWords.has(word))) alsoNeeds.push('SELECT');
   if (words.includes('update')) alsoNeeds.push('UPDATE');
-  if (replaces || (kind === 'insert' && mayCommandFullText(sql))) alsoNeeds.push('DELETE');
+  if (replaces || (kind === 'insert' && mayCommandFullText(sql, words))) alsoNeeds.push('DELETE');
   return { kind: 'engine', class: kind, alsoNeeds, sql, ...(kind === 'insert' ? { ids: lastRowid } : {}) };
 }
 
 /** An FTS5 command, which may empty the index, inserts into the column that has the table's name. */
-function mayCommandFullText(sql: string): boolean {
-  const tokens = [...sqliteTokens(sql)];
-  const words = tokens.map(token => token.text);
-  const name = (at: number): string => tokenName(sql, tokens[at]);
+function mayCommandFullText(sql: string, words: readonly string[]): boolean {
   const into = words.indexOf('into');
   const open = words.indexOf('(', into);
   if (into < 0 || open < 0 || words[open - 1] === 'values') return false;
+  const close = words.indexOf(')', open);
+  const tokens = sqliteTokens(sql)
+    .take(close < 0 ? words.length : close)
+    .toArray();
+  const name = (at: number): string => tokenName(sql, tokens[at]);
   const table = name(words[into + 2] === '.' ? into + 3 : into + 1);
-  return words.slice(open + 1, words.indexOf(')', open)).some((_, at) => name(open + 1 + at) === table);
+  return words.slice(open + 1, close).some((_, at) => name(open + 1 + at) === table);
 }
 
 function schemaPlan(sql: string, words: readonly string[]): Plan {

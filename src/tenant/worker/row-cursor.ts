@@ -67,6 +67,7 @@ export function sampleValues(
       ? ['NULL', 'NULL', 'NULL']
       : [`min(${name})`, `max(${name})`, `max(iif(typeof(${name}) = 'real', ${name}, NULL))`],
   );
+  if (items.every(item => item === 'NULL')) return [];
   const query = `WITH __obs_rows(${names.join()}) AS (${sql.replace(/;\s*$/, '')}\n)
     SELECT ${items.join()} FROM (SELECT * FROM __obs_rows LIMIT ${sampledRowsMax})`;
   try {
