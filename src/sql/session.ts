@@ -344,9 +344,10 @@ export class Session {
   }
 
   /**
-   * Runs the leading plain writes of `statements` as a chain (`EngineSession.executeChain`). Yields each answer
-   * with the session as it is after that statement, and throws as `run` does. It yields nothing if the first
-   * statement needs `run`. `bytesMax`: the room for the encoded results, which only the last may exceed.
+   * Runs the leading plain writes of `statements` as a chain (`EngineSession.executeChain`). Yields each
+   * answer with the session as it is after that statement, and throws as `run` does. It yields nothing if the
+   * first statement needs `run`. `bytesMax`: the room for the encoded results, which only the last may
+   * exceed.
    */
   async *runChain(
     statements: AsyncIterable<ClientStatement>,

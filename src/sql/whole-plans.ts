@@ -1,7 +1,7 @@
 /**
  * Translates statements that run together, before any of them runs: a transaction that arrived whole, or a
- * chain of writes in an open one. Must give the plans that they would get one by one, so it refuses those that
- * may depend on what an earlier one did.
+ * chain of writes in an open one. Must give the plans that they would get one by one, so it refuses those
+ * that may depend on what an earlier one did.
  */
 import { setImmediate } from 'node:timers/promises';
 import type { Cell } from '../base/cell.ts';

@@ -189,8 +189,8 @@ export interface EngineSession {
   executeWhole(transaction: WholeTransaction): Promise<readonly StatementResult[] | undefined>;
   /**
    * Runs short writes in a transaction that holds the writer, with one crossing to the worker. The chain ends
-   * at a failure, and at the latest with the result that takes all beyond `bytesMax`. The remaining statements
-   * have then had no effect.
+   * at a failure, and at the latest with the result that takes all beyond `bytesMax`. The remaining
+   * statements have then had no effect.
    */
   executeChain?(requests: readonly StatementRequest[], bytesMax: number): Promise<ChainOutcome>;
   describe(sql: string): Promise<StatementDescription>;

@@ -185,7 +185,10 @@ export interface WorkerOperations {
       session: SessionHandle;
       statement: Statement;
       hidesRowid?: boolean | undefined;
-      /** The first step of a chain has the room for its results. A `next` one is answered with null if it ended. */
+      /**
+       * The first step of a chain has the room for its results. A `next` one is answered with null if it
+       * ended.
+       */
       chain?: number | 'next' | undefined;
     };
     answer: StatementResult | null;
