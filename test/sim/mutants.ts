@@ -8,6 +8,7 @@ import { protectedMutants } from './clusters/protected-mutants.ts';
 import { equalSitesMutants } from './clusters/equal-sites-runs.ts';
 import { movedRootMutants } from './clusters/moved-root-runs.ts';
 import { transportMutants } from './clusters/transport-runs.ts';
+import { demandMutants } from './clusters/demand-runs.ts';
 import { warmSetMutants } from './clusters/warm-set-runs.ts';
 import { arbitrationMutants } from './group/mutants/arbitration.ts';
 import { electionMutants } from './group/mutants/election.ts';
@@ -66,6 +67,7 @@ export const allMutants = [
   ...inSwarm('equal-sites', equalSitesMutants),
   ...inSwarm('transports', transportMutants),
   ...inSwarm('warm-set', warmSetMutants),
+  ...inSwarm('demand', demandMutants),
 ];
 
 /**

@@ -33,6 +33,7 @@ export const seedCounts = {
   'equal-sites': { quick: 0, long: 16 },
   transports: { quick: 0, long: 3 },
   'warm-set': { quick: 0, long: 8 },
+  demand: { quick: 0, long: 1 },
   overview: { quick: 0, long: 4 },
   planned: { quick: 0, long: 3 },
 } as const;

@@ -114,6 +114,7 @@ export const simulators = {
     (await import('./clusters/moved-root-runs.ts')).runMovedRoot(...run),
   ),
   'warm-set': twoSites(async (...run) => (await import('./clusters/warm-set-runs.ts')).runWarmSet(...run)),
+  demand: twoSites(async (...run) => (await import('./clusters/demand-runs.ts')).runDemand(...run)),
   'equal-sites': async (seed, { trace } = {}) =>
     (await import('./clusters/equal-sites-runs.ts')).runEqualSites(seed, trace),
   transports: async (seed, { trace } = {}) =>

@@ -228,6 +228,7 @@ const situations: Record<SwarmName, Counts> = {
     'restarts with a warm set',
     'failovers',
   ),
+  demand: once('failovers'),
   'two-of-three': once(reversedSituation, 'clusters', 'cold tenants', 'warm tenants'),
   sessions: once(
     'committed writes',

@@ -57,9 +57,13 @@ export const keyPollMs = 5_000;
 /** How often a site failover polls each server for tenants in demand, and how long a server trusts a poll. */
 export const demandPollMs = 50;
 export const demandValidMs = 3_000;
-/** The tenants in one response to that poll, and the promotions that may run ahead of their turn. */
+/** The tenants in one response to that poll. */
 export const demandNamesMax = 2_000;
-export const demandedParallel = 16;
+/**
+ * The promotions that may run ahead of their turn. Those that run together share each step's commit in `sys`.
+ * A later one repeats these commits, and competes with the clients of the earlier ones (Z19).
+ */
+export const demandedParallel = 64;
 /** Tenants whose protection setting the policy changes concurrently. The changes share sys tenant commits. */
 export const policyParallel = 16;
 /** The cold tenants whose roles change in one transaction, and in one request to the paired site. */
