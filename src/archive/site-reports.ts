@@ -30,6 +30,8 @@ const standbyReport = z.object({
   unready: incarnations,
   /** The tenants that the site has taken over, and archives here. */
   primaries: incarnations,
+  /** The last tenant, by name or incarnation, whose archive a restore at the site has found damaged. */
+  damage: z.object({ tenant: word, time: count }).optional(),
 });
 
 const lossReport = z.object({
@@ -60,8 +62,13 @@ async function readReports(store: ObjectStore, prefix: string): Promise<(Standby
   return objects.flatMap(bytes => (bytes && decodeSiteReport(bytes)) ?? []);
 }
 
+const standbyReportKey = (site: string): string => `${standbyReportsPrefix}${keyPart(site)}`;
+
 export const writeStandbyReport = (store: ObjectStore, report: StandbyReport): Promise<void> =>
-  store.put(`${standbyReportsPrefix}${keyPart(report.site)}`, encode(report));
+  store.put(standbyReportKey(report.site), encode(report));
+
+export const deleteStandbyReport = (store: ObjectStore, { site }: StandbyReport): Promise<void> =>
+  store.delete(standbyReportKey(site));
 
 export const readStandbyReports = async (store: ObjectStore): Promise<StandbyReport[]> =>
   (await readReports(store, standbyReportsPrefix)).filter(report => report.kind === 'standby-report');

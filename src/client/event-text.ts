@@ -16,11 +16,13 @@ export function eventText({ module, event, tenant, address, detail }: ClusterEve
   const field = (key: string): string => String(detail[key] ?? '');
   const subject = 'tenants' in detail ? `${field('tenants')} tenants` : (tenant ?? '');
   const text = (what: string, note = ''): EventText => ({ subject, what, note, error: null });
-  if (module === 'AUDIT') {
+  if (module === 'AUDIT' || event === 'COMMAND') {
     const caller = { sql: 'SQL user', dashboard: 'a dashboard session of token' }[field('via')] ?? 'token';
-    const note = `by ${caller} ${field('caller')} from ${field('from')}`;
+    const [site, operation] =
+      module === 'AUDIT' ? ['', event] : [`at ${field('site')}, `, field('operation')];
+    const note = `${site}by ${caller} ${field('caller')} from ${field('from')}`;
     const error = field('outcome') === 'OK' ? null : field('outcome');
-    return { ...text(`${event} ${field('arguments')}`.trim(), note), error };
+    return { ...text(`${operation} ${field('arguments')}`.trim(), note), error };
   }
   if (module === 'DRILL')
     return text(`Drill ${event.toLowerCase()}`, `first write after ${field('firstWriteMs')} ms`);

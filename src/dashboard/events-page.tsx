@@ -1,7 +1,7 @@
 /** The cluster's event history, newest first. */
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
-import type { ClusterEvent, EventModule } from '../api/cluster/event-types.ts';
+import { type ClusterEvent, type EventModule, isRoleCommand } from '../api/cluster/event-types.ts';
 import type { Overview } from '../api/status/overview-types.ts';
 import { eventText } from '../client/event-text.ts';
 import { momentText } from '../client/survival-text.ts';
@@ -21,8 +21,6 @@ const filters: readonly (readonly [EventModule | null, string])[] = [
   ['JOB', 'Failed jobs'],
 ];
 
-const roleCommand = /^(switchover.*|failover|resume|rollback|reinstate|(site|group)-role-change)$/;
-
 /** Oldest first. The role changes come with the audit records of their commands, which name the caller. */
 async function loadEvents(
   module: EventModule | null,
@@ -30,10 +28,17 @@ async function loadEvents(
 ): Promise<readonly ClusterEvent[]> {
   const events = await api.call('event-list', { module, tenant, limit: rowsMax });
   if (module !== 'ROLE') return events;
-  // A command for many tenants is recorded under none of them.
-  const commands = (await api.call('event-list', { module: 'AUDIT', limit: auditedMax })).filter(
-    each => roleCommand.test(each.event) && (tenant === null || (each.tenant ?? tenant) === tenant),
-  );
+  // A command for many tenants is recorded under none of them, also if another site has reported it.
+  const [audited, untargeted] = await Promise.all([
+    api.call('event-list', { module: 'AUDIT', limit: auditedMax }),
+    tenant === null ? [] : api.call('event-list', { module, limit: auditedMax }),
+  ]);
+  const commands = [
+    ...audited.filter(
+      each => isRoleCommand(each.event) && (tenant === null || (each.tenant ?? tenant) === tenant),
+    ),
+    ...untargeted.filter(each => each.event === 'COMMAND' && each.tenant === null),
+  ];
   return [...events, ...commands].sort((one, other) => one.time - other.time).slice(-rowsMax);
 }
 
@@ -69,7 +74,9 @@ export function EventsPage({ overview }: { overview: Overview }): JSX.Element {
         ))}
       </Table>
       {module === 'ROLE' && (
-        <p class="muted">The caller of a role change is recorded at the site where it was started.</p>
+        <p class="muted">
+          The caller of a role change at another site is listed if that site could reach this one.
+        </p>
       )}
       {events?.length === 0 && <p class="muted">No events.</p>}
       {events?.length === rowsMax && (
@@ -88,7 +95,7 @@ function EventRow({ event, server }: { event: ClusterEvent; server: string }): J
       <td>{momentText(event.time)}</td>
       <td>{subject}</td>
       <td class="grow">
-        {event.module === 'AUDIT' ? <code>{what}</code> : <Named text={what} />}{' '}
+        {event.module === 'AUDIT' || event.event === 'COMMAND' ? <code>{what}</code> : <Named text={what} />}{' '}
         {error !== null && <span class="status critical">failed: {error} </span>}
         <span class="muted">{note}</span>
       </td>

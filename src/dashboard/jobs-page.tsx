@@ -86,10 +86,6 @@ export function JobsPage({ overview }: { overview: Overview }): JSX.Element {
             <Advice text="No job has run yet. To set a schedule, run obstandby jobs schedule backup --every 1d." />
           </p>
         )}
-        <p class="muted">
-          A first backup is not a job, and neither is one that was taken by hand. A tenant's page lists all
-          its backups.
-        </p>
       </section>
     </>
   );

@@ -49,6 +49,7 @@ export function OverviewPage({ overview, isStale }: PageProps): JSX.Element {
     remoteSites,
     proxies,
     failover,
+    earlierFailovers = [],
     logPaths = [],
   } = overview;
   const [lacking, setLacking] = useState<Question>();
@@ -64,6 +65,9 @@ export function OverviewPage({ overview, isStale }: PageProps): JSX.Element {
       {!isStale && causes.length === 0 && <CalmNotice {...overview} />}
       {!isStale && causes.map(cause => <CauseNotice key={cause.problem} cause={cause} time={time} />)}
       {failover !== undefined && <FailoverNotice failover={failover} now={time} />}
+      {earlierFailovers.map(each => (
+        <FailoverNotice key={each.time} failover={each} now={time} />
+      ))}
       {isStandby && <Replication overview={overview} isStale={isStale} />}
       {survival !== null && (
         <SiteAnswers survival={survival} autoFailover={autoFailover} isStale={isStale} onList={list} />

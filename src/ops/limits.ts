@@ -24,8 +24,9 @@ export const copyPollMs = 100;
 
 /** Next steps in one overview. The others are on the pages of their tenants. */
 export const overviewStepsMax = 5;
-/** How long the dashboard's front page shows a failover, and how many tenants with a loss it names. */
-export const failoverShownMs = 604_800_000;
+/** The dashboard shows promotions that are further apart than this as separate failovers. */
+export const failoverGapMs = 600_000;
+/** How many of a failover's tenants with a loss it names. */
 export const losingTenantsShownMax = 5;
 /** The minimum interval between lag samples while no dashboard is open. Twice this is a gap in history. */
 export const idleSampleMs = 10_000;

@@ -42,6 +42,7 @@ import type { Scheduler } from './jobs/scheduler.ts';
 import { copyPollMs } from './limits.ts';
 import type { SiteOpening } from './opening/site-opening.ts';
 import { firstProtection } from './site/protection-policy.ts';
+import type { SiteNews } from './site/site-news.ts';
 import type { SiteControl } from './site/site-control.ts';
 import { showsDamage } from './archive-maintenance.ts';
 
@@ -53,6 +54,7 @@ export interface RootHandlersOptions {
   readonly collation?: string | undefined;
   readonly scheduler: () => Scheduler;
   readonly site: () => SiteControl;
+  readonly news: () => Pick<SiteNews, 'tell' | 'verifyArchive'>;
   /** The findings of all the services that run on the root service's leader. */
   readonly findings: () => readonly SiteFinding[];
   readonly opening: () => SiteOpening;
@@ -209,16 +211,17 @@ export class RootHandlers
         this.#copy(name, place, { kind: 'restore', from, untilScn }, progress, options.origin),
       );
     } catch (error) {
-      if (showsDamage(error)) await this.#verifyArchiveOf(source);
+      // The caller needs the restore's error, and not this one.
+      if (showsDamage(error)) await unlessFailed(this.#reportDamage(source));
       throw error;
     }
   }
 
-  /** `status` goes by that job's result. `source`, a name or an incarnation, may be of another site. */
-  async #verifyArchiveOf(source: string): Promise<void> {
-    const tenant = this.#root.rootState.tenants.find(each => [each.name, each.incarnation].includes(source));
-    // The caller needs the restore's error, and not this one.
-    if (tenant !== undefined) await unlessFailed(this.runJob('archive-verify', tenant.name));
+  /** `tenant` is a name or an incarnation. Its primary may be at this site, or at a paired one. */
+  async #reportDamage(tenant: string): Promise<void> {
+    const news = this.#options.news();
+    news.tell({ kind: 'damage', tenant });
+    await news.verifyArchive(tenant);
   }
 
   async reinstate(

@@ -17,12 +17,15 @@ import { lastChangeScn } from '../replica/leader/log-suffix.ts';
 import { withHostStore } from '../replica/sites/host-store.ts';
 import { userLogStream } from '../replica/storage/replica-log.ts';
 import type { UserTenant } from '../replica/user-tenant.ts';
+import type { UnscheduledBackup } from './jobs/assignment.ts';
 import { idleTenantMs } from './jobs/limits.ts';
 
 interface BackupRequest {
   readonly location: string;
   readonly reuse: BackupReuse | undefined;
   readonly progress: Progress;
+  /** Called for a new backup that no job has asked for. */
+  readonly onBackup: (backup: UnscheduledBackup) => void;
 }
 
 interface ReadArchive extends InspectedArchive {
@@ -59,7 +62,7 @@ export function backUpTenant(
 export async function backUpIfRecycled(
   host: TenantHost,
   userTenant: UserTenant,
-  location: string,
+  { location, onBackup }: Pick<BackupRequest, 'location' | 'onBackup'>,
 ): Promise<void> {
   const { beginLsn } = userTenant.log.state();
   if (beginLsn === 0 || userTenant.role.view().row.role !== 'PRIMARY') return;
@@ -69,7 +72,7 @@ export async function backUpIfRecycled(
     // from before it looks restorable and would be reused. So the archiver must first pass the start of the
     // log.
     await userTenant.archive.flushTo(lsn(beginLsn + 1), archiveSealMs);
-    await backUpTenant(host, userTenant, { location, reuse, progress: () => {} });
+    await backUpTenant(host, userTenant, { location, reuse, onBackup, progress: () => {} });
   } catch (error) {
     if (!isSurvivable(error)) throw error;
     host.logger.warn(
@@ -84,7 +87,8 @@ async function backUp(
   userTenant: UserTenant,
   request: BackupRequest,
 ): Promise<BackupOutcome> {
-  const { location, reuse, progress } = request;
+  const { location, reuse, progress, onBackup } = request;
+  const startTime = host.clock.wall();
   const { name, incarnation } = userTenant.record;
   const { row } = userTenant.role.view();
   const isOwnDest = userTenant.archive.dest?.location === location;
@@ -115,8 +119,14 @@ async function backUp(
     const record = found ?? (await write(host, userTenant, { ...archive, head }, progress));
     if (isOwnDest) userTenant.leadership?.archive.noteBackup(record.wall);
     const outcome = { backupId: record.backupId, startLsn: record.start.lsn, minimumScn: record.minimum.scn };
-    if (found === undefined) return outcome;
-    return { ...outcome, reusedFrom: found.siteId === host.siteId ? 'this-site' : 'other-site' };
+    if (found !== undefined)
+      return { ...outcome, reusedFrom: found.siteId === host.siteId ? 'this-site' : 'other-site' };
+    // A job reuses only the backups since its run was queued.
+    if ((reuse?.since ?? 0) === 0) {
+      const times = { startTime, endTime: host.clock.wall() };
+      onBackup({ tenant: name, backupId: record.backupId, isManual: reuse === undefined, ...times });
+    }
+    return outcome;
   });
 }
 

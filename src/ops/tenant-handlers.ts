@@ -64,6 +64,7 @@ import {
 } from './archive-maintenance.ts';
 import type { SignUpCalls } from '../api/sign-up.ts';
 import type { LocalOperations } from './router.ts';
+import type { UnscheduledBackup } from './jobs/assignment.ts';
 import { backUpIfRecycled, backUpTenant } from './tenant-backup.ts';
 import type { Inheritance } from '../role/protection/policy.ts';
 import { inheritProtection, setProtection } from './tenant-protection.ts';
@@ -94,6 +95,7 @@ export interface TenantHandlersOptions {
   readonly stageBranch: SignUpCalls['stageBranch'];
   readonly host: TenantHost;
   readonly registry: TenantRegistry;
+  readonly onBackup?: (backup: UnscheduledBackup) => void;
 }
 
 const silent: Progress = () => {};
@@ -110,6 +112,7 @@ export class TenantHandlers implements LocalOperations {
   sql: SqlOperations | undefined;
   readonly #host: TenantHost;
   readonly #registry: TenantRegistry;
+  readonly #onBackup: NonNullable<TenantHandlersOptions['onBackup']>;
   readonly #tokens: TenantTokenStore | undefined;
   readonly #columnstores: ColumnstorePort | null;
 
@@ -120,6 +123,7 @@ export class TenantHandlers implements LocalOperations {
     this.verifier = new Verifier(options.host);
     this.#host = options.host;
     this.#registry = options.registry;
+    this.#onBackup = options.onBackup ?? (() => {});
     this.#tokens = options.tokens;
     this.#columnstores = options.columnstores ?? null;
     this.restoreTests = new RestoreTests(options.host);
@@ -290,7 +294,7 @@ export class TenantHandlers implements LocalOperations {
     if (dest.enabled) throw new ObError('OBS_ARCHIVE_ALREADY_ON', { tenant: name });
     await this.#preflight(userTenant, dest.location, 'write');
     await this.#storeDest(userTenant, { ...dest, enabled: true });
-    await backUpIfRecycled(this.#host, userTenant, dest.location);
+    await backUpIfRecycled(this.#host, userTenant, { location: dest.location, onBackup: this.#onBackup });
   }
 
   async noarchivelog(name: string): Promise<void> {
@@ -323,6 +327,7 @@ export class TenantHandlers implements LocalOperations {
       location: dest ?? destOf(userTenant).location,
       reuse,
       progress,
+      onBackup: this.#onBackup,
     });
     if (dest !== undefined) await this.#host.catalogue.noteBackup(userTenant.record.incarnation, dest);
     return outcome;

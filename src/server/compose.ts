@@ -408,7 +408,7 @@ function createTenants(context: Context, cluster: Cluster | null): Tenants {
   });
   const configServer = createConfigServer(parts, directory, cluster?.links ?? null, config);
   const operationsFor = (caller: Caller): ServerOperations =>
-    audited(parts.control.operations, caller, { logger, record: event => parts.events.record(event) });
+    audited(parts.control.operations, caller, { logger, record: event => parts.audit(event) });
   return { parts, configServer, operationsFor };
 }
 

@@ -72,6 +72,7 @@ const calls = {
   addHistory: repeatable((store, ...of: Of<'addHistory'>) => store.addHistory(...of)),
   history: repeatable((store, ...of: Of<'history'>) => store.history(...of)),
   degrades: repeatable((store, ...of: Of<'degrades'>) => store.degrades(...of)),
+  pastFailovers: repeatable((store, ...of: Of<'pastFailovers'>) => store.pastFailovers(...of)),
 } as const;
 
 export type SysMethod = keyof typeof calls;

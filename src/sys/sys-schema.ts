@@ -2,6 +2,7 @@
  * Schema of the root service's tables in the sys tenant. Their names start with `__obs_` and are hidden from
  * clients.
  */
+import { pastFailoverSchema } from './past-failover-table.ts';
 
 /** Never change a released migration. A server refuses to lead a sys tenant with an unknown migration. */
 export const sysMigrations: readonly (readonly string[])[] = [
@@ -120,6 +121,7 @@ export const sysAdditions: readonly string[] = [
   'CREATE TABLE IF NOT EXISTS __obs_open_decision (id INTEGER PRIMARY KEY, decisions TEXT NOT NULL)',
   // Whether the site keeps all backups while no window is configured (`site-window.ts`), in one row.
   'CREATE TABLE IF NOT EXISTS __obs_default_window (id INTEGER PRIMARY KEY, keeps_all INTEGER NOT NULL)',
+  ...pastFailoverSchema,
   // Background jobs. The scheduler removes dropped tenants' rows.
   `CREATE TABLE IF NOT EXISTS __obs_schedule (
     tenant_id INTEGER NOT NULL, kind TEXT NOT NULL, row TEXT NOT NULL, PRIMARY KEY (tenant_id, kind))`,

@@ -19,6 +19,7 @@ import type { StoreFailure } from './failed-store-table.ts';
 import type { WakeInfo } from './cold-record.ts';
 import type { HistoryQuery, NewHistoryEvent, StoredHistoryEvent } from './history-table.ts';
 import type { TenantExcuses } from './open-decisions.ts';
+import type { PastFailoverRow } from './past-failover-table.ts';
 import type { PeerRoute } from './peer-route.ts';
 import type { StoredToken } from './token-table.ts';
 
@@ -166,4 +167,5 @@ export interface SysStore {
   addHistory(events: readonly NewHistoryEvent[]): Promise<void>;
   history(query: HistoryQuery): Promise<readonly StoredHistoryEvent[]>;
   degrades(query: HistoryQuery): Promise<readonly StoredHistoryEvent[]>;
+  pastFailovers(afterId: number): Promise<readonly PastFailoverRow[]>;
 }

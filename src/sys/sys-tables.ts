@@ -32,6 +32,7 @@ import {
   readHistory,
   type StoredHistoryEvent,
 } from './history-table.ts';
+import { type PastFailoverRow, readPastFailovers } from './past-failover-table.ts';
 import { followerRoutes, isSameLogin, routeFromJson, routeToJson } from './peer-route.ts';
 import { excusedFor } from './open-decisions.ts';
 import { PolledQueries } from './polled-queries.ts';
@@ -474,6 +475,10 @@ export class SysTables implements SysStore {
 
   degrades(query: HistoryQuery): Promise<StoredHistoryEvent[]> {
     return readDegrades(this.#session, query);
+  }
+
+  pastFailovers(afterId: number): Promise<PastFailoverRow[]> {
+    return readPastFailovers(this.#session, afterId);
   }
 
   // --- API tokens ---

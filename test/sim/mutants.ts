@@ -7,6 +7,7 @@ import { twoOfThreeMutants } from './clusters/two-of-three-mutants.ts';
 import { protectedMutants } from './clusters/protected-mutants.ts';
 import { equalSitesMutants } from './clusters/equal-sites-runs.ts';
 import { movedRootMutants } from './clusters/moved-root-runs.ts';
+import { overviewMutants } from './clusters/overview-runs.ts';
 import { transportMutants } from './clusters/transport-runs.ts';
 import { demandMutants } from './clusters/demand-runs.ts';
 import { warmSetMutants } from './clusters/warm-set-runs.ts';
@@ -68,6 +69,7 @@ export const allMutants = [
   ...inSwarm('transports', transportMutants),
   ...inSwarm('warm-set', warmSetMutants),
   ...inSwarm('demand', demandMutants),
+  ...inSwarm('overview', overviewMutants),
 ];
 
 /**

@@ -201,7 +201,14 @@ const situations: Record<SwarmName, Counts> = {
     'returns during an interrupted order',
   ),
   'moved-root': once(reversedSituation, 'continued failovers', 'continued switchovers', 'cancelled commands'),
-  overview: once('failovers after yes', 'failovers with a loss', 'restores after yes'),
+  overview: once(
+    'failovers after yes',
+    'failovers with a loss',
+    'restores after yes',
+    'automatic failovers',
+    'failovers with a bucket',
+    'lost clusters',
+  ),
   'equal-sites': once(
     'failovers at the first site',
     'failovers at the joined site',

@@ -32,6 +32,7 @@ export async function startStubbedSite(count: number, prefix: string, more: obje
     lags: async () => [],
     proxies: () => [],
     registered: () => [],
+    pastFailovers: { read: async () => [] },
     siteNames: () => ({}),
     meter: { site: async () => ({ servers: {}, busiest: [] }), stop: () => {} },
     history: new LagHistory(),

@@ -9,6 +9,10 @@ export interface ClusterEvent extends ServerEventInfo {
   readonly tenant: string | null;
 }
 
+/** Whether an operation, as an audit record names it, changes roles. */
+export const isRoleCommand = (operation: string): boolean =>
+  /^(switchover.*|failover|resume|rollback|reinstate|(site|group)-role-change)$/.test(operation);
+
 /** A null field matches every event. */
 export interface EventFilter {
   readonly module: EventModule | null;

@@ -1,13 +1,31 @@
 /**
  * A primary lists the standbys that it has seen since its leader started. The site's pairings are stored, so
- * they supply those that have been away for longer. Pure.
+ * they supply those that have been away for longer. The archive has the reports of the others. Pure.
  */
 import { lsn, scn } from '../../base/scalars.ts';
-import type { SiteInfo } from '../site/site-types.ts';
+import type { ArchiveStandbyInfo, SiteInfo } from '../site/site-types.ts';
 import { matchesGlob } from '../tenant-batch.ts';
 import type { TenantInfo } from '../tenant-types.ts';
 import { isLed } from './tenant-state.ts';
 import { sourceSiteOf } from './source-site.ts';
+
+/** The sites that follow primaries of this one through the archive alone, by their last reports. */
+export function archiveStandbysOf(
+  tenants: readonly TenantInfo[],
+  site: Pick<SiteInfo, 'archiveStandbys'> | null,
+): { readonly standby: ArchiveStandbyInfo; readonly primaries: readonly TenantInfo[] }[] {
+  return (site?.archiveStandbys ?? []).flatMap(standby => {
+    const followed = new Set([...standby.ready, ...standby.unready]);
+    const primaries = tenants.filter(
+      info =>
+        info.role === 'PRIMARY' &&
+        isLed(info) &&
+        followed.has(info.incarnation) &&
+        !info.followers.some(each => each.site === standby.id),
+    );
+    return primaries.length === 0 ? [] : { standby, primaries };
+  });
+}
 
 /** Adds each unreachable paired site to the primaries that do not list it, without a position. */
 export function withAbsentStandbys(

@@ -1,6 +1,8 @@
 /** Recognises the outages of standbys whose only source is an archive. Pure. */
 import { countText } from '../../base/quantities.ts';
+import { shellWord } from '../../base/shell-word.ts';
 import type { TenantInfo } from '../tenant-types.ts';
+import { archiveStandbysOf } from './absent-standbys.ts';
 import { latest, namesText, type Outage, type OutageFacts } from './outage.ts';
 import { unlistedProblem } from './problem.ts';
 import { sourceAddresses, sourceArchive } from './source-site.ts';
@@ -26,6 +28,24 @@ export function archiveSources({ tenants, siteNames }: OutageFacts): Outage[] {
         ],
   );
 }
+
+/** At the primary's site: the standby sites whose reports in the archive are overdue. */
+export const silentArchiveStandbys = ({ tenants, site }: OutageFacts): Outage[] =>
+  archiveStandbysOf(tenants, site)
+    // While the archive fails here, a newer report may only be unreadable.
+    .filter(
+      ({ standby, primaries }) =>
+        !standby.isCurrent && !primaries.some(({ archive }) => archive?.fault === 'unavailable'),
+    )
+    .map(({ standby: { site: name, time }, primaries }) => ({
+      cause: 'site',
+      problem: `${name} has not reported on its standbys in the archive`,
+      since: time,
+      nextStep: `Start ${name}, or repair its access to the archive. If it was removed for good: obstandby standby unfollow ${shellWord(name)}`,
+      tenants: [],
+      risks: [`${countText(primaries.length, 'tenant')} may have no standby to fail over to.`],
+      explains: () => false,
+    }));
 
 const awaitsPromotion = ({ standby }: TenantInfo): boolean => standby?.primaryLife?.isSealed === true;
 

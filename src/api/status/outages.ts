@@ -5,7 +5,7 @@
 import { countText, secondsText } from '../../base/quantities.ts';
 import type { PlacedTenant } from '../cluster/cluster-types.ts';
 import type { TenantInfo } from '../tenant-types.ts';
-import { archiveSources, cannotReadArchive } from './archive-sources.ts';
+import { archiveSources, cannotReadArchive, silentArchiveStandbys } from './archive-sources.ts';
 import { leaseAlarm } from './auto-failover-summary.ts';
 import type { Finding } from './findings.ts';
 import { lagsOf } from './lags.ts';
@@ -27,6 +27,7 @@ export const outagesOf = (facts: OutageFacts): Outage[] =>
     sites,
     stalledSources,
     archiveSources,
+    silentArchiveStandbys,
     closedPrimaries,
     archives,
     standbyArchives,

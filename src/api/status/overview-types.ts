@@ -92,7 +92,7 @@ export interface LogPath {
 }
 
 /**
- * The tenants that became primary here by a recent failover, whatever their role is now. Its times are in
+ * The tenants that became primary here by one failover, whatever has become of them. Its times are in
  * microseconds since 1970.
  */
 export interface FailoverSummary {
@@ -139,8 +139,10 @@ export interface Overview {
   readonly servers: readonly ServerSummary[];
   readonly remoteSites: readonly RemoteSite[];
   readonly logPaths?: readonly LogPath[];
-  /** Absent unless a tenant became primary here by a failover in the last week. */
+  /** The last failover to this site. Absent unless it was in the last week. */
   readonly failover?: FailoverSummary;
+  /** That week's other failovers that have lost transactions, or may have. Newest first. */
+  readonly earlierFailovers?: readonly FailoverSummary[];
   readonly proxies: readonly ProxySummary[];
   /** Counts of all tenants, and of those that match the request's `TenantSelection`. */
   readonly counts: Readonly<Record<'all' | 'primaries' | 'standbys' | 'matching', number>>;

@@ -7,16 +7,14 @@
  * records of the open tickets were not standing at (Z5).
  */
 import type { Destination } from '../../archive/destination-pool.ts';
-import { TenantLayout, WriterLayout } from '../../archive/layout.ts';
+import { WriterLayout } from '../../archive/layout.ts';
 import {
   archiverInterruptedMs,
   crowdedPublishGapMs,
   crowdedRenewRounds,
   crowdedTenants,
   deletedNoticesMax,
-  piecesInFlightMax,
   publishGapMs,
-  quietAuditMs,
   watermarkRetryMs,
   watermarkRoundMs,
 } from '../../archive/limits.ts';
@@ -32,9 +30,6 @@ import {
 import { readWatermark } from '../../archive/watermark/quiet-markers.ts';
 import { isSurvivable } from '../../base/errors.ts';
 import { type Scn, scn, type TenantId } from '../../base/scalars.ts';
-import type { Topology } from '../../cluster/topology.ts';
-import type { Clock } from '../../platform/clock.ts';
-import type { Logger } from '../../platform/logger.ts';
 import type { ObjectStore } from '../../platform/object-store.ts';
 import { closedTicketMs, watermarkLostMs } from '../../replica/cold/limits.ts';
 import { isHeard } from '../../replica/cold/report.ts';
@@ -43,11 +38,9 @@ import { asClaimed } from '../../role/deferred.ts';
 import { type ColdArchive, type ColdEntry, watermarkKeyOf } from '../../sys/cold-record.ts';
 import type { ColdTable } from '../../sys/cold-table.ts';
 import { pagesOf } from '../role-change/cold-standby.ts';
-import { pipelined } from '../../archive/store/pipeline.ts';
+import { ColdArchiveAudit, type ColdArchiveAuditOptions } from './archive-audit.ts';
 
-export interface ColdWatermarkOptions {
-  readonly clock: Clock;
-  readonly logger: Logger;
+export interface ColdWatermarkOptions extends ColdArchiveAuditOptions {
   readonly table: ColdTable;
   readonly view: ColdView;
   /** The `watermarkKeyOf` its records. */
@@ -59,9 +52,6 @@ export interface ColdWatermarkOptions {
   readonly open: (tenant: TenantId, access: 'existing' | 'write') => Promise<Destination | null>;
   /** Stops the primaries that a notice names. True once none of them is left. */
   readonly heedFailover: (notice: FailoverNotice) => Promise<boolean>;
-  /** Grows when a warm tenant's archive turns out to have lost objects. */
-  readonly losses: () => number;
-  readonly topology: () => Topology | null;
 }
 
 /**
@@ -74,6 +64,7 @@ const lateRounds = closedTicketMs / watermarkRoundMs;
 export class ColdWatermark {
   readonly #options: ColdWatermarkOptions;
   readonly #layout: WriterLayout;
+  readonly #audit: ColdArchiveAudit;
   #tenant: TenantId;
   #destination: Destination | null = null;
   #published: Watermark | null = null;
@@ -92,12 +83,11 @@ export class ColdWatermark {
   #troubledSince: number | null = null;
   #trouble: Pick<ColdArchive, 'problem' | 'errorCode'> = { problem: null };
   #work: Promise<void> | null = null;
-  /** The losses that the last search has covered, and when the next one may begin. */
-  #searched = { losses: 0, nextAt: 0 };
 
   constructor(options: ColdWatermarkOptions) {
     this.#options = options;
     this.#layout = new WriterLayout(options.writer);
+    this.#audit = new ColdArchiveAudit(options);
     this.#tenant = options.tenant;
   }
 
@@ -132,6 +122,7 @@ export class ColdWatermark {
 
   async close(): Promise<void> {
     await this.#work?.catch(() => undefined);
+    await this.#audit.close();
     this.#destination?.release();
   }
 
@@ -179,7 +170,7 @@ export class ColdWatermark {
     if (now >= this.#roundAt) {
       this.#lateRoundsLeft -= 1;
       await this.wakeUnarchived(members);
-      await this.#wakeRemoved(store, members);
+      this.#audit.step(this.#destination, members);
       this.#roundAt = now + watermarkRoundMs;
     }
     this.#stepAt = now + (isCrowded ? crowdedPublishGapMs : publishGapMs);
@@ -192,25 +183,6 @@ export class ColdWatermark {
   wakeUnarchived(members: readonly ColdEntry[]): Promise<void> {
     const owing = members.filter(({ owes, isDue, isPending }) => owes?.archive && !isDue && !isPending);
     return this.#options.table.flag(owing, { isDue: true });
-  }
-
-  /** After one tenant's loss, wakes the primaries whose directories are gone. Their archivers refill them. */
-  async #wakeRemoved(store: ObjectStore, members: readonly ColdEntry[]): Promise<void> {
-    const { clock, table, topology } = this.#options;
-    const losses = this.#options.losses();
-    if (losses === this.#searched.losses || clock.now() < this.#searched.nextAt) return;
-    const incarnations = new Map(topology()?.tenants.map(each => [each.tenantId, each.incarnation]));
-    const resting = members.filter(({ role, isDue }) => role === 'PRIMARY' && isDue !== true);
-    const removed = await Array.fromAsync(
-      pipelined(resting, piecesInFlightMax, async entry => {
-        const incarnation = incarnations.get(entry.id);
-        if (incarnation === undefined) return [];
-        const keys = await store.list(new TenantLayout(incarnation).manifests, { max: 1 });
-        return keys.length === 0 ? [entry] : [];
-      }),
-    );
-    await table.flag(removed.flat(), { isDue: true });
-    this.#searched = { losses, nextAt: clock.now() + quietAuditMs };
   }
 
   /**

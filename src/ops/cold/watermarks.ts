@@ -86,7 +86,8 @@ export class ColdWatermarks {
       return isSame ? destinationsOf(host).acquire(location, access) : null;
     };
     const writer = coldWriterOf(host.siteId, key);
-    const options = { ...this.#options, clock: host.clock, key, writer, tenant, open };
-    this.#watermarks.set(key, new ColdWatermark({ ...options, logger: options.host.logger }));
+    const { clock, logger, onFatal } = host;
+    const options = { ...this.#options, clock, logger, onFatal, key, writer, tenant, open };
+    this.#watermarks.set(key, new ColdWatermark(options));
   }
 }

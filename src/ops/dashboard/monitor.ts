@@ -29,6 +29,7 @@ import {
 import type { LagHistory } from './lag-history.ts';
 import type { LoadMeter } from './load.ts';
 import { overviewOf, replicasOf, type SiteStatus } from './overview.ts';
+import type { PastFailovers } from './past-failovers.ts';
 import { withAbsentStandbys } from '../../api/status/absent-standbys.ts';
 
 export interface MonitorOptions {
@@ -38,6 +39,7 @@ export interface MonitorOptions {
   readonly siteNames: () => Overview['siteNames'];
   readonly proxies: () => Overview['proxies'];
   readonly registered: () => SiteStatus['registered'];
+  readonly pastFailovers: Pick<PastFailovers, 'read'>;
   readonly meter: Pick<LoadMeter, 'site' | 'stop'>;
   readonly history: LagHistory;
   readonly save: (history: LagHistory) => Promise<void>;
@@ -62,7 +64,8 @@ export class Monitor {
   readonly #options: MonitorOptions;
   #latest: Sample | null = null;
   #sampling: Promise<Sample> | null = null;
-  #root: (Pick<SiteStatus, 'jobs' | 'site'> & { readonly at: number }) | null = null;
+  #root: (Required<Pick<SiteStatus, 'jobs' | 'site' | 'pastFailovers'>> & { readonly at: number }) | null =
+    null;
   #isAskingRoot = false;
   #saving: Promise<void> | null = null;
   #savedAt: number;
@@ -167,6 +170,7 @@ export class Monitor {
       time,
       jobs: root?.jobs ?? null,
       site: root?.site ?? null,
+      pastFailovers: this.#root?.pastFailovers ?? [],
       tenants,
       cluster,
       registered: registered(),
@@ -183,11 +187,12 @@ export class Monitor {
     if (this.#isAskingRoot) return;
     this.#isAskingRoot = true;
     const { operations, clock } = this.#options;
-    const [jobs, site] = await Promise.all([
+    const [jobs, site, pastFailovers] = await Promise.all([
       operations.jobs({ tenant: null, problemsOnly: true }).catch(() => null),
       operations.site().catch(() => null),
+      this.#options.pastFailovers.read(clock.wall()).catch(() => []),
     ]);
-    this.#root = { jobs, site, at: clock.now() };
+    this.#root = { jobs, site, pastFailovers, at: clock.now() };
     this.#isAskingRoot = false;
   }
 

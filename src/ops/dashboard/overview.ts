@@ -30,10 +30,10 @@ import { sysTenantId } from '../../base/scalars.ts';
 import { clusterProblems } from '../cluster-steps.ts';
 import { twoPrimariesOf } from '../config-server/proxy-list.ts';
 import { overviewStepsMax } from '../limits.ts';
-import { failoverSummaryOf } from './failover-summary.ts';
+import { failoverSummariesOf, type TenantFailover } from './failover-summary.ts';
 import { logPathsOf } from './log-paths.ts';
 import { summarize } from './protection.ts';
-import { withAbsentStandbys } from '../../api/status/absent-standbys.ts';
+import { archiveStandbysOf, withAbsentStandbys } from '../../api/status/absent-standbys.ts';
 
 export interface SiteStatus {
   /** Milliseconds since 1970. */
@@ -46,13 +46,15 @@ export interface SiteStatus {
   readonly registered: readonly RouteLink[];
   readonly siteNames: Overview['siteNames'];
   readonly proxies: Overview['proxies'];
+  readonly pastFailovers?: readonly TenantFailover[];
 }
 
 export function overviewOf(
-  { time, jobs, site, tenants: reported, cluster, registered, siteNames: heard, proxies }: SiteStatus,
+  status: SiteStatus,
   trendOf: (tenant: TenantInfo) => TenantSummary['trend'],
 ): Omit<Overview, 'time' | 'intervalMs'> {
-  const tenants = withAbsentStandbys(reported, site);
+  const { time, jobs, site, cluster, registered, siteNames: heard, proxies, pastFailovers = [] } = status;
+  const tenants = withAbsentStandbys(status.tenants, site);
   // A server learns the names of other sites through the tenants that it leads, and it may lead none. The
   // pairings and the registered links supply the names that it lacks.
   const siteNames = {
@@ -89,7 +91,6 @@ export function overviewOf(
     )
     .sort(worstFirst);
   const survival = siteSurvival(summaries);
-  const failover = failoverSummaryOf(tenants, time * 1_000);
   const siteSteps = others.filter(({ tenant }) => tenant === null).map(problemText);
   const withRole = (role: TenantInfo['role']): number => summaries.filter(each => each.role === role).length;
   return {
@@ -119,7 +120,7 @@ export function overviewOf(
       servers: remoteServersOf(remote.name, registered),
     })),
     logPaths: logPathsOf(tenants, site, siteNames, time * 1_000),
-    ...(failover && { failover }),
+    ...failoverSummariesOf(tenants, pastFailovers, time * 1_000),
     tenants: summaries,
   };
 }
@@ -227,6 +228,13 @@ function remoteSitesOf(
       ? []
       : [{ ...sourceLink(info.standby, site, siteNames), lags: isLagging(info) }]),
   ]);
+  for (const { standby, primaries } of archiveStandbysOf(tenants, site)) {
+    const ready = new Set(standby.ready);
+    for (const { incarnation } of primaries) {
+      const link = { name: standby.site, address: '', connected: standby.isCurrent };
+      links.push({ ...link, role: 'standby', lags: !ready.has(incarnation) });
+    }
+  }
   return [...Map.groupBy(links, ({ role, name }) => `${role} ${name}`).values()].flatMap(
     ([first, ...others]) =>
       first === undefined

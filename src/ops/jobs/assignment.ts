@@ -1,5 +1,5 @@
 /** The messages between the scheduler and a worker. Times are wall-clock microseconds. */
-import type { BackupReuse, JobError, JobKind, JobOutcome } from '../../api/cluster/job-types.ts';
+import type { BackupReuse, JobError, JobKind, JobOutcome, JobRun } from '../../api/cluster/job-types.ts';
 import type { WallMicros } from '../../base/scalars.ts';
 import { runTextLengthMax } from './limits.ts';
 
@@ -38,6 +38,35 @@ export interface RunReport {
   /** It was skipped only after it had opened the tenant. */
   readonly wasVain?: boolean | undefined;
 }
+
+/** A base backup that no job has taken. */
+export interface UnscheduledBackup {
+  readonly tenant: string;
+  readonly backupId: string;
+  /** Otherwise the server took it, because the archive had none. */
+  readonly isManual: boolean;
+  readonly startTime: WallMicros;
+  readonly endTime: WallMicros;
+}
+
+/** Such a backup as a run in the history. */
+export const runOfBackup = (
+  { tenant, backupId, isManual, startTime, endTime }: UnscheduledBackup,
+  worker: string,
+): Omit<JobRun, 'id'> => ({
+  tenant,
+  kind: 'backup',
+  trigger: isManual ? 'manual' : 'schedule',
+  state: 'succeeded',
+  dueTime: startTime,
+  queueTime: startTime,
+  startTime,
+  endTime,
+  attempts: 1,
+  worker,
+  detail: `backup ${backupId}, ${isManual ? 'taken by hand' : 'because the archive had none'}`,
+  error: null,
+});
 
 export const succeeded = (detail: string): RunReport => ({
   outcome: 'succeeded',

@@ -7,9 +7,9 @@
  */
 import { z } from 'zod';
 import { type JobRun, jobOutcomes } from '../../api/cluster/job-types.ts';
-import { isObError, isSurvivable } from '../../base/errors.ts';
+import { failureOf, isObError, isSurvivable, reviveError } from '../../base/errors.ts';
 import { rootCallMs } from '../../base/limits.ts';
-import { type NodeId, nodeId, sysTenantId } from '../../base/scalars.ts';
+import { type NodeId, nodeId, sysTenantId, wallMicros } from '../../base/scalars.ts';
 import { notRootLeader } from '../../cluster/not-leader.ts';
 import type { LoadShedder } from '../../platform/load-shedder.ts';
 import type { ServicePorts } from '../../platform/service-ports.ts';
@@ -17,8 +17,9 @@ import type { LeaderCalls } from '../../rpc/leader-calls.ts';
 import { parseBody } from '../../rpc/node-body.ts';
 import type { NodeCalls } from '../../rpc/node-calls.ts';
 import type { SysSession } from '../../sys/sys-session.ts';
+import { showsDamage } from '../archive-maintenance.ts';
 import type { EventLog } from '../events/event-log.ts';
-import type { Assignment } from './assignment.ts';
+import { type Assignment, runOfBackup, type UnscheduledBackup } from './assignment.ts';
 import { EmbeddedQueue } from './embedded.ts';
 import { executeJob, type JobOperations } from './job-kinds.ts';
 import { JobStore } from './job-store.ts';
@@ -40,6 +41,8 @@ export interface JobServiceOptions extends ServicePorts {
   readonly leaders: LeaderCalls;
   readonly operations: JobOperations;
   readonly events: Pick<EventLog, 'record'>;
+  /** Called at the root service when a restore test has found a tenant's archive damaged. */
+  readonly onDamage: (tenant: string) => void;
   /** The site's retention window, or 0 if it keeps everything. Asked only at the root service. */
   readonly retentionMs: () => number;
   /** What retention keeps of the tenant's archive, given the window of its schedule. Null if everything. */
@@ -58,6 +61,15 @@ const finishRequest = ofRun.extend({
     isTransient: z.boolean(),
     wasVain: z.boolean().optional(),
   }),
+});
+const time = z.int().transform(wallMicros);
+const backupRequest = z.object({
+  tenant: z.string(),
+  backupId: z.string(),
+  isManual: z.boolean(),
+  startTime: time,
+  endTime: time,
+  address: z.string(),
 });
 
 export class JobService {
@@ -83,6 +95,11 @@ export class JobService {
     calls.onRequest('jobs.finish', async body => {
       const { runId, attempt, report } = parseBody(finishRequest, body);
       await this.scheduler().finish(runId, attempt, report);
+      return {};
+    });
+    calls.onRequest('jobs.backup', async body => {
+      const { address, ...backup } = parseBody(backupRequest, body);
+      await this.scheduler().addToHistory(runOfBackup(backup, address));
       return {};
     });
     calls.onRequest('jobs.holds', body =>
@@ -132,6 +149,12 @@ export class JobService {
     throw notRootLeader(this.#options.self, this.#options.leaders);
   }
 
+  /** Does not wait. If the scheduler cannot be reached, only the archive lists the backup. */
+  addToHistory(backup: UnscheduledBackup): void {
+    const { address, onFatal } = this.#options;
+    failureOf(this.#askScheduler('jobs.backup', { ...backup, address: address() }, false)).catch(onFatal);
+  }
+
   /** Null unless the scheduler runs here. */
   problemCounts(): ReturnType<Scheduler['problemCounts']> | null {
     return this.#scheduler?.problemCounts() ?? null;
@@ -175,8 +198,8 @@ export class JobService {
     }
   }
 
-  #askScheduler(op: string, body: object): Promise<unknown> {
-    const options = { findMs: workerCallMs, timeoutMs: workerCallMs, repeatable: true };
+  #askScheduler(op: string, body: object, repeatable = true): Promise<unknown> {
+    const options = { findMs: workerCallMs, timeoutMs: workerCallMs, repeatable };
     return this.#options.leaders.ask(sysTenantId, 'the root service', op, body, options);
   }
 
@@ -202,6 +225,7 @@ export class JobService {
     else {
       logger.error({ runId, tenant, kind, code: error.code, error: error.message }, 'job failed');
       events.record({ module: 'JOB', event: 'FAILED', tenant, detail: { kind, runId, code: error.code } });
+      if (kind === 'restore-test' && showsDamage(reviveError(error))) this.#options.onDamage(tenant);
     }
     this.onFinished(run);
   }

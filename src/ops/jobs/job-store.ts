@@ -30,7 +30,7 @@ export class JobStore {
 
   /** The history keeps the newest `runsMax` runs. */
   async save({ rows, finished, repeated, droppedTenants }: Changes, runsMax: number): Promise<void> {
-    if (rows.length === 0 && droppedTenants.length === 0) return;
+    if (rows.length + finished.length + droppedTenants.length === 0) return;
     const added = finished.filter(({ id }) => !repeated.includes(id));
     const excess = Math.max(0, this.#runs + added.length - runsMax);
     await this.#session.change(({ write }) => {

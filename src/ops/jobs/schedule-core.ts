@@ -285,6 +285,10 @@ export class ScheduleCore {
     return activeRun === null ? this.#due(job, now) : trusted(retryTime, now);
   }
 
+  addToHistory(run: Omit<JobRun, 'id'>): void {
+    this.#changes.finished.push({ id: ++this.#lastRunId, ...run });
+  }
+
   /** Queues a run, or returns the unfinished one. Throws OBS_JOB_NO_RETENTION_WINDOW. */
   run(tenantId: number, kind: JobKind, now: WallMicros): JobRun {
     const job = this.#job(tenantId, kind);

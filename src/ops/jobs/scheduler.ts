@@ -186,6 +186,11 @@ export class Scheduler {
     this.#step().catch(this.#options.onFatal);
   }
 
+  /** Lists work that was done outside the scheduler. It changes no job's state. */
+  addToHistory(run: Omit<JobRun, 'id'>): Promise<void> {
+    return this.#withCore(core => core.addToHistory(run));
+  }
+
   #idOf(name: string | null): number {
     const id = name === null ? siteId : this.#tenants.find(tenant => tenant.name === name)?.id;
     if (id === undefined) throw new ObError('OBS_SERVER_NO_SUCH_TENANT', { tenant: name });

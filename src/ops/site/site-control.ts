@@ -81,7 +81,7 @@ export interface SitePorts extends InvitationPorts {
   readonly disconnect: (user: string) => Promise<void>;
   /** Tells the servers where the paired sites are. */
   readonly publishMoves: () => void;
-  readonly reports: Pick<StandbyReportsOptions, 'openArchive' | 'publishNames'>;
+  readonly reports: Pick<StandbyReportsOptions, 'openArchive' | 'publishNames' | 'news'>;
   readonly autoFailover?: () => Pick<
     FailoverControl,
     'enableUnlessEnrolled' | 'info' | 'mustNotUse' | 'mustKeepArchive'
@@ -330,7 +330,7 @@ export class SiteControl extends Invitations implements Omit<SiteOperations, 'si
   async unpair({ site }: { site: string }): Promise<void> {
     const { store, ports } = this.#options;
     const pairing = store.state.pairings.find(each => each.site === site);
-    if (pairing === undefined) throw new ObError('OBS_SITE_NOT_PAIRED', { site: publicLocation(site) });
+    if (pairing === undefined) return this.#reports.forget(site);
     const user = pairing.secret === null ? null : userOf(pairing.secret);
     if (user !== null) ports.autoFailover?.().mustNotUse(user);
     const primaries = user === null ? [] : await this.#protectedPrimaries();

@@ -26,7 +26,7 @@ const pathOf = (location: string): string => placeOf(location.replace(/\?.*$/, '
 export function reportOf(
   { site, pattern, archive }: ArchivePairing,
   { local, remote }: Observation,
-  own: Pick<StandbyReport, 'site' | 'name' | 'time'>,
+  own: Pick<StandbyReport, 'site' | 'name' | 'time' | 'damage'>,
 ): StandbyReport {
   const listed = new Set(remote.get(site)?.map(({ incarnation }) => incarnation));
   const copies = local.filter(info => listed.has(info.incarnation) && isLed(info));
@@ -54,8 +54,8 @@ export function reportOf(
 /** A site without standbys has nothing to keep current, so it writes only changes. */
 export function isDue(report: StandbyReport, last: StandbyReport | undefined): boolean {
   if (last === undefined) return true;
-  const content = ({ pattern, ready, unready, primaries }: StandbyReport): string =>
-    JSON.stringify([pattern, ready, unready, primaries]);
+  const content = ({ pattern, ready, unready, primaries, damage }: StandbyReport): string =>
+    JSON.stringify([pattern, ready, unready, primaries, damage]);
   const hasStandbys = report.ready.length + report.unready.length > 0;
   const isOld = Math.abs(report.time - last.time) >= standbyReportMs * 1_000;
   return content(report) !== content(last) || (hasStandbys && isOld);

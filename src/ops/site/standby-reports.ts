@@ -5,14 +5,22 @@
  */
 import type { ServerOperations } from '../../api/operations.ts';
 import type { ArchiveStandbyInfo } from '../../api/site/site-types.ts';
-import { readStandbyReports, type StandbyReport, writeStandbyReport } from '../../archive/site-reports.ts';
+import {
+  deleteStandbyReport,
+  readStandbyReports,
+  type StandbyReport,
+  writeStandbyReport,
+} from '../../archive/site-reports.ts';
+import { publicLocation } from '../../archive/store/location.ts';
 import { must } from '../../base/assert.ts';
+import { ObError } from '../../base/errors.ts';
 import { BackgroundWork } from '../../platform/background-work.ts';
 import { within } from '../../platform/clock.ts';
 import type { ObjectStore } from '../../platform/object-store.ts';
 import type { ServicePorts } from '../../platform/service-ports.ts';
 import { lossLookups, reconcileRefreshMs, standbyReportReadMs, standbyReportRetry } from './limits.ts';
 import type { Observation } from './reconcile-core.ts';
+import type { SiteNews } from './site-news.ts';
 import type { SiteStore } from './site-store.ts';
 import {
   archivePairings,
@@ -36,6 +44,7 @@ export interface StandbyReportsOptions extends ServicePorts {
   readonly recordedNames: () => Record<string, string>;
   /** Tells every server of this site the names. */
   readonly publishNames: (names: Record<string, string>) => Promise<void>;
+  readonly news: Pick<SiteNews, 'damage' | 'heed'>;
   readonly onPaired: () => void;
 }
 
@@ -68,14 +77,14 @@ export class StandbyReports {
 
   /** Call after each comparison. It does not wait for an archive. */
   observe(observation: Observation): void {
-    const { siteId: site, siteName: name, clock, onFatal } = this.#options;
+    const { siteId: site, siteName: name, clock, news, onFatal } = this.#options;
     const pairings = archivePairings(observation.state);
     if (pairings.length > 0) this.#publishNames();
     this.#local = observation.local;
     for (const pairing of pairings) {
       const { archive } = pairing;
       if (!observation.remote.has(pairing.site) || !this.#writes.isDue(archive)) continue;
-      const report = reportOf(pairing, observation, { site, name, time: clock.wall() });
+      const report = reportOf(pairing, observation, { site, name, time: clock.wall(), damage: news.damage });
       if (!isDue(report, this.#written.get(archive))) continue;
       this.#writes.run(archive, () => this.#write(archive, report)).catch(onFatal);
     }
@@ -103,6 +112,21 @@ export class StandbyReports {
       .map(report => standbyInfoOf(report, clock.wall()));
   }
 
+  /** Deletes the report of a site that is gone. Throws OBS_SITE_NOT_PAIRED unless it has an overdue one. */
+  async forget(name: string): Promise<void> {
+    const { clock } = this.#options;
+    const isGone = (report: StandbyReport): boolean =>
+      report.name === name && !standbyInfoOf(report, clock.wall()).isCurrent;
+    await this.standbys();
+    const found = [...this.#read].filter(([, { reports }]) => reports.some(isGone));
+    if (found.length === 0) throw new ObError('OBS_SITE_NOT_PAIRED', { site: publicLocation(name) });
+    for (const [location, { reports }] of found) {
+      for (const report of reports.filter(isGone))
+        await this.#using(location, store => deleteStandbyReport(store, report));
+      await this.#readAt(location);
+    }
+  }
+
   /** A site that is paired over the network hears its standbys there. */
   #locations(): string[] {
     const { store } = this.#options;
@@ -128,6 +152,7 @@ export class StandbyReports {
     const reports = (await this.#using(location, readStandbyReports)).filter(({ site }) => site !== siteId);
     this.#read.set(location, { reports, at: clock.now() });
     if (reports.length > 0) this.#publishNames();
+    for (const report of reports) this.#options.news.heed(report);
     this.#countLosses();
     return reports;
   }

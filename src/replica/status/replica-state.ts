@@ -326,7 +326,7 @@ export function unfencedArchiveInfo(row: RoleRow): Pick<TenantInfo, 'unfencedArc
   return owed === null ? {} : { unfencedArchive: { archive: owed.archive, why: owed.why } };
 }
 
-function failoverInfo({ opening, certificate, failoverTime }: RoleRow): Pick<TenantInfo, 'failover'> {
+export function failoverInfo({ opening, certificate, failoverTime }: RoleRow): Pick<TenantInfo, 'failover'> {
   if (certificate === null) return {};
   const { newEpoch: epoch, cutLsn, cutScn, knownEndLsn, lastContact, lostTransactions } = certificate;
   // A restored copy has a certificate too, but it never had contact with a primary.

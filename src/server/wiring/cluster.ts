@@ -54,6 +54,7 @@ export interface ClusterComponentsOptions extends ClusterNodeOptions {
   readonly jobs: JobSettings;
   readonly configuration: ServerConditionsOptions['configuration'];
   readonly site: () => SiteControl;
+  readonly news: RootHandlersOptions['news'];
   readonly findings: RootHandlersOptions['findings'];
   readonly autoFailover: () => AutoFailoverOperations;
   readonly groups: () => GroupControl;
@@ -145,6 +146,7 @@ export class ClusterComponents implements Service {
     this.jobs = new JobService({
       ...options,
       settings: options.jobs,
+      onDamage: tenant => options.news().tell({ kind: 'damage', tenant }),
       retentionMs: () => options.site().catalogue.windows.siteMs,
       keepMs: (tenant, ownMs) => options.site().catalogue.windows.keepMs(tenant, ownMs),
       address: () => options.description().address,

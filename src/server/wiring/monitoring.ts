@@ -7,6 +7,7 @@ import { addColumnstoreMetrics } from '../../ops/columnstore-metrics.ts';
 import { addCauseMetrics } from '../../ops/dashboard/cause-metrics.ts';
 import { readHistory, writeHistory } from '../../ops/dashboard/history-file.ts';
 import { LoadMeter } from '../../ops/dashboard/load.ts';
+import { PastFailovers } from '../../ops/dashboard/past-failovers.ts';
 import { Monitor } from '../../ops/dashboard/monitor.ts';
 import { addFailoverMetrics } from '../../ops/auto-failover/failover-metrics.ts';
 import { addJobMetrics } from '../../ops/jobs/job-metrics.ts';
@@ -58,6 +59,7 @@ export async function startMonitoring(options: MonitoringOptions): Promise<Monit
   const monitor = new Monitor({
     proxies: () => configServer.proxies.list(),
     registered: () => configServer.feed.routes.all().links,
+    pastFailovers: new PastFailovers(parts.host.store),
     operations,
     lags: () => operations.lags(),
     siteNames: () => siteNames.all(),

@@ -16,6 +16,7 @@ export const siteOps = {
   proxy: 'admit-proxy',
   failover: 'auto-failover',
   cold: 'cold-tenants',
+  news: 'news',
   /** The request keeps this name on its way to the root service. */
   catalogue: 'catalogue.exchange',
 } as const;

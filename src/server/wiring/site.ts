@@ -13,7 +13,7 @@ import type { TenantInfo } from '../../api/tenant-types.ts';
 import { keyPartText, tenantsPrefix } from '../../archive/layout.ts';
 import { listAll } from '../../archive/store/listing.ts';
 import { addressText, netAddress, splitAddresses } from '../../base/address.ts';
-import { isSurvivable, ObError } from '../../base/errors.ts';
+import { failureOf, isSurvivable, ObError } from '../../base/errors.ts';
 import { rootCallMs, storePreflightMs, storePreflightRequestMs } from '../../base/limits.ts';
 import { type NodeId, roleEpoch, sysTenantId } from '../../base/scalars.ts';
 import { isSilence, wasReset } from '../../base/silence.ts';
@@ -33,6 +33,7 @@ import { demandPoll, PromotionDemand } from '../../ops/role-change/promotion-dem
 import { PromotionQueue } from '../../ops/role-change/promotion-queue.ts';
 import type { RemoteTenant } from '../../ops/site/reconcile-core.ts';
 import { SiteControl, type SitePorts } from '../../ops/site/site-control.ts';
+import { readNews, SiteNews } from '../../ops/site/site-news.ts';
 import { SiteStore } from '../../ops/site/site-store.ts';
 import { Periodic } from '../../platform/periodic.ts';
 import { onTick } from '../../platform/tick.ts';
@@ -110,6 +111,7 @@ export class SiteComponents implements Service {
   readonly #encrypted: EncryptedCalls;
   #control: SiteControl | null = null;
   #client: PairedSiteClient | null = null;
+  #news: SiteNews | null = null;
 
   constructor(options: SiteComponentsOptions) {
     const { box, host } = options;
@@ -146,6 +148,19 @@ export class SiteComponents implements Service {
       const { user, site, request } = parseBody(ofUser, body);
       if (site !== undefined) host.sightings.heard(site, 'pairing');
       return this.control().serveListing(user, request);
+    });
+    calls.onRequest('site.tell', async body => {
+      this.news().tell(readNews(body));
+      return {};
+    });
+    calls.onRequest('site.news', async body => {
+      const { user, request } = parseBody(ofUser, body);
+      const pairing = this.control().pairings.find(
+        ({ secret }) => secret !== null && userOf(secret) === user,
+      );
+      if (pairing === undefined) throw new ObError('OBS_SITE_NOT_PAIRED', { site: user });
+      await this.news().receive(pairing.site, readNews(request));
+      return {};
     });
     calls.onRequest('site.moves', async body => {
       const { moves } = parseBody(movesBody, body);
@@ -194,6 +209,14 @@ export class SiteComponents implements Service {
       acceptIfHeld: (location, id) =>
         host.archiveIds.acceptIfHeld(location, id, storeOpener(host, location, timing)),
     });
+    const news = new SiteNews({
+      ...host,
+      operations,
+      record: this.#options.record,
+      tenants: () => this.#options.node.topology?.tenants ?? [],
+      pairings: () => store.state.pairings,
+      send: (route, body) => client.ask(route, { op: siteOps.news, body, timeoutMs: siteCallMs }),
+    });
     const control = new SiteControl({
       ...host,
       archives,
@@ -202,16 +225,18 @@ export class SiteComponents implements Service {
       store,
       operations,
       isRecovering,
-      ports: this.#ports(client),
+      ports: this.#ports(client, news),
     });
     promises.start(site => control.archiveAfter(site));
     this.#client = client;
+    this.#news = news;
     this.#control = control;
     this.#publishMoves();
     return async () => {
       this.#moves.stop();
       this.#control = null;
       this.#client = null;
+      this.#news = null;
       control.stop();
       promises.stop();
       client.stop();
@@ -249,6 +274,18 @@ export class SiteComponents implements Service {
   /** Throws as `control` does. */
   client(): PairedSiteClient {
     return this.#client ?? this.#notLeading();
+  }
+
+  /** Throws as `control` does. */
+  news(): SiteNews {
+    return this.#news ?? this.#notLeading();
+  }
+
+  /** Tells the paired sites who has asked for a role change. `event` is its audit record. */
+  tellCommand({ event: operation, tenant, detail }: NewEvent): void {
+    const telling = this.#toRoot()('site.tell', { kind: 'command', operation, tenant, detail });
+    // The record at this site is the one that counts.
+    failureOf(telling).catch(this.#options.host.onFatal);
   }
 
   #notLeading(): never {
@@ -395,6 +432,7 @@ export class SiteComponents implements Service {
           );
         if (op === siteOps.cold) return this.#options.serveCold(request, peer);
         if (op === siteOps.catalogue) return this.#toRoot()(op, { user, request });
+        if (op === siteOps.news) return this.#toRoot()('site.news', { user, request });
         if (op === siteOps.failover && isSiteUser(user))
           return this.#toRoot(peerCommandMs)(failoverRootOp, { user, request });
         if (op === redeemOp || op === siteOps.proxy) return this.#admit(op, request, peer);
@@ -422,7 +460,7 @@ export class SiteComponents implements Service {
     };
   }
 
-  #ports(client: PairedSiteClient): SitePorts {
+  #ports(client: PairedSiteClient, news: SiteNews): SitePorts {
     const { host, config, secretKey, clusterSecret, record } = this.#options;
     // This server's copy of the TLS keys may be older than the keys in the sys tenant. The leader of the root
     // service updates its copy first, so that it announces the current pin.
@@ -483,6 +521,7 @@ export class SiteComponents implements Service {
       },
       publishMoves: () => this.#publishMoves(),
       reports: {
+        news,
         // A report needs no conditional write, so the probes of an archiver are skipped.
         openArchive: location => openHostStore(host, location, 'read', timing),
         publishNames: names => this.tellServers(send => send('site.names', { names })),

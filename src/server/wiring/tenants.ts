@@ -4,6 +4,7 @@
  * member.
  */
 
+import { isRoleCommand } from '../../api/cluster/event-types.ts';
 import { join } from 'node:path';
 import type { GroupOutcome } from '../../api/site/group-types.ts';
 import { addressText, parseAddress } from '../../base/address.ts';
@@ -152,7 +153,14 @@ export class TenantComponents {
       });
     this.columnstores = columnstores;
     const templates = templateStager(host, registry, this.transfers.staging);
-    this.local = new TenantHandlers({ host, registry, tokens: tenantTokens, columnstores, ...templates });
+    this.local = new TenantHandlers({
+      host,
+      registry,
+      tokens: tenantTokens,
+      columnstores,
+      ...templates,
+      onBackup: run => this.control.jobs.addToHistory(run),
+    });
     this.events = new EventLog({ ...this.host, address, topology: () => this.control.node.topology });
     this.tokens = new ApiTokens({
       ...this.host,
@@ -292,6 +300,12 @@ export class TenantComponents {
     return { stop };
   }
 
+  /** Stores an audit record. The paired sites learn of those that concern their roles too. */
+  audit(event: NewEvent): void {
+    this.events.record(event);
+    if (isRoleCommand(event.event)) this.site.tellCommand(event);
+  }
+
   /** Starts to record leader changes and to store events. Returns the function that stops both. */
   startEvents(): () => Promise<void> {
     const { events, replicas, control } = this;
@@ -355,6 +369,7 @@ export class TenantComponents {
       jobs: config.jobs,
       configuration: this.settings,
       site: () => this.site.control(),
+      news: () => this.site.news(),
       findings: () => this.#services.findings(),
       autoFailover: () => this.failover.control(),
       groups: () => this.groups.control(),

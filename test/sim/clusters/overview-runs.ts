@@ -6,7 +6,11 @@
 import { readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
+import { ColdArchiveAudit } from '../../../src/ops/cold/archive-audit.ts';
+import { TenantHandlers } from '../../../src/ops/tenant-handlers.ts';
 import { SimRandom } from '../../support/sim/random.ts';
+import type { Mutant } from '../mutation.ts';
+import { skip, wrap } from '../patch.ts';
 import { SimObserver } from './observer.ts';
 import { overviewAt, untilCalm } from './overview.ts';
 import { enable, untilArmed } from './protected-runs.ts';
@@ -122,6 +126,9 @@ class OverviewWorld extends SiteRoles {
         seconds - slackSeconds,
       );
     this.#count(`failovers after ${survival.site.verdict}`);
+    if (failsOver) this.#count('automatic failovers');
+    if (hasBucket) this.#count('failovers with a bucket');
+    if (primary.servers.length > 1) this.#count('lost clusters');
     if (lost > 0) this.#count('failovers with a loss');
 
     this.network.heal();
@@ -140,7 +147,10 @@ class OverviewWorld extends SiteRoles {
     this.kill(this.#standby);
     await this.#writeFor(20);
     for (const name of this.names)
-      expect((await this.#rowOf(this.#primary, name)).survival.site.verdict).not.toBe('yes');
+      expect(
+        (await this.#rowOf(this.#primary, name)).survival.site.verdict,
+        'a yes without a standby',
+      ).not.toBe('yes');
     await this.start(this.#standby);
   }
 
@@ -179,3 +189,29 @@ class OverviewWorld extends SiteRoles {
 
 export const runOverview = (seed: number, trace?: (line: string) => void) =>
   new OverviewWorld(seed, trace).run();
+
+export const overviewMutants: readonly Mutant[] = [
+  {
+    mistake: "one tenant's lost objects raise no doubt about the cold ones",
+    patches: [skip(ColdArchiveAudit.prototype, it => it.step)],
+    caughtBy: /OBS_ARCHIVE_/,
+    seed: 4,
+    seedsMax: 9,
+  },
+  {
+    mistake: 'a primary reports a standby that is gone as connected',
+    patches: [
+      wrap(
+        TenantHandlers.prototype,
+        it => it.tenantInfo,
+        (real, ...request) => {
+          const info = real(...request);
+          return info && { ...info, followers: info.followers.map(each => ({ ...each, connected: true })) };
+        },
+      ),
+    ],
+    caughtBy: /a yes without a standby/,
+    seed: 2,
+    seedsMax: 9,
+  },
+];

@@ -2,6 +2,7 @@
 import type { Overview } from '../../../src/api/status/overview-types.ts';
 import { unlessFailed } from '../../../src/base/errors.ts';
 import { overviewOf } from '../../../src/ops/dashboard/overview.ts';
+import { PastFailovers } from '../../../src/ops/dashboard/past-failovers.ts';
 import { call } from './cli.ts';
 import { servingAt } from './cold-sites.ts';
 import { Violation } from './history.ts';
@@ -19,7 +20,9 @@ export async function overviewAt(at: Site): Promise<Omit<Overview, 'time' | 'int
   ]);
   const [time, siteNames] = [host.clock.wall() / 1_000, host.siteNames.all()];
   const proxies = control.proxies.list();
-  return overviewOf({ time, tenants, cluster, site, jobs, siteNames, proxies, registered: [] }, () => [0]);
+  const pastFailovers = await new PastFailovers(host.store).read(host.clock.wall());
+  const status = { time, tenants, cluster, site, jobs, siteNames, proxies, pastFailovers };
+  return overviewOf({ ...status, registered: [] }, () => [0]);
 }
 
 /** Waits until neither site has a finding or an alarming card, and the primaries survive a site's loss. */

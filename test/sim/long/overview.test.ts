@@ -1,7 +1,11 @@
 /** What the overview and `status` say after losses, outages, restarts and role changes. */
-import { readdirSync, renameSync, rmSync } from 'node:fs';
+import { readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import type { ClusterEvent } from '../../../src/api/cluster/event-types.ts';
+import { operations as rows, runOperation } from '../../../src/api/operations.ts';
+import { eventText } from '../../../src/client/event-text.ts';
+import { audited } from '../../../src/ops/events/audit.ts';
 import { executeAt } from '../clusters/clients.ts';
 import { servingAt } from '../clusters/cold-sites.ts';
 import { overviewAt, untilCalm } from '../clusters/overview.ts';
@@ -46,9 +50,7 @@ for (const cools of [false, true])
       { tenants: 8, isLone: true, cools },
       async world => {
         await world.scheduler.sleep(cools ? 60_000 : 15_000);
-        const path = archivePath(world);
-        for (const name of readdirSync(path).filter(each => each.startsWith('tenant-')))
-          rmSync(join(path, name), { recursive: true });
+        removeArchived(world, /^tenant-/);
         await notice(world);
         await world.scheduler.sleep(20_000);
         const { tenants } = await overviewAt(world.a);
@@ -61,6 +63,58 @@ for (const cools of [false, true])
         }
       },
     );
+
+/** Removes the archived objects or directories whose paths match. */
+function removeArchived(world: SiteRoles, pattern: RegExp): void {
+  const path = archivePath(world);
+  for (const name of readdirSync(path, { recursive: true, encoding: 'utf8' }))
+    if (pattern.test(name)) rmSync(join(path, name), { recursive: true, force: true });
+}
+
+for (const [what, pattern] of Object.entries({
+  directories: /^tenant-/,
+  'backups and log': /^tenant-[^/]+\/(backup|round-)/,
+}))
+  story(
+    `a site with only cold tenants notices that their ${what} are gone`,
+    { tenants: 2, isLone: true, cools: true },
+    async world => {
+      const { a, archive, scheduler } = world;
+      await world.untilAll(a, 'are cold', ({ cold }) => cold === true);
+      await scheduler.sleep(15_000);
+      removeArchived(world, pattern);
+      await scheduler.sleep(90_000);
+      for (const { name, survival } of (await overviewAt(a)).tenants) {
+        expect(survival.mistake.verdict, survival.mistake.reason).toBe('yes');
+        await succeed(world.b, `restore ${name} --from ${archive.location}?tenant=${name}`);
+      }
+    },
+  );
+
+for (const isLone of [false, true])
+  story(
+    `a restore that fails at a site that shares ${isLone ? 'only an archive' : 'a link'} ends the primary's yes`,
+    { isLone },
+    async world => {
+      const { a, b, archive, scheduler } = world;
+      await (isLone ? followArchive(world) : untilCalm(world));
+      await world.mustWrite(a, 't0');
+      await succeed(a, 'backup t0');
+      // No audit finds this, because every object is still listed.
+      const path = archivePath(world);
+      for (const name of readdirSync(path, { recursive: true, encoding: 'utf8' }))
+        if (/^tenant-.*(\.[\da-f]{16}|\/manifest\/0+1)$/.test(name))
+          writeFileSync(join(path, name), 'damaged');
+      const verdict = async () =>
+        (await overviewAt(a)).tenants.find(({ name }) => name === 't0')?.survival.mistake.verdict;
+      expect(await verdict()).toBe('yes');
+      expect((await run(b, `restore copy --from ${archive.location}?tenant=t0`)).exitCode).not.toBe(0);
+      await scheduler.sleep(isLone ? 45_000 : 0);
+      await verdict();
+      await scheduler.sleep(5_000);
+      expect(await verdict()).toBe('no');
+    },
+  );
 
 story("an archive on the site's own servers limits no loss", {}, async world => {
   await untilCalm(world);
@@ -113,6 +167,75 @@ for (const cools of [false, true])
     },
   );
 
+story("a failover's loss stays through a second failover and a drop", { hasArchive: false }, async world => {
+  const { a, b, network, scheduler } = world;
+  const failOver = async (from: Site, to: Site, lost: readonly string[]): Promise<void> => {
+    await untilCalm(world);
+    network.partition(a.hosts, b.hosts);
+    for (const name of lost) await world.mustWrite(from, name);
+    world.kill(from);
+    await succeed(to, 'failover --all --primary-down');
+    network.heal();
+    await world.start(from);
+    await world.eventually(
+      'the loss is counted',
+      async () => (await overviewAt(to)).failover?.uncounted === 0,
+    );
+    await succeed(from, 'reinstate --all');
+    await untilCalm(world);
+  };
+  await failOver(a, b, ['t0', 't0', 't1']);
+  const { failover: first } = await overviewAt(b);
+  expect(first).toMatchObject({ tenants: 2, lostTransactions: 3 });
+  // The rewind of `reinstate` gives each tenant a new role row.
+  await failOver(b, a, ['t0']);
+  expect((await overviewAt(b)).failover).toEqual(first);
+  await failOver(a, b, []);
+  await succeed(b, 'tenant drop t0 --force');
+  world.kill(b);
+  await world.start(b);
+  await scheduler.sleep(10_000);
+  expect(await overviewAt(b)).toMatchObject({
+    failover: { tenants: 2, lostTransactions: 0 },
+    earlierFailovers: [first],
+  });
+});
+
+story('the first backup and one taken by hand are in the history of jobs', { isLone: true }, async world => {
+  await world.scheduler.sleep(10_000);
+  await succeed(world.a, 'backup t0');
+  await succeed(world.a, 'jobs run backup t0');
+  expect(await world.call(world.a, 'job-history', { tenant: 't0', kind: 'backup' })).toMatchObject([
+    { trigger: 'manual', state: 'succeeded', detail: expect.stringMatching(/^backup \S+$/) },
+    { trigger: 'manual', state: 'succeeded', detail: expect.stringMatching(/^backup \S+, taken by hand$/) },
+    {
+      trigger: 'schedule',
+      state: 'succeeded',
+      detail: expect.stringMatching(/, because the archive had none$/),
+    },
+  ]);
+});
+
+story('both sites know who has switched over', { sizes: [1, 3], tenants: 1 }, async world => {
+  servingAt(world.a)[0].parts.events.start();
+  const [{ parts }] = servingAt(world.b).filter(each => each.parts.site.started === null);
+  const caller = { via: 'token', name: 'alice', from: '192.0.2.1' } as const;
+  const options = { logger: parts.host.logger, record: event => parts.audit(event) };
+  const operations = audited(parts.control.operations, caller, options);
+  await runOperation(
+    operations,
+    'site-role-change',
+    rows['site-role-change'].input.parse({ kind: 'switchover' }),
+    () => {},
+  );
+  await world.scheduler.sleep(2_000);
+  const events = await world.call<ClusterEvent[]>(world.a, 'event-list', { module: 'ROLE' });
+  expect(events.map(eventText).at(-1)).toMatchObject({
+    what: expect.stringMatching(/^site-role-change kind=switchover/),
+    note: 'at b, by token alice from 192.0.2.1',
+  });
+});
+
 story('a primary that dies just after its link is not called alive', {}, async world => {
   const { a, b, network, scheduler } = world;
   await writeFor(world, a, 5);
@@ -164,6 +287,30 @@ async function followArchive(world: SiteRoles): Promise<void> {
   await world.untilAll(world.b, 'follow', info => info.standby?.syncStatus === 'NORMAL');
   await untilCalm(world);
 }
+
+story(
+  'a dead standby that shares only an archive stays known through a restart, until it is dismissed',
+  { isLone: true },
+  async world => {
+    const { a, b, scheduler } = world;
+    await followArchive(world);
+    world.kill(b);
+    world.kill(a);
+    await world.start(a);
+    await scheduler.sleep(200_000);
+    expect(await causesAt(a)).toEqual([
+      expect.stringMatching(/^WARNING: b has not reported .* obstandby standby unfollow b$/),
+    ]);
+    expect((await overviewAt(a)).remoteSites).toMatchObject([
+      { name: 'b', role: 'standby', tenants: 2, connected: 0 },
+    ]);
+    await succeed(a, 'standby unfollow b');
+    expect(await causesAt(a)).toEqual([]);
+    await world.start(b);
+    await untilCalm(world);
+    expect((await overviewAt(a)).remoteSites).toMatchObject([{ name: 'b', connected: 2 }]);
+  },
+);
 
 story(
   'a standby that has lost its only archive says that no site may take writes',

@@ -38,6 +38,7 @@ beforeEach(async () => {
     operations,
     siteNames: () => ({}),
     registered: () => [],
+    pastFailovers: { read: async () => [] },
     history: new LagHistory(),
     save: async () => {},
   });
