@@ -106,6 +106,14 @@ export class StatementCost {
   }
 
   /**
+   * True if a deadline would end it soon. A recursion can double its work many times between two checks.
+   * Throws as `beforeRun` does.
+   */
+  mayBeAttempted(bound: readonly unknown[]): boolean {
+    return Number.isFinite(this.#loopsOf(bound).scans) && this.beforeRun(bound) !== undefined;
+  }
+
+  /**
    * Call before each run. Returns a statement with checks if this run must use it instead of the original.
    * Throws OBS_TENANT_STATEMENT_LONG for a long statement that cannot have checks.
    */

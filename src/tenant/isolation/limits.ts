@@ -7,6 +7,8 @@ export const replyDelayMsMax = 1;
 
 /** A statement that has run for this long can be interrupted, and leaves a shared worker. */
 export const longStatementMs = 20;
+/** A read that may run long by its plan is tried for this long in its worker, and then goes to a process. */
+export const attemptedReadMs = 10;
 /** A statement in a transaction gets this long, because all other tenants must then move instead. */
 export const longTransactionStatementMs = 200;
 /** How often a long statement looks for reads of its tenant, to serve them in between. */

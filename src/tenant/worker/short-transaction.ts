@@ -8,14 +8,13 @@
  * the client was shown.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { isObError, ObError } from '../../base/errors.ts';
+import { ObError } from '../../base/errors.ts';
 import type { StatementResult } from '../engine.ts';
-import { withDeadline } from '../isolation/interrupt-check.ts';
 import { readSetCompareMsMax, shortTransactionMsMax } from '../limits.ts';
-import { statementError } from '../sqlite-errors.ts';
 import type { StatementKind } from '../statement-guard.ts';
 import type { Statement, WorkerOperations } from '../worker-messages.ts';
 import { deferForeignKeysBit } from '../write-pragmas.ts';
+import { unlessFailing } from './attempts.ts';
 import { bindable, resultBytes, rowBytes } from './cells.ts';
 import type { SqlConnection } from './sql-connection.ts';
 import type { PreparedStatement } from './statement-cache.ts';
@@ -123,12 +122,3 @@ export class ShortTransaction {
 
 const shown = (result: StatementResult, hidesRowid: boolean): StatementResult =>
   hidesRowid && result.kind === 'done' && !result.remembered ? { ...result, lastInsertRowid: 0 } : result;
-
-function unlessFailing<Result>(deadlineMs: number, work: () => Result): Result | undefined {
-  try {
-    return withDeadline(deadlineMs, work);
-  } catch (error) {
-    if (isObError(statementError(error, ''))) return undefined;
-    throw error;
-  }
-}

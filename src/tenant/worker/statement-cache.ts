@@ -154,6 +154,11 @@ export class PreparedStatement {
     return this.#cost.mayBeUnbounded(bound);
   }
 
+  /** See `StatementCost.mayBeAttempted`. */
+  mayBeAttempted(bound: readonly unknown[]): boolean {
+    return this.#cost.mayBeAttempted(bound);
+  }
+
   #use(statement: Database.Statement): void {
     // The original's columns are kept, because an expression is named by its text.
     this.columns();

@@ -8,6 +8,7 @@
  */
 import { assert } from '../../base/assert.ts';
 import { ObError } from '../../base/errors.ts';
+import { attemptRead } from './attempts.ts';
 import { bindable } from './cells.ts';
 import {
   type CommitOutcome,
@@ -124,7 +125,8 @@ export class StatementRunner {
           if (kind === 'unknown') throw unknownStatement();
           if (!prepared.readOnly) return { kind: 'needs-writer' };
           const bound = bindable(statement.parameters);
-          if (mayLeave && prepared.mayRunLong(bound)) return { kind: 'runs-long' };
+          if (mayLeave && prepared.mayRunLong(bound))
+            return (isNested ? undefined : attemptRead(prepared, bound, statement)) ?? { kind: 'runs-long' };
           return prepared.run(bound, statement.rowsMax, statement.bytesMax);
         }),
       isNested,
