@@ -8,6 +8,8 @@ import { storedValue } from '../../../../src/builtins/values/coercion.ts';
 import { weightsOfText } from '../../../../src/builtins/values/sort-keys.ts';
 import { canonicalDatetime } from '../../../../src/builtins/values/temporal.ts';
 import { valueType } from '../../../../src/builtins/values/value-type.ts';
+import type { Plan } from '../../../../src/sql/plan.ts';
+import { withUtf8Bytes } from '../../../../src/sql/utf16-text.ts';
 import { StatementCache } from '../../../../src/tenant/worker/statement-cache.ts';
 import { DialectSession } from '../../../support/dialect-session.ts';
 
@@ -20,10 +22,20 @@ const textsOf = (units: readonly string[], maxLength: number, numRuns: number): 
 const units = [...Array.from('aAsS1 %_\\~\0\t\u0001\u007fáßſ\u0301\u00a0\ufffd😀'), 'ss', 'a'];
 const literal = (text: string): string => `'${text.replaceAll(/['\\]/g, '\\$&').replaceAll('\0', '\\0')}'`;
 
-async function sessionWith(collation: string, columns: string): Promise<DialectSession> {
-  const session = new DialectSession({ defaultCollation: collation });
+class Utf16Session extends DialectSession {
+  override async plans(text: string, parameters?: readonly Cell[]): Promise<readonly Plan[]> {
+    return (await super.plans(text, parameters)).map(withUtf8Bytes);
+  }
+}
+
+const encodings = ['UTF-8', 'UTF-16le', 'UTF-16be'];
+
+async function sessionWith(collation: string, columns: string, encoding = 'UTF-8'): Promise<DialectSession> {
+  const session = new (encoding === 'UTF-8' ? DialectSession : Utf16Session)({ defaultCollation: collation });
+  session.database.pragma(`encoding = '${encoding}'`);
   session.variables.set('collation_connection', collation);
   await session.run(`CREATE TABLE t (id INT AUTO_INCREMENT PRIMARY KEY, ${columns})`);
+  expect(session.database.pragma('encoding', { simple: true })).toBe(encoding);
   return session;
 }
 
@@ -42,10 +54,15 @@ test.each(allWeights)('in %s, a printable ASCII character equals only itself and
   }
 });
 
-test.each(tenantCollations.filter(name => name.endsWith('_ci')))(
-  'in %s, a column is compared and matched as a computed text is, which has no shortcuts',
-  async collation => {
-    const session = await sessionWith(collation, collation.includes('520') ? 'v LONGTEXT' : 'v VARCHAR(20)');
+test.each([
+  ...tenantCollations.filter(name => name.endsWith('_ci')).map(name => [name, 'UTF-8'] as const),
+  ['utf8mb4_0900_ai_ci', 'UTF-16le'],
+  ['utf8mb4_unicode_520_ci', 'UTF-16be'],
+])(
+  'in %s and %s, a column is compared and matched as a computed text is, which has no shortcuts',
+  async (collation, encoding) => {
+    const type = collation.includes('520') ? 'LONGTEXT' : 'VARCHAR(20)';
+    const session = await sessionWith(collation, `v ${type}`, encoding);
     const computed = '(SELECT id, IFNULL(v, v) AS v FROM t) AS w';
     const constants = [
       ...(await textsOf(units, 3, 40)),
@@ -71,6 +88,8 @@ test.each(tenantCollations.filter(name => name.endsWith('_ci')))(
       'a\0s',
       'a\u0001s',
       'aß',
+      // In UTF-16le, its first byte is that of an ASCII letter.
+      'šs',
       'a\u00a0s',
     ];
     for (const value of [...(await textsOf(units, 4, 150)), ...constants, ...odd]) insert.run(value);
@@ -121,33 +140,36 @@ test('no shortcut hides an index or is stored', async () => {
   expect(stored).not.toMatch(/octet_length|rtrim\(doc ->>/);
 });
 
-test('a condition on a JSON field chooses the rows for which its value is true', async () => {
-  const session = await sessionWith('utf8mb4_0900_ai_ci', 'doc JSON');
-  const strings = [
-    ...(await textsOf([...units, '"', '\ud800'], 2, 60)),
-    ...'true null 1 1.0 [] {} Inf -1'.split(' '),
-    'a ',
-  ];
-  const others = ['true', 'null', '1', '1e0', '[]', '{}', '1e999', '-1', '"\\u0061"', "'\\x61'"];
-  const insert = session.database.prepare('INSERT INTO t (doc) VALUES (?)');
-  for (const value of [...strings.map(text => JSON.stringify(text)), ...others])
-    insert.run(`{"a": ${value}}`);
-  session.database.exec(`INSERT INTO t (doc) VALUES (NULL), ('{}'), ('{"a": "' || x'80' || '"}')`);
-  for (const field of ["doc->>'$.a'", "JSON_UNQUOTE(JSON_EXTRACT(doc, '$.a'))"]) {
-    const query = (constant: string, end = ''): string =>
-      `SELECT id FROM t WHERE (${field} = ${constant})${end}`;
-    expect(await sqlOf(session, query('?'), ['a'])).toContain('->>');
-    expect(await sqlOf(session, query('?', ' IS TRUE'), ['a'])).not.toContain('->>');
-    for (const constant of [...strings, '\ufffd', 'true ', null]) {
-      const { rows } = await session.run(query('?', ' IS TRUE'), [constant]);
-      expect((await session.run(query('?'), [constant])).rows).toEqual(rows);
-      if (constant !== null) expect((await session.run(query(literal(constant)))).rows).toEqual(rows);
+test.each(encodings)(
+  'in %s, a condition on a JSON field chooses the rows where it is true',
+  async encoding => {
+    const session = await sessionWith('utf8mb4_0900_ai_ci', 'doc JSON', encoding);
+    const strings = [
+      ...(await textsOf([...units, '"', '\ud800'], 2, 60)),
+      ...'true null 1 1.0 [] {} Inf -1'.split(' '),
+      'a ',
+    ];
+    const others = ['true', 'null', '1', '1e0', '[]', '{}', '1e999', '-1', '"\\u0061"', "'\\x61'"];
+    const insert = session.database.prepare('INSERT INTO t (doc) VALUES (?)');
+    for (const value of [...strings.map(text => JSON.stringify(text)), ...others])
+      insert.run(`{"a": ${value}}`);
+    session.database.exec(`INSERT INTO t (doc) VALUES (NULL), ('{}'), ('{"a": "' || x'80' || '"}')`);
+    for (const field of ["doc->>'$.a'", "JSON_UNQUOTE(JSON_EXTRACT(doc, '$.a'))"]) {
+      const query = (constant: string, end = ''): string =>
+        `SELECT id FROM t WHERE (${field} = ${constant})${end}`;
+      expect(await sqlOf(session, query('?'), ['a'])).toContain('->>');
+      expect(await sqlOf(session, query('?', ' IS TRUE'), ['a'])).not.toContain('->>');
+      for (const constant of [...strings, '\ufffd', 'true ', null]) {
+        const { rows } = await session.run(query('?', ' IS TRUE'), [constant]);
+        expect((await session.run(query('?'), [constant])).rows).toEqual(rows);
+        if (constant !== null) expect((await session.run(query(literal(constant)))).rows).toEqual(rows);
+      }
     }
-  }
-});
+  },
+);
 
-test('formatted dates are grouped and sorted as other texts are', async () => {
-  const session = await sessionWith('utf8mb4_0900_ai_ci', 'at DATETIME');
+test.each(encodings)('in %s, formatted dates are grouped and sorted as other texts are', async encoding => {
+  const session = await sessionWith('utf8mb4_0900_ai_ci', 'at DATETIME', encoding);
   const insert = session.database.prepare('INSERT INTO t (at) VALUES (?)');
   const dates = fc.date({ min: new Date('2025-12-01'), max: new Date('2026-02-01'), noInvalidDate: true });
   for (const date of await fc.sample(dates, { seed, numRuns: 40 }))

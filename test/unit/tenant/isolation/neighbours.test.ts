@@ -64,6 +64,51 @@ test.each([false, true])(
   },
 );
 
+/** Starts a chain with `middle` between two short writes. */
+async function startChain(middle: { sql: string; parameters?: number[] }, timeoutMs?: number) {
+  const [site] = await twoTenants();
+  const session = site.engine.openSession();
+  await session.begin('write');
+  const writes = [{ sql: 'INSERT INTO t VALUES (1)' }, middle, { sql: 'INSERT INTO t VALUES (3)' }];
+  const requests = writes.map(write => ({ parameters: [], rowsMax: 1, timeoutMs, ...write }));
+  return { site, session, outcome: session.executeChain(requests, 1_024) };
+}
+
+test('a long statement ends its chain, and has its effect once although it runs again', async () => {
+  const sql = `INSERT INTO t WITH RECURSIVE c(n) AS (SELECT 2 UNION ALL SELECT n + 1 FROM c WHERE ?)
+    SELECT n FROM c WHERE n = 2`;
+  const parameters = [1];
+  // It is endless until it has left the shared worker.
+  const isolate = vi.spyOn(WorkerPool.prototype, 'isolate').mockImplementationOnce(function (...args) {
+    parameters[0] = 0;
+    isolate.mockRestore();
+    return this.isolate(...args);
+  });
+  const { session, outcome } = await startChain({ sql, parameters });
+  expect(await outcome).toEqual({ results: [expect.anything(), expect.objectContaining({ changes: 1 })] });
+  await session.commit();
+  expect(await rows(session, 'SELECT n FROM t')).toEqual([[1], [2]]);
+});
+
+test.each([
+  { code: 'OBS_SQL_INTERRUPTED', kept: [[1]] },
+  { code: 'OBS_SQL_TIMEOUT', kept: [[1]] },
+  { code: 'OBS_TENANT_TRANSACTION_ENDED', kept: [] },
+])('nothing of a chain runs after a long statement that ends with $code', async ({ code, kept }) => {
+  const runsLong = vi.spyOn(StatementLimit.prototype, 'runsLong');
+  const { site, session, outcome } = await startChain(
+    { sql: endless },
+    code === 'OBS_SQL_TIMEOUT' ? 1 : undefined,
+  );
+  await until(() => expect(runsLong).toHaveBeenCalled());
+  runsLong.mockRestore();
+  if (code === 'OBS_SQL_INTERRUPTED') session.interrupt(new ObError(code));
+  if (code === 'OBS_TENANT_TRANSACTION_ENDED') await site.engine.drainWrites('a switchover', 0);
+  expect(await outcome).toMatchObject({ results: [{ changes: 1 }], failure: { code } });
+  if (session.inTransaction) await session.commit();
+  expect(await rows(site.engine.openSession(), 'SELECT n FROM t')).toEqual(kept);
+});
+
 test('a neighbour that could not leave still commits its transaction', async () => {
   const [runaway, neighbour] = await twoTenants();
   const [session, stranded] = [runaway.engine.openSession(), neighbour.engine.openSession()];
