@@ -347,12 +347,12 @@ export class Session {
    * Runs the leading plain writes of `statements` as a chain (`EngineSession.executeChain`). Yields each
    * answer with the session as it is after that statement, and throws as `run` does. It yields nothing if the
    * first statement needs `run`. `bytesMax`: the room for the encoded results, which only the last may
-   * exceed.
+   * exceed. Unless `isLast`, the next statement has run too, so the caller must not fail at that answer.
    */
   async *runChain(
     statements: AsyncIterable<ClientStatement>,
     bytesMax: number,
-  ): AsyncGenerator<StatementAnswer> {
+  ): AsyncGenerator<{ readonly answer: StatementAnswer; readonly isLast: boolean }> {
     if (!this.#transaction.takesChain || this.#locks.holdsAny || this.#transaction.forbidsWrites(false))
       return;
     const chain: { statement: ClientStatement; request: StatementRequest & WholeStep }[] = [];
@@ -377,9 +377,11 @@ export class Session {
       const result = results[index];
       if (result === undefined && failure === undefined) return;
       this.#state.clearWarnings();
+      const { parameters } = statement;
       if (result === undefined)
-        return yield await this.#afterFailure(failure, statement, statement.parameters);
-      yield this.#executed(request.plan, result, statement.parameters);
+        return yield { answer: await this.#afterFailure(failure, statement, parameters), isLast: true };
+      const isLast = index === results.length - 1 && failure === undefined;
+      yield { answer: this.#executed(request.plan, result, parameters), isLast };
     }
   }
 

@@ -56,6 +56,10 @@ function* statementsIn(script: string, { whole = [], bytesMax }: LibsqlOptions):
   }
 }
 
+/** For a result whose size the engine has limited. It is never refused, as later statements have run. */
+const boundedRowLines = (answer: StatementAnswer, isWanted: LibsqlOptions['want_rows']): string[] =>
+  answer.kind === 'rows' && isWanted !== false ? answer.rows.map(row => rowLine(row, answer.columns)) : [];
+
 export class TokenSession {
   readonly #session: Session;
   readonly #clock: Clock;
@@ -188,8 +192,7 @@ export class TokenSession {
       if (this.#clock.now() - this.#checkedAt >= tokenCheckMs) await this.#checkToken();
       const next = statements.slice(results.length, results.length + chainStatementsMax);
       try {
-        for await (const lines of this.#executeLeading(next, options.bytesMax - bytes)) {
-          const text = lines.join('\n');
+        for await (const text of this.#executeLeading(next, options.bytesMax - bytes)) {
           results.push(text);
           bytes += Buffer.byteLength(text);
         }
@@ -204,22 +207,23 @@ export class TokenSession {
     return [results.join('\n\n')];
   }
 
-  /** Runs at least the first statement, and yields the lines of each that has run. */
-  async *#executeLeading(
-    statements: readonly GivenStatement[],
-    bytesMax: number,
-  ): AsyncGenerator<readonly string[]> {
+  /** Runs at least the first statement, and yields the result of each that has run. */
+  async *#executeLeading(statements: readonly GivenStatement[], bytesMax: number): AsyncGenerator<string> {
     const { state } = this.#session.parts;
     let [count, changes, room] = [0, state.totalChanges, bytesMax];
-    for await (const answer of this.#session.runChain(this.#forSession(statements), bytesMax)) {
+    for await (const { answer, isLast } of this.#session.runChain(this.#forSession(statements), bytesMax)) {
       const [, given] = must(statements[count++], 'the statement of an answer');
-      const rows = answer.kind === 'rows' ? await rowLines(answer, { ...given, bytesMax: room }) : [];
-      yield this.#head(answer, changes).concat(rows);
+      const rows =
+        isLast && answer.kind === 'rows'
+          ? await rowLines(answer, { ...given, bytesMax: room })
+          : boundedRowLines(answer, given.want_rows);
+      const text = this.#head(answer, changes).concat(rows).join('\n');
+      yield text;
       changes = state.totalChanges;
-      for (const row of rows) room -= Buffer.byteLength(row) + 1;
+      room -= Buffer.byteLength(text);
     }
     const [sql, given] = must(statements[0], 'a statement');
-    if (count === 0) yield await this.#run(sql, { ...given, bytesMax });
+    if (count === 0) yield (await this.#run(sql, { ...given, bytesMax })).join('\n');
   }
 
   /** Throws the error of a statement that is refused before it runs. */
@@ -257,8 +261,7 @@ export class TokenSession {
     const results: string[] = [];
     let before = state.totalChanges;
     await this.#session.runWhole(statements, bytesMax, (answer, index) => {
-      const isWanted = answer.kind === 'rows' && whole[index]?.want_rows !== false;
-      const rows = isWanted ? answer.rows.map(row => rowLine(row, answer.columns)) : [];
+      const rows = boundedRowLines(answer, whole[index]?.want_rows);
       results.push(this.#head(answer, before).concat(rows).join('\n'));
       before = state.totalChanges;
     });

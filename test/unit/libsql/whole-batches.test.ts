@@ -3,12 +3,18 @@
  */
 import { createClient } from '@libsql/client';
 import * as fc from 'fast-check';
-import { afterAll, beforeAll, expect, test, vi } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { SqlSession } from '../../../src/libsql/sql-session.ts';
 import { frontEndLimits } from '../../../src/sql/front-end-limits.ts';
 import { TenantSession } from '../../../src/tenant/main/engine-session.ts';
 import { createToken, startLibsql, type TestLibsql } from '../../support/libsql-port.ts';
 import { startWholeFrontEnd, type WholeFrontEnd } from '../../support/whole-front-end.ts';
+
+// As if other sessions were building large results.
+vi.mock(import('../../../src/sql/limits.ts'), async original => ({
+  ...(await original()),
+  encodingBytesMax: 0,
+}));
 
 const statementBytesMax = 4_096;
 const responseBytesMax = 1_048_576;
@@ -38,7 +44,7 @@ async function reset() {
   return client;
 }
 
-async function responseTo(begin: string, middle: readonly object[]): Promise<unknown> {
+async function responseTo(begin: string, middle: readonly object[], url = port.url): Promise<unknown> {
   await reset();
   const steps = [
     { stmt: { sql: begin } },
@@ -55,7 +61,7 @@ async function responseTo(begin: string, middle: readonly object[]): Promise<unk
   ];
   const headers = { authorization: `Bearer ${authToken}` };
   const body = JSON.stringify({ requests });
-  return (await fetch(`${port.url}/v3/pipeline`, { method: 'POST', headers, body })).json();
+  return (await fetch(`${url}/v3/pipeline`, { method: 'POST', headers, body })).json();
 }
 
 const step = (sql: string, condition?: object) => ({ stmt: { sql }, condition });
@@ -161,6 +167,20 @@ test('no write of a piece runs after one whose result is too large', async () =>
   const inPieces = await responseTo('/* not whole */ BEGIN', middle);
   expect(JSON.stringify(inPieces)).toContain('OBS_LIBSQL_RESPONSE_TOO_LARGE');
   expect(inPieces).toEqual(await responseTo('/* not whole */ BEGIN', middle.map(apart)));
+});
+
+test('a write is not reported as skipped after it has run, however busy the server is', async () => {
+  // The second result is small in the engine, and six times as large in JSON.
+  const escaped = "INSERT INTO t (v) VALUES (3) RETURNING format('%.*c', 50000, char(1))";
+  const texts = ['INSERT INTO t (v) VALUES (2)', escaped, 'INSERT INTO t (v) VALUES (4)', 'SELECT 1'];
+  const middle = texts.map((sql, index) => step(sql, { type: 'ok', step: index }));
+  const roomy = await startLibsql(server.port, { responseBytesMax: 16 * responseBytesMax });
+  onTestFinished(() => roomy.stop());
+  const { results } = await responseTo('/* not whole */ BEGIN IMMEDIATE', middle, roomy.url);
+  expect(results[3].response.result.rows).toHaveLength(4);
+  expect(results[1].response.result.step_results.slice(1, 4)).toMatchObject(
+    Array.from({ length: 3 }, () => ({ affected_row_count: 1 })),
+  );
 });
 
 test("the stock client's batch runs whole", async () => {
