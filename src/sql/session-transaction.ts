@@ -4,7 +4,13 @@
  */
 import { isObError, ObError } from '../base/errors.ts';
 import { status } from '../mysql/wire-constants.ts';
-import type { ChainOutcome, EngineSession, StatementRequest, StatementResult } from '../tenant/engine.ts';
+import type {
+  ChainedRequest,
+  ChainOutcome,
+  EngineSession,
+  StatementRequest,
+  StatementResult,
+} from '../tenant/engine.ts';
 import { firstWord, mayNameTable, mayVary } from '../tenant/statement-guard.ts';
 import { plainRunner } from './identified-command.ts';
 import { isolationVariable } from './isolation.ts';
@@ -261,7 +267,7 @@ export class SessionTransaction {
   }
 
   /** Like `execute` for each of these writes. Requires `takesChain`. */
-  async executeChain(requests: readonly StatementRequest[], bytesMax: number): Promise<ChainOutcome> {
+  async executeChain(requests: readonly ChainedRequest[], bytesMax: number): Promise<ChainOutcome> {
     this.#step({ kind: 'wrote' });
     let results: ChainOutcome['results'] = [];
     try {

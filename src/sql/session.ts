@@ -370,7 +370,10 @@ export class Session {
     this.watcher?.begin(chain[0].statement.text);
     const room = Math.min(pieceResultBytesMax, bytesMax / encodedResultFactor);
     const { results, failure } = await this.#transaction.executeChain(
-      chain.map(({ request }) => request),
+      chain.map(({ statement, request }) => ({
+        ...request,
+        onTurn: () => this.watcher?.begin(statement.text),
+      })),
       room,
     );
     for (const [index, { statement, request }] of chain.entries()) {

@@ -164,6 +164,11 @@ export interface StatementDescription {
   readonly readOnly: boolean;
 }
 
+export interface ChainedRequest extends StatementRequest {
+  /** Called when the statement before it has its result. */
+  readonly onTurn?: () => void;
+}
+
 export interface ChainOutcome {
   readonly results: readonly StatementResult[];
   /** The error of the statement after those. */
@@ -192,7 +197,7 @@ export interface EngineSession {
    * at a failure, and at the latest with the result that takes all beyond `bytesMax`. The remaining
    * statements have then had no effect.
    */
-  executeChain?(requests: readonly StatementRequest[], bytesMax: number): Promise<ChainOutcome>;
+  executeChain?(requests: readonly ChainedRequest[], bytesMax: number): Promise<ChainOutcome>;
   describe(sql: string): Promise<StatementDescription>;
   /**
    * `read` takes a snapshot without the writer. `write` waits for the writer, and may continue an upgradable

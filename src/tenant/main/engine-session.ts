@@ -9,6 +9,7 @@ import { assert } from '../../base/assert.ts';
 import { isObError, ObError } from '../../base/errors.ts';
 import type {
   BeginOptions,
+  ChainedRequest,
   ChainOutcome,
   CommitOutcome,
   EngineSession,
@@ -137,7 +138,7 @@ export class TenantSession implements EngineSession {
     };
   }
 
-  executeChain(requests: readonly StatementRequest[], bytesMax: number): Promise<ChainOutcome> {
+  executeChain(requests: readonly ChainedRequest[], bytesMax: number): Promise<ChainOutcome> {
     return this.#inOrder(async () => {
       const [claim, results] = [this.#claimOf(false), [] as StatementResult[]];
       const statements = requests.map(request => this.#statementOf(request));
@@ -152,6 +153,7 @@ export class TenantSession implements EngineSession {
           const result = await steps[index]?.catch(error => this.#afterFailure(error, true, again));
           if (result === null || result === undefined) break;
           results.push(result);
+          requests[index + 1]?.onTurn?.();
         }
         return { results };
       } catch (failure) {

@@ -6,6 +6,7 @@ import * as fc from 'fast-check';
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { SqlSession } from '../../../src/libsql/sql-session.ts';
 import { frontEndLimits } from '../../../src/sql/front-end-limits.ts';
+import { RunningStatement } from '../../../src/sql/running-statement.ts';
 import { TenantSession } from '../../../src/tenant/main/engine-session.ts';
 import { createToken, startLibsql, type TestLibsql } from '../../support/libsql-port.ts';
 import { startWholeFrontEnd, type WholeFrontEnd } from '../../support/whole-front-end.ts';
@@ -181,6 +182,17 @@ test('a write is not reported as skipped after it has run, however busy the serv
   expect(results[1].response.result.step_results.slice(1, 4)).toMatchObject(
     Array.from({ length: 3 }, () => ({ affected_row_count: 1 })),
   );
+});
+
+test('the process list and the log of slow statements follow the writes of a piece', async () => {
+  const begun = vi.spyOn(RunningStatement.prototype, 'begin');
+  onTestFinished(() => begun.mockRestore());
+  const texts = [2, 3, 4, 5].map(v => `INSERT INTO t (v) VALUES (${v})`);
+  await responseTo(
+    '/* not whole */ BEGIN IMMEDIATE',
+    texts.map(sql => step(sql)),
+  );
+  expect(begun.mock.calls.flatMap(([text]) => text.match(/INSERT INTO t \(v\).*/) ?? [])).toEqual(texts);
 });
 
 test("the stock client's batch runs whole", async () => {
