@@ -56,6 +56,8 @@ interface FailoverInfo {
   readonly keptScn: Scn;
   /** Null until the old primary has returned. */
   readonly lostTransactions: number | null;
+  /** It was automatic, and has kept every acknowledged commit, also after `keptScn`. */
+  readonly isCertified?: true | undefined;
 }
 
 /** The released JSON of a tenant's status. `status/tenant-state.ts` says which fields can be placeholders. */

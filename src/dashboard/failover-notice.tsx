@@ -10,12 +10,13 @@ const toSecond = (micros: number): string => momentText(micros - (micros % 1e6))
 /** `now` is in milliseconds since 1970. */
 export function FailoverNotice({ failover, now }: { failover: FailoverSummary; now: number }): JSX.Element {
   const { time, tenants, lostTransactions, losing, worst, unreinstated, uncounted, keptUntil } = failover;
-  const isWhole = losing === 0 && uncounted === 0;
+  const isWhole = losing === 0 && keptUntil === null;
+  const verdict = uncounted === 0 ? ' Nothing was lost.' : ' No acknowledged commit was lost.';
   return (
     <section class={`notice failover ${isWhole ? 'ok' : 'warning'}`}>
       <h2>
         {countText(tenants, 'tenant')} failed over to this site at {toSecond(time)} (
-        {ageText(Math.max(0, now / 1_000 - time / 1e6))}).{isWhole && ' Nothing was lost.'}
+        {ageText(Math.max(0, now / 1_000 - time / 1e6))}).{isWhole && verdict}
       </h2>
       {keptUntil !== null && (
         <p>

@@ -83,7 +83,7 @@ export function JobsPage({ overview }: { overview: Overview }): JSX.Element {
         </Table>
         {history.error === null && history.value?.length === 0 && (
           <p class="muted">
-            <Advice text="No job has run yet. To set a schedule, run obstandby jobs schedule backup --every 1d." />
+            <Advice text="No job has run yet. To see when each is due, run obstandby jobs list." />
           </p>
         )}
       </section>

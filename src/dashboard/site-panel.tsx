@@ -186,7 +186,7 @@ const Outcomes = ({ outcomes }: { outcomes: readonly TenantOutcome[] }): JSX.Ele
   <>
     <strong role="status">{outcomeSummary(outcomes)}</strong>
     <LargestLoss outcomes={outcomes} />
-    <div class="outcomes">
+    <div class="outcomes rows">
       <table>
         <tbody>
           {outcomes
@@ -199,8 +199,12 @@ const Outcomes = ({ outcomes }: { outcomes: readonly TenantOutcome[] }): JSX.Ele
                 </th>
                 <td>{state}</td>
                 <td class="grow">
-                  <Named text={withReadableLoss(detail)} />{' '}
-                  {error !== undefined && <Advice text={error.hint} />}
+                  <Named text={withReadableLoss(detail)} />
+                  {error !== undefined && (
+                    <div>
+                      <Advice text={error.hint} />
+                    </div>
+                  )}
                 </td>
               </tr>
             ))}

@@ -82,7 +82,11 @@ interface ColdRole {
    * The times of the decided order, and of the last contact with the old primary. A stored record may lack
    * this.
    */
-  readonly failedOver?: { readonly time: WallMicros; readonly heardAt: WallMicros | undefined };
+  readonly failedOver?: {
+    readonly time: WallMicros;
+    readonly heardAt: WallMicros | undefined;
+    readonly isCertified?: true;
+  };
 }
 
 /** A standby with a decided order counts as the primary that it becomes when it wakes. */
@@ -99,7 +103,11 @@ export function coldRoleOf(row: RoleRow): ColdRole {
       isOrdered: true,
       asks: 'decided',
       isLevel: order.isLevel,
-      failedOver: { time: order.time, heardAt: order.heardAt },
+      failedOver: {
+        time: order.time,
+        heardAt: order.heardAt,
+        ...(order.automatic && order.protection?.verdict === 'certified' && { isCertified: true }),
+      },
       takenIn,
     };
   return { role, epoch, givenTo, isOrdered: true, asks: 'undecided' };

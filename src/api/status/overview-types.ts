@@ -107,7 +107,7 @@ export interface FailoverSummary {
   readonly unreinstated: number;
   /** The number of tenants whose old primary has not reported its loss. */
   readonly uncounted: number;
-  /** Each of those has kept every commit up to this time. Null if there are none. */
+  /** Each of those has kept every commit up to this time. Null if none can lack an acknowledged commit. */
   readonly keptUntil: number | null;
 }
 

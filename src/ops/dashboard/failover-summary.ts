@@ -66,9 +66,8 @@ function summaryOf(promoted: readonly TenantFailover[]): FailoverSummary {
     worst: losing.slice(0, losingTenantsShownMax),
     unreinstated: promoted.filter(({ lostTransactions, isAlone }) => lostTransactions && isAlone).length,
     uncounted: uncounted.length,
-    keptUntil: uncounted.reduce<number | null>(
-      (first, { keptScn }) => Math.min(first ?? keptScn, keptScn),
-      null,
-    ),
+    keptUntil: uncounted
+      .filter(({ isCertified }) => !isCertified)
+      .reduce<number | null>((first, { keptScn }) => Math.min(first ?? keptScn, keptScn), null),
   };
 }

@@ -43,13 +43,14 @@ export function logPathsOf(
       archive:
         archive === undefined
           ? null
-          : { name: archive, ...(isIdle ? { written: unused, read: unused } : archiveLinks(group, now)) },
+          : { name: archive, ...(isIdle ? { written: unchecked, read: unused } : archiveLinks(group, now)) },
       replay: replayLink(group),
     };
   });
 }
 
 const unused: LogLink = { health: 'unknown', seconds: null, text: 'not in use' };
+const unchecked: LogLink = { ...unused, text: 'not checked' };
 
 const isStreaming = ({ transport }: Standby): boolean => transport === 'network';
 

@@ -184,7 +184,8 @@ function primaryReport(last: LeaderReport, standing: ColdStanding): LeaderReport
 function failoverInfo({ failedOver, epoch, end }: ColdEntry): Pick<LeaderReport, 'failover'> {
   if (failedOver === undefined) return {};
   const keptScn = scn(Math.max(end.scn, failedOver.heardAt ?? 0));
-  return { failover: { epoch, time: failedOver.time, keptScn, lostTransactions: null } };
+  const { time, isCertified } = failedOver;
+  return { failover: { epoch, time, keptScn, lostTransactions: null, ...(isCertified && { isCertified }) } };
 }
 
 function restartCheckInfo({ entry, forecast }: ColdStanding): Partial<LeaderReport> {

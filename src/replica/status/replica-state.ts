@@ -335,7 +335,8 @@ export function failoverInfo({ opening, certificate, failoverTime }: RoleRow): P
   const keptScn =
     knownEndLsn === cutLsn ? scn(Math.max(cutScn, lastContact - signInFlightMs * 1_000)) : cutScn;
   const time = failoverTime ?? (opening?.epoch === epoch ? opening.time : lastContact);
-  return { failover: { epoch, time, keptScn, lostTransactions } };
+  const isCertified = certificate.automatic === true && certificate.protection?.verdict === 'certified';
+  return { failover: { epoch, time, keptScn, lostTransactions, ...(isCertified && { isCertified }) } };
 }
 
 /** A follower has no role row, so it takes the role from its log's access mode. */

@@ -129,6 +129,10 @@ class OverviewWorld extends SiteRoles {
     if (failsOver) this.#count('automatic failovers');
     if (hasBucket) this.#count('failovers with a bucket');
     if (primary.servers.length > 1) this.#count('lost clusters');
+    // A failover that rules out a loss has none, and an automatic one does so here.
+    const { failover } = await overviewAt(standby);
+    if (failsOver) expect(failover?.keptUntil, 'a doubt after a certified failover').toBeNull();
+    if (failover?.keptUntil === null) expect(lost, 'a loss that was ruled out').toBe(0);
     if (lost > 0) this.#count('failovers with a loss');
 
     this.network.heal();

@@ -282,6 +282,11 @@ test('the path of the log has the delay of each link', () => {
     direct: { health: 'ok', seconds: 5 },
     archive: null,
   });
+  // A standby that streams its log does not see whether the primary archives.
+  expect(pathOf('SERVICE=a:1 LOCATION=s3://b', 'network').archive).toMatchObject({
+    written: { text: 'not checked' },
+    read: { text: 'not in use' },
+  });
   expect(pathOf('LOCATION=s3://b', 'archive', 'silent')).toMatchObject({
     site: null,
     direct: null,
@@ -311,4 +316,7 @@ test('a failover is summed up for a week', () => {
     keptUntil: 60e6,
   });
   expect(overview([promoted('a', 2, 1e6, -7 * 86_400e6)]).failover).toBeUndefined();
+  const certified = { name: 'e', failover: { ...promoted('e', null, 1e6).failover, isCertified: true } };
+  expect(overview([certified]).failover).toMatchObject({ uncounted: 1, keptUntil: null });
+  expect(overview([certified, ...tenants]).failover).toMatchObject({ uncounted: 3, keptUntil: 60e6 });
 });
