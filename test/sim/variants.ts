@@ -6,6 +6,7 @@ import type * as base from '../../src/base/limits.ts';
 import type * as logstream from '../../src/logstream/limits.ts';
 import type * as palf from '../../src/palf/limits.ts';
 import type * as replica from '../../src/replica/limits.ts';
+import type * as standby from '../../src/standby/limits.ts';
 import type { SwarmOptions } from './group/swarm.ts';
 
 type Limits<Module> = { readonly [Name in keyof Module]?: number };
@@ -17,6 +18,7 @@ interface Variant {
     readonly palf?: Limits<typeof palf>;
     readonly logstream?: Limits<typeof logstream>;
     readonly replica?: Limits<typeof replica>;
+    readonly standby?: Limits<typeof standby>;
   };
   readonly options?: Partial<SwarmOptions>;
 }

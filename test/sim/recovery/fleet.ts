@@ -10,6 +10,7 @@ import { forEach } from '../../../src/lab/bench/fleet-sites.ts';
 import type { Disk } from '../../../src/platform/disk.ts';
 import { LoadShedder } from '../../../src/platform/load-shedder.ts';
 import type { UserTenant } from '../../../src/replica/user-tenant.ts';
+import type { ProtectionMode } from '../../../src/role/protection/record.ts';
 import { coldLoginsOf } from '../../../src/sql/early-login.ts';
 import { rememberUsers } from '../../../src/sql/users.ts';
 import { SimRandom } from '../../support/sim/random.ts';
@@ -43,6 +44,7 @@ const copy = (from: string, to: string): void => void execFileSync('cp', ['-a', 
 export class Fleet extends ColdSites {
   readonly machine: Machine;
   readonly tenants: Record<keyof FleetSize, readonly string[]>;
+  isProtected = false;
   readonly #threads = new Map<Server, Threads>();
   /** By tenant. A restart ranks replicas by the times of their databases, so those must be virtual. */
   readonly #writtenAt: Map<string, number>;
@@ -144,6 +146,18 @@ export class Fleet extends ColdSites {
         return replica?.kind === 'cold' && replica.wake === null;
       }) || this.leaderAt(primary, name)?.leadership?.serves === true;
     return servers.length > 0 && Object.values(this.tenants).flat().every(serves);
+  }
+
+  /** Gives every tenant this mode, and waits until it is in force at both sites. */
+  async protect(mode: ProtectionMode): Promise<void> {
+    await this.call(this.a, 'protection-policy', { mode });
+    const isInForce = async (site: Site): Promise<boolean> =>
+      (await this.list(site)).every(({ protection }) => protection?.level === mode);
+    for (let round = 0; !((await isInForce(this.a)) && (await isInForce(this.b))); round++) {
+      if (round > 60) throw new Violation(`the tenants do not reach ${mode}`);
+      await this.scheduler.sleep(2_000);
+    }
+    this.isProtected = true;
   }
 
   override async write(...parameters: Parameters<ColdSites['write']>): ReturnType<ColdSites['write']> {

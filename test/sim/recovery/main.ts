@@ -15,6 +15,7 @@ const { values } = parseArgs({
     cores: { type: 'string', default: '2' },
     seeds: { type: 'string', default: '1' },
     rest: { type: 'string', default: '80' },
+    protection: { type: 'string' },
     without: { type: 'string' },
     settle: { type: 'boolean', default: false },
     image: { type: 'string' },
@@ -36,17 +37,27 @@ function mustBeAmong(option: string, names: readonly string[], known: readonly s
 const [busy = 0, owing = 0, warm = 0, cold = 0] = numbers('--fleet', values.fleet);
 if (busy < 1) throw new Error('--fleet needs a busy tenant');
 const switches = new RuleSwitches();
-// A scale model must start in the same way as the fleet that it stands for.
-const { eagerReplicasMax } = await import(
-  new URL('../../../src/replica/limits.ts?real', import.meta.url).href
-);
-await setLimits({ limits: { replica: { eagerReplicasMax: Math.ceil(eagerReplicasMax * scaleOf(busy)) } } });
+// A scale model must start in the same way as the fleet that it stands for, and retry as often per tenant.
+const realLimits = (folder: string) =>
+  import(new URL(`../../../src/${folder}/limits.ts?real`, import.meta.url).href);
+const [replica, standby, scale] = [await realLimits('replica'), await realLimits('standby'), scaleOf(busy)];
+await setLimits({
+  limits: {
+    replica: {
+      eagerReplicasMax: Math.ceil(replica.eagerReplicasMax * scale),
+      roleRetryGapMs: Math.round(replica.roleRetryGapMs / scale),
+    },
+    standby: { dormantLoginGapMs: Math.round(standby.dormantLoginGapMs / scale) },
+  },
+});
 const { newDirectory } = await import('../clusters/sites.ts');
 const { Fleet } = await import('./fleet.ts');
 const { faults, runTrial } = await import('./trial.ts');
 
 const chosen = (values.faults?.split(',') ?? faults) as Fault[];
 mustBeAmong('--faults', chosen, faults);
+const protection = values.protection as TrialOptions['protection'];
+if (protection) mustBeAmong('--protection', [protection], ['maximum-availability', 'maximum-protection']);
 const removals = (values.without === 'each' ? ruleNames : (values.without?.split(',') ?? [])).map(names =>
   names.split('+'),
 );
@@ -69,6 +80,7 @@ async function report(
   const outcome = await runTrial(image, {
     ...trial,
     restMs: restSeconds * 1_000,
+    protection,
     settles: values.settle,
     trace: values.trace ? console.log : undefined,
     onFault() {
@@ -77,7 +89,7 @@ async function report(
     },
   });
   const bound = [...switches.bound];
-  console.log(JSON.stringify({ fleet, ...trial, without, ...outcome, bound }, rounded));
+  console.log(JSON.stringify({ fleet, protection, ...trial, without, ...outcome, bound }, rounded));
   return bound;
 }
 

@@ -3,6 +3,7 @@ import type { RoleChangeOutcome } from '../../../src/api/site/site-types.ts';
 import { must } from '../../../src/base/assert.ts';
 import { isObError } from '../../../src/base/errors.ts';
 import { mustSucceed } from '../../../src/lab/paired-sites.ts';
+import type { ProtectionMode } from '../../../src/role/protection/record.ts';
 import { SimRandom } from '../../support/sim/random.ts';
 import type { Server, Site } from '../clusters/server.ts';
 import { Clients } from './clients.ts';
@@ -16,6 +17,8 @@ export interface TrialOptions {
   readonly seed: number;
   /** From the fleet's start, whose elections write to every warm tenant, until the clients begin. */
   readonly restMs: number;
+  /** Of every tenant. */
+  readonly protection?: ProtectionMode | undefined;
   /** Goes on until the idle tenants have recovered too. */
   readonly settles?: boolean;
   /** Called when the fleet is ready, just before the fault. */
@@ -81,6 +84,8 @@ async function stall({ fleet }: Scene, servers: readonly Server[], ms: number): 
 }
 
 async function leaveLogUnshipped({ fleet, owed }: Scene): Promise<void> {
+  // A synchronous standby misses no commit that is acknowledged.
+  if (fleet.isProtected) return;
   for (const name of fleet.tenants.owing) await fleet.write(fleet.a, name);
   await fleet.scheduler.sleep(500);
   fleet.threadsOf(must(fleet.b.servers[0], 'a server')).deafTo = fleet.a.hosts;
@@ -91,18 +96,25 @@ async function leaveLogUnshipped({ fleet, owed }: Scene): Promise<void> {
   await fleet.scheduler.sleep(200);
 }
 
+async function restartServers(fleet: Fleet, servers: readonly Server[], sysDelayMs = 0): Promise<void> {
+  for (const server of servers) server.kill();
+  await fleet.scheduler.sleep(200);
+  for (const server of servers) {
+    server.start();
+    fleet.threadsOf(server).sysDelayMs = sysDelayMs;
+  }
+}
+
 const restart = (sysDelayMs: number): Script => ({
   precede: leaveLogUnshipped,
-  async inflict({ fleet }) {
+  inflict({ fleet }) {
     fleet.threadsOf(must(fleet.b.servers[0], 'a server')).deafTo = [];
-    for (const server of fleet.a.servers) server.kill();
-    await fleet.scheduler.sleep(200);
-    for (const server of fleet.a.servers) {
-      server.start();
-      fleet.threadsOf(server).sysDelayMs = sysDelayMs;
-    }
+    return restartServers(fleet, fleet.a.servers, sysDelayMs);
   },
 });
+
+/** Unlike a killed server, a lost site refuses no connection. Each attempt runs into its timeout. */
+const separateSites = ({ network, a, b }: Fleet): void => network.partition(a.hosts, b.hosts);
 
 function failOver(scene: Scene, from: Site, to: Site): void {
   for (const server of from.servers) server.kill();
@@ -121,6 +133,24 @@ const scripts = {
   'stall-all': { inflict: scene => stall(scene, scene.fleet.a.servers, 10_000) },
   restart: restart(0),
   'slow-sys': restart(slowSysMs),
+  'restart-both': { inflict: ({ fleet }) => restartServers(fleet, fleet.allServers) },
+  /** The cluster restarts, and no restart check gets a response from the standby. */
+  'lost-standby': {
+    inflict({ fleet }) {
+      separateSites(fleet);
+      for (const server of fleet.b.servers) server.kill();
+      return restartServers(fleet, fleet.a.servers);
+    },
+    losesSite: true,
+  },
+  'lost-primary': {
+    inflict(scene) {
+      separateSites(scene.fleet);
+      failOver(scene, scene.fleet.a, scene.fleet.b);
+    },
+    primary: 'b',
+    losesSite: true,
+  },
   /** To the single server, with the warm set. */
   failover: {
     inflict: scene => failOver(scene, scene.fleet.a, scene.fleet.b),
@@ -156,9 +186,11 @@ export async function runTrial(image: string, options: TrialOptions): Promise<Ou
   return must(outcome, 'an outcome');
 }
 
-async function prepare(fleet: Fleet, script: Script, { cores, seed, restMs }: TrialOptions): Promise<Scene> {
+async function prepare(fleet: Fleet, script: Script, options: TrialOptions): Promise<Scene> {
+  const { cores, seed, restMs, protection } = options;
   const { scheduler, machine } = fleet;
   const random = new SimRandom(seed);
+  if (protection !== undefined) await fleet.protect(protection);
   await scheduler.sleep(restMs + random.between(0, 1_000));
   await script.prepare?.(fleet);
   const clients = new Clients(scheduler, fleet.allServers, fleet.tenants.busy, random);
