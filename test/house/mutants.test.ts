@@ -6,12 +6,13 @@ import { expect, test } from 'vitest';
 import { explorerMutants } from '../sim/explore/mutants.ts';
 import { allMutants } from '../sim/mutants.ts';
 import { applyPatches } from '../sim/patch.ts';
-import { switchedSources } from '../sim/recovery/rules.ts';
+import { recoveryMutants } from '../sim/recovery/mutants.ts';
 import { variants } from '../sim/variants.ts';
 
 test('the patches of every mutant can be applied', () => {
   for (const { mistake, patches } of [...allMutants, ...explorerMutants])
     expect.soft(() => applyPatches(patches)(), mistake).not.toThrow();
+  expect(() => applyPatches(Object.values(recoveryMutants))()).not.toThrow();
 });
 
 test('the name of a mutant selects no other', () => {
@@ -24,8 +25,4 @@ test.for(Object.entries(variants))('the limits of the variant %s exist', async (
     const names = Object.keys(await import(`../../src/${folder}/limits.ts`));
     expect(names).toEqual(expect.arrayContaining(Object.keys(values)));
   }
-});
-
-test('the text of every pacing rule is in the sources', () => {
-  expect(switchedSources).not.toThrow();
 });

@@ -1,11 +1,11 @@
-/** Whole servers that are short of CPU time (`../recovery`). A trial without a pacing rule is its mutant. */
+/** Whole servers that are short of CPU time (`../recovery`). */
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { beforeAll, describe, expect, test } from 'vitest';
 import type { Outcome } from '../recovery/trial.ts';
 
-/** In a process of its own, because the switches of the rules change the sources as they load. */
+/** In a process of its own, because a scale model replaces limits as their modules load. */
 async function trials(options: string): Promise<Outcome[]> {
   const words = ['--recovery', '--rest', '7', ...options.split(' ')];
   const run = join(import.meta.dirname, '../run.ts');
@@ -19,14 +19,14 @@ async function trials(options: string): Promise<Outcome[]> {
 
 describe('a restart', { tags: 'shard2' }, () => {
   const warm = 14;
-  const rules = ['start-dormant', 'open-background-slots'];
+  const mistakes = ['eager-start', 'no-background-slots'];
   let [alone, starved, crowded]: Outcome[] = [];
   let mutants: Outcome[] = [];
 
   beforeAll(async () => {
     [alone, starved] = await trials('--faults restart --fleet 5,1,0,0 --cores 4,2');
     [crowded, ...mutants] = await trials(
-      `--faults restart --fleet 5,1,${warm},10 --cores 2 --settle --without ${rules.join()}`,
+      `--faults restart --fleet 5,1,${warm},10 --cores 2 --settle --mutants ${mistakes.join()}`,
     );
   }, 3_000_000);
 
@@ -48,8 +48,8 @@ describe('a restart', { tags: 'shard2' }, () => {
     expect(idleTenantsWait(crowded)).toBe(true);
   });
 
-  test.for(rules)('N3 catches the mutant without %s', rule => {
-    const mutant = mutants[rules.indexOf(rule)];
+  test.for(mistakes)('N3 catches the mutant %s', mistake => {
+    const mutant = mutants[mistakes.indexOf(mistake)];
     expect(idleTenantsWait(mutant)).toBe(false);
     expect(mutant.longestMs).toBeGreaterThan(crowded.longestMs);
   });
@@ -64,7 +64,7 @@ test('N9: a mass wake ends, and without its slots it pauses the busy tenants muc
   timeout: 3_000_000,
 }, async () => {
   const [paced, mutant] = await trials(
-    '--faults mass-wake --fleet 5,1,0,80 --cores 2 --without open-client-slots',
+    '--faults mass-wake --fleet 5,1,0,80 --cores 2 --mutants no-client-slots',
   );
   expect(paced.shippedMs).toBeLessThan(Number.POSITIVE_INFINITY);
   expect(mutant.longestMs).toBeGreaterThan(1.5 * paced.longestMs);

@@ -5,7 +5,7 @@ import { forEach } from '../../../src/lab/bench/fleet-sites.ts';
 import { LoadShedder } from '../../../src/platform/load-shedder.ts';
 import { TenantLeader } from '../../../src/replica/leader/tenant-leader.ts';
 import { Wake } from '../../../src/replica/lifecycle/wake.ts';
-import { wakeSlotsMax } from '../../../src/replica/limits.ts';
+import { takeoversAtOnceMax, wakeSlotsMax } from '../../../src/replica/limits.ts';
 import { createTable, executeAt } from '../clusters/clients.ts';
 import { type ColdSites, servingAt } from '../clusters/cold-sites.ts';
 import { ProbingProxy } from '../clusters/probing-proxy.ts';
@@ -67,6 +67,23 @@ test('N9: a crowd of cold tenants waits, and gets no error', { tags: 'shard3' },
     );
     onTestFinished(applyPatches([endsAtOnce]));
     expect(await crowd()).toContain('OBS_TENANT_NOT_OPEN');
+  }),
+);
+
+test('a takeover waits while its server runs as many as it may', { tags: 'shard3' }, () =>
+  withSites(async sites => {
+    const { a, scheduler } = sites;
+    await sites.call(a, 'tenant-create', { name: 't', rootPassword: 'secret' });
+    must(await sites.write(a, 't', 10_000, createTable), 'the first commit');
+    const others = Promise.withResolvers<void>();
+    for (const { parts } of servingAt(a))
+      for (let count = 0; count < takeoversAtOnceMax; count++)
+        void parts.host.takeovers.run(() => others.promise);
+    const leader = () => a.servers.find(({ serving }) => serving?.parts.registry.find('t')?.leadership);
+    must(leader(), 'a leader').kill();
+    expect(await scheduler.until(() => leader() !== undefined, 8_000)).toBe(false);
+    others.resolve();
+    expect(await scheduler.until(() => leader() !== undefined, 8_000)).toBe(true);
   }),
 );
 

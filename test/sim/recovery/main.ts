@@ -2,8 +2,8 @@
 import { existsSync, mkdirSync, rmSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
+import { applyPatches } from '../patch.ts';
 import { setLimits } from '../variants.ts';
-import { RuleSwitches, ruleNames } from './rules.ts';
 import type { Fault, TrialOptions } from './trial.ts';
 import { scaleOf } from './work-costs.ts';
 
@@ -16,7 +16,7 @@ const { values } = parseArgs({
     seeds: { type: 'string', default: '1' },
     rest: { type: 'string', default: '80' },
     protection: { type: 'string' },
-    without: { type: 'string' },
+    mutants: { type: 'string' },
     settle: { type: 'boolean', default: false },
     image: { type: 'string' },
     trace: { type: 'boolean', default: false },
@@ -36,7 +36,6 @@ function mustBeAmong(option: string, names: readonly string[], known: readonly s
 
 const [busy = 0, owing = 0, warm = 0, cold = 0] = numbers('--fleet', values.fleet);
 if (busy < 1) throw new Error('--fleet needs a busy tenant');
-const switches = new RuleSwitches();
 // A scale model must start in the same way as the fleet that it stands for, and retry as often per tenant.
 const realLimits = (folder: string) =>
   import(new URL(`../../../src/${folder}/limits.ts?real`, import.meta.url).href);
@@ -52,16 +51,15 @@ await setLimits({
 });
 const { newDirectory } = await import('../clusters/sites.ts');
 const { Fleet } = await import('./fleet.ts');
+const { recoveryMutants } = await import('./mutants.ts');
 const { faults, runTrial } = await import('./trial.ts');
 
 const chosen = (values.faults?.split(',') ?? faults) as Fault[];
 mustBeAmong('--faults', chosen, faults);
 const protection = values.protection as TrialOptions['protection'];
 if (protection) mustBeAmong('--protection', [protection], ['maximum-availability', 'maximum-protection']);
-const removals = (values.without === 'each' ? ruleNames : (values.without?.split(',') ?? [])).map(names =>
-  names.split('+'),
-);
-mustBeAmong('--without', removals.flat(), ruleNames);
+const mutants = values.mutants?.split(',') ?? [];
+mustBeAmong('--mutants', mutants, Object.keys(recoveryMutants));
 const [allCores, seeds] = [numbers('--cores', values.cores), numbers('--seeds', values.seeds)];
 const [restSeconds = 0] = numbers('--rest', values.rest);
 const fleet = [busy, owing, warm, cold].join();
@@ -71,12 +69,10 @@ const image = join(directory, fleet);
 const rounded = (_key: string, value: unknown): unknown =>
   typeof value === 'number' && value > 100 ? Math.round(value) : value;
 
-/** Returns the rules that were binding. An infinite time is printed as null. */
-async function report(
-  trial: Pick<TrialOptions, 'fault' | 'cores' | 'seed'>,
-  without: string[],
-): Promise<string[]> {
-  switches.removed = [];
+/** A mutant acts from the fault on. An infinite time is printed as null. */
+async function report(trial: Pick<TrialOptions, 'fault' | 'cores' | 'seed'>, mutant?: string): Promise<void> {
+  let hasBegun = false;
+  const undo = applyPatches(mutant === undefined ? [] : [recoveryMutants[mutant]], () => hasBegun);
   const outcome = await runTrial(image, {
     ...trial,
     restMs: restSeconds * 1_000,
@@ -84,13 +80,10 @@ async function report(
     settles: values.settle,
     trace: values.trace ? console.log : undefined,
     onFault() {
-      switches.removed = without;
-      switches.bound.clear();
+      hasBegun = true;
     },
-  });
-  const bound = [...switches.bound];
-  console.log(JSON.stringify({ fleet, protection, ...trial, without, ...outcome, bound }, rounded));
-  return bound;
+  }).finally(undo);
+  console.log(JSON.stringify({ fleet, protection, ...trial, mutant, ...outcome }, rounded));
 }
 
 try {
@@ -99,9 +92,8 @@ try {
   for (const trial of chosen.flatMap(fault =>
     allCores.flatMap(cores => seeds.map(seed => ({ fault, cores, seed }))),
   )) {
-    const bound = await report(trial, []);
-    for (const without of removals)
-      if (without.some(name => bound.includes(name))) await report(trial, without);
+    await report(trial);
+    for (const mutant of mutants) await report(trial, mutant);
   }
 } finally {
   if (values.image === undefined) rmSync(directory, { recursive: true, force: true });

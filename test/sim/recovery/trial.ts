@@ -116,9 +116,10 @@ const restart = (sysDelayMs: number): Script => ({
 /** Unlike a killed server, a lost site refuses no connection. Each attempt runs into its timeout. */
 const separateSites = ({ network, a, b }: Fleet): void => network.partition(a.hosts, b.hosts);
 
-function failOver(scene: Scene, from: Site, to: Site): void {
+function failOver(scene: Scene, from: Site, to: Site, overrides: readonly string[] = []): void {
   for (const server of from.servers) server.kill();
-  const command = scene.fleet.call<RoleChangeOutcome[]>(to, 'site-role-change', { kind: 'failover' });
+  const request = { kind: 'failover', overrides };
+  const command = scene.fleet.call<RoleChangeOutcome[]>(to, 'site-role-change', request);
   const noteFailure = (error: unknown): void => {
     if (!isObError(error)) throw error;
     scene.fleet.note(`the failover has failed: ${error.message}`);
@@ -143,10 +144,11 @@ const scripts = {
     },
     losesSite: true,
   },
+  /** Silence does not prove that the cluster has stopped, so the operator says so. */
   'lost-primary': {
     inflict(scene) {
       separateSites(scene.fleet);
-      failOver(scene, scene.fleet.a, scene.fleet.b);
+      failOver(scene, scene.fleet.a, scene.fleet.b, ['primary']);
     },
     primary: 'b',
     losesSite: true,

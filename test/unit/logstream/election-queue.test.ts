@@ -41,6 +41,15 @@ test('urgent and owing streams do not wait for the others, and the rest go by ra
   expect(names()).toEqual(['answered', 'first', 'retry', 'transfer']);
 });
 
+test.for([
+  ['urgent', 3 * electionsMin],
+  ['owing', 2 * electionsMin],
+] as const)('%s streams have a limit too', ([rank, limit]) => {
+  const { running, enter } = rig();
+  enter('any', rank, 200);
+  expect(running).toHaveLength(limit);
+});
+
 test('the rate grows while turns are quick, and shrinks when they are slow', () => {
   const { enter, turnsIn } = rig();
   enter('any', 'first', 2_000);

@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest';
-import { askedMs } from '../../../src/base/limits.ts';
+import { askedMs, sysCallMs } from '../../../src/base/limits.ts';
 import { Urgency } from '../../../src/base/urgency.ts';
 import { Pressure } from '../../../src/replica/pressure.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
@@ -21,6 +21,14 @@ test('only a recovery that a client waits for holds back the background', () => 
   end();
   expect(pressure.backgroundLevel).toBe('calm');
   pressure.sysCalls.noteReport();
+  expect(pressure.level).toBe('behind');
+});
+
+test('a server is behind while a call to sys is slow', () => {
+  const { clock, pressure } = recovering();
+  pressure.sysCalls.begin();
+  expect(pressure.level).toBe('calm');
+  clock.advance(sysCallMs);
   expect(pressure.level).toBe('behind');
 });
 

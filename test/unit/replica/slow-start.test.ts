@@ -216,6 +216,18 @@ test('a pre-vote opens a replica and is kept for it, with the priority that the 
   expect(registry.replica(firstId + 7).file.priority).toBe(0);
 });
 
+test('the renewal of a lease opens a replica in the background, because its leader has a majority', async () => {
+  const { host, births, handlers, opened, registry } = await restarted();
+  host.pressure.sysCalls.noteReport();
+  const renew = { kind: 'renew', proposal: 1, sentAt: 0, leaseMs: 1_000, committed: 0 };
+  handlers.get(firstId + 7)('b', Buffer.concat(encodePalfMessage(renew)));
+  registry.want('t50', 'client');
+  await opened('t50');
+  expect([...births.keys()]).toEqual(['t40', 't50']);
+  host.clock.advance(extraWakeMs.behind);
+  await opened('t7');
+});
+
 test.for([
   ['have never been cold', undefined],
   ['have woken since their cold marks', { number: 1, proposalId: 1, snapshot: '{}', fingerprint: 1 }],

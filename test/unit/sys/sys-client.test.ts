@@ -2,6 +2,7 @@
  * The sys store of a node where the sys tenant does not lead: calls that get lost, doubled, or find no
  * leader.
  */
+import { setImmediate as turn } from 'node:timers/promises';
 import { afterEach, expect, test } from 'vitest';
 import { ObError } from '../../../src/base/errors.ts';
 import { sysCallMs } from '../../../src/base/limits.ts';
@@ -186,6 +187,17 @@ test('what is refused is refused at once: a role that is not there, a call that 
   await expect(serveSysCall(rig.tables, box, { sealed: 'AA' })).rejects.toMatchObject({ kind: 'invalid' });
   await expect(serveSysCall(rig.tables, box, null)).rejects.toMatchObject({ code: 'OBS_NODE_BAD_REQUEST' });
   await expect(rig.tables.role(id)).rejects.toMatchObject({ code: 'OBS_SERVER_TENANT_NO_ROLE' });
+});
+
+test('a server does not send all its calls at once', async () => {
+  let sent = 0;
+  const remote = () => new Promise<never>(() => (sent += 1));
+  const box = new SecretBox(key, nodeRandom);
+  const store = sysClient({ local: () => null, remote, box, clock: new ManualClock() });
+  for (let call = 0; call < 400; call++) void store.apiTokens();
+  await turn();
+  expect(sent).toBeGreaterThan(1);
+  expect(sent).toBeLessThan(200);
 });
 
 test('a call that has queued for long still has the time to finish', async () => {
