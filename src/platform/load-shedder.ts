@@ -42,7 +42,7 @@ export class LoadShedder {
   readonly #samples: Periodic;
   readonly #queues = new Map<WorkKind, Queue>();
   /** At most one for each connection. */
-  readonly #statements: { readonly begin: () => void; readonly yields: boolean }[] = [];
+  readonly #statements: (() => void)[] = [];
   #onSample: ((lateMs: number) => void) | null = null;
   #sampledAt: MonoMs;
   #delayMs = 0;
@@ -90,22 +90,15 @@ export class LoadShedder {
     return entry.promise;
   }
 
-  /**
-   * Returns undefined if a statement may start at once. Otherwise it is queued, and never refused. One that
-   * `yields` to other work is the last to start in its turn of the event loop.
-   */
-  pace(yields = false): Promise<void> | undefined {
-    if (!this.wasSaturated && !yields) return undefined;
+  /** Returns undefined if a statement may start at once. Otherwise it is queued, and never refused. */
+  pace(): Promise<void> | undefined {
+    if (!this.wasSaturated) return undefined;
     if (this.#statements.length === 0) afterEvents(this.#clock, this.#beginStatements);
-    return new Promise(begin => this.#statements.push({ begin, yields }));
+    return new Promise(begin => this.#statements.push(begin));
   }
 
   readonly #beginStatements = (): void => {
-    for (let count = 0; count < statementsPerTurn; count += 1) {
-      const next = this.#statements.shift();
-      next?.begin();
-      if (next?.yields !== false) break;
-    }
+    for (const begin of this.#statements.splice(0, statementsPerTurn)) begin();
     if (this.#statements.length > 0) afterEvents(this.#clock, this.#beginStatements);
   };
 

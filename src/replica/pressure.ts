@@ -73,13 +73,9 @@ export class Pressure {
     };
   }
 
-  /**
-   * Returns undefined if a tenant's statement may start at once. On a busy server, a recovery goes before the
-   * statements of the tenants that already serve.
-   */
+  /** Notes that a tenant has a statement. Returns undefined if that may start at once. */
   pace(urgency: Urgency): Promise<void> | undefined {
-    const yields = this.loop.isBusy && !urgency.has('client') && this.isRecovering;
     urgency.noteServed();
-    return this.loop.pace(yields);
+    return this.loop.pace();
   }
 }

@@ -91,18 +91,3 @@ test('a saturated server begins a few statements in each turn, in order', async 
   clock.advance(10_000);
   expect([load.pace(), turns]).toEqual([undefined, []]);
 });
-
-test('statements that yield begin one in each turn', async () => {
-  const turns: (() => void)[] = [];
-  const load = new LoadShedder(
-    Object.assign(new ManualClock(), { afterEvents: turn => turns.push(turn) }),
-    1_200,
-  );
-  const begun: number[] = [];
-  for (const index of [0, 1]) void load.pace(true).then(() => begun.push(index));
-  for (const expected of [[0], [0, 1]]) {
-    for (const turn of turns.splice(0)) turn();
-    await new Promise(setImmediate);
-    expect(begun).toEqual(expected);
-  }
-});

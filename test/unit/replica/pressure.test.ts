@@ -11,7 +11,7 @@ function recovering() {
   const pressure = new Pressure(clock, loop);
   const awaited = new Urgency(clock);
   awaited.ask('client');
-  return { clock, loop, pressure, awaited, end: pressure.beginRecovery(awaited) };
+  return { clock, pressure, awaited, end: pressure.beginRecovery(awaited) };
 }
 
 test('only a recovery that a client waits for holds back the background', () => {
@@ -30,18 +30,6 @@ test('a server is behind while a call to sys is slow', () => {
   expect(pressure.level).toBe('calm');
   clock.advance(sysCallMs);
   expect(pressure.level).toBe('behind');
-});
-
-test('statements yield to a recovery only on a busy server, and not those of the recovering tenant', () => {
-  const { clock, loop, pressure, awaited, end } = recovering();
-  const serving = new Urgency(clock);
-  void pressure.pace(serving);
-  loop.isBusy = true;
-  void pressure.pace(serving);
-  void pressure.pace(awaited);
-  end();
-  void pressure.pace(serving);
-  expect(loop.pace.mock.calls.flat()).toEqual([false, true, false, false]);
 });
 
 test('a takeover counts until the first statement of the client that waited for it', () => {
