@@ -57,9 +57,6 @@ export class OpenQueue {
     idle: new Set(),
   };
   readonly #lanes: readonly Lane[];
-  /** The line of peers again, by their latest requests, newest last. May list replicas that have opened. */
-  readonly #peerRequests: TenantId[] = [];
-  #isOldestNext = false;
   #peerOpens = 0;
   /** Those with a slot and those without. */
   #clientWakes = 0;
@@ -87,10 +84,6 @@ export class OpenQueue {
   /** Does nothing for a replica whose open has begun. */
   want(id: TenantId, rank: Rank): void {
     if (!this.#dormant.has(id)) return;
-    if (rank === 'peer') {
-      if (this.#lines.peer.has(id)) this.#peerRequests.splice(this.#peerRequests.lastIndexOf(id), 1);
-      this.#peerRequests.push(id);
-    }
     this.#lines[rank].add(id);
     this.#admit();
   }
@@ -113,7 +106,7 @@ export class OpenQueue {
         this.#wake(id, lane);
       }
     while (this.#peerOpens < openingsAtOnce) {
-      const id = this.#nextPeer();
+      const id = first(this.#lines.peer);
       if (id === undefined) break;
       this.#peerOpens += 1;
       const { opened, ended } = this.#open(id);
@@ -159,23 +152,6 @@ export class OpenQueue {
       this.#admit();
     });
     if (isForClient) void ended.then(() => (this.#clientWakes -= 1));
-  }
-
-  /**
-   * Turns alternate between the newest request, because many older ones may have timed out, and the oldest,
-   * which a stream of new ones would otherwise starve.
-   */
-  #nextPeer(): TenantId | undefined {
-    const { peer } = this.#lines;
-    if (peer.size === 0) {
-      this.#peerRequests.length = 0;
-      return undefined;
-    }
-    this.#isOldestNext = !this.#isOldestNext;
-    if (this.#isOldestNext) return first(peer);
-    for (let id = this.#peerRequests.pop(); id !== undefined; id = this.#peerRequests.pop())
-      if (peer.has(id)) return id;
-    return first(peer);
   }
 
   #open(id: TenantId): Opening {

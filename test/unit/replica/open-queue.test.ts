@@ -38,14 +38,14 @@ function queueAt(level: string, wasCold = true) {
   };
 }
 
-test('clients do not wait behind other servers, whose oldest and newest requests take turns', async () => {
+test('clients do not wait behind other servers, whose requests are served in order', async () => {
   const { want, end, begunWithin } = queueAt('calm');
   const first = range(0, openingsAtOnce);
   want([...first, 30, 31, 32, 33, 34, 32], 'peer');
   want([50], 'client');
   expect(await begunWithin()).toEqual([...first, 50]);
   end(first.slice(0, 4));
-  expect(await begunWithin()).toEqual([30, 32, 31, 34]);
+  expect(await begunWithin()).toEqual([30, 31, 32, 33]);
 });
 
 test.for(['calm', 'busy', 'behind'])(
