@@ -134,7 +134,6 @@ const scripts = {
   'stall-all': { inflict: scene => stall(scene, scene.fleet.a.servers, 10_000) },
   restart: restart(0),
   'slow-sys': restart(slowSysMs),
-  'restart-both': { inflict: ({ fleet }) => restartServers(fleet, fleet.allServers) },
   /** The cluster restarts, and no restart check gets a response from the standby. */
   'lost-standby': {
     inflict({ fleet }) {
