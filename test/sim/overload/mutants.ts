@@ -1,6 +1,7 @@
 /** Mistakes that make recovery slow or endless on a server with many tenants. The seed chooses the outage. */
 import { Urgency } from '../../../src/base/urgency.ts';
 import { ElectionQueue } from '../../../src/logstream/election-queue.ts';
+import { ElectionTurn } from '../../../src/logstream/election-turn.ts';
 import { LeaseCeiling } from '../../../src/logstream/lease-ceiling.ts';
 import { StreamDriver } from '../../../src/logstream/stream-driver.ts';
 import { StreamRest } from '../../../src/logstream/stream-rest.ts';
@@ -101,6 +102,12 @@ const mutants: readonly Mutant[] = [
     ],
     caughtBy: /^N4:/,
     seed: 1,
+  },
+  {
+    mistake: 'a voter supports two candidates at once',
+    patches: [skip(ElectionTurn.prototype, it => it.onSupportSent)],
+    caughtBy: /^N4:/,
+    seed: 5,
   },
   {
     mistake: 'a tenant with unshipped log waits like an idle one',
