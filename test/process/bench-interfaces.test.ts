@@ -40,6 +40,6 @@ test('a run fails if it lacks a program for the work that --only names', async (
     promisify(execFile)(process.execPath, words, { env: { PATH: '/nonexistent' } }),
   ).rejects.toMatchObject({
     code: 1,
-    stderr: expect.stringMatching(/mysqldump is not on the PATH[^]*selectedButSkipped is 1/),
+    stderr: expect.stringMatching(/the part 'dump' cannot run, because mysqldump is not on the PATH/),
   });
 });

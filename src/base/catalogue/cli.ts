@@ -49,6 +49,10 @@ export const cliErrors = {
     message: 'no free port was found between {first} and {last}',
     hint: 'Stop some of the servers that listen in this port range.',
   },
+  OBS_BENCH_PART_UNAVAILABLE: {
+    message: "the part '{part}' cannot run, because {why}",
+    hint: 'Install what is missing, or leave that part out of --only.',
+  },
   OBS_BENCH_PEER_MISSING: {
     message: 'the benchmark needs {peer}',
     hint: 'Install it (Debian: apt-get install {packages}) and run the benchmark again.',

@@ -140,7 +140,7 @@ function verdictLines({ figures, goals, correctness, speed }: BenchReport): stri
   };
   const line = (title: string, { ok, missed }: Verdict, isGate: boolean): string => {
     if (goalsOfKind(goals, isGate).length === 0) return `${title}: this run has no such goal`;
-    if (ok) return `${title}: passed`;
+    if (ok) return `${title}: ${figures['compared'] === 0 ? 'nothing was compared' : 'passed'}`;
     return `${title}: ${isGate ? 'FAILED' : 'missed'}: ${missed.map(describe).join('; ')}`;
   };
   return [line('Correctness', correctness, true), line('Speed', speed, false)];

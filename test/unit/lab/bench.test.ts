@@ -74,3 +74,10 @@ test.for([false, true])('a failed gate fails the run; correctnessOnly is %s', as
   expect(outcome).toMatchObject({ ok: false, correctness: { missed: ['lost'] }, speed: { ok: true } });
   expect(notes[0]).toBe('Correctness: FAILED: lost is 3 (goal: at most 0)');
 });
+
+test('a run that compared nothing does not say that it passed', async () => {
+  const notes: string[] = [];
+  const bench = { goals: { wrongResults: mustBeZero }, run: async () => ({ compared: 0, wrongResults: 0 }) };
+  await runBench(bench, { directory: tmpdir(), note: text => notes.push(text) });
+  expect(notes[0]).toBe('Correctness: nothing was compared');
+});

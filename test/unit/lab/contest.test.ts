@@ -50,3 +50,8 @@ test('the median ratio decides whether a target is missed', () => {
     '| batch | mysql   | large   | 20 (1 to 1,230) | 10 (1 to 1,230) | 2.1 (1 to 1,230) | 2, missed |',
   ]);
 });
+
+test('a single round has no range', () => {
+  const outcome = { ...labels, ms: { median: 58.5, min: 58.5, max: 58.5 }, wrongResults: 0 };
+  expect(tableOf([outcome])).toMatch(/\| 58\.5 +\|/);
+});

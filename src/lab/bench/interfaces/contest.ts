@@ -89,10 +89,12 @@ export function figuresOf(outcomes: readonly Outcome[]): Figures {
 
 const digits = new Intl.NumberFormat('en', { maximumSignificantDigits: 3 });
 
-const cellOf = (spread: Spread | undefined): string =>
-  spread === undefined
-    ? '–'
-    : `${digits.format(spread.median)} (${digits.format(spread.min)} to ${digits.format(spread.max)})`;
+function cellOf(spread: Spread | undefined): string {
+  if (spread === undefined) return '–';
+  const middle = digits.format(spread.median);
+  if (spread.min === spread.max) return middle;
+  return `${middle} (${digits.format(spread.min)} to ${digits.format(spread.max)})`;
+}
 
 /** A Markdown table with aligned columns. */
 export function tableOf(outcomes: readonly Outcome[]): string {
