@@ -1,6 +1,6 @@
 /**
- * Keeps bulk transfers from causing garbage collections. V8 starts a major collection for every 64 MiB of
- * buffers that await one, which in a server costs more than hashing those bytes.
+ * Keeps bulk transfers from causing garbage collections. Discarded buffers make V8 start a major one, which
+ * in a server costs more than hashing those bytes.
  */
 
 /** Reuses buffers of one size. Unused ones are held weakly, so the next major collection frees them. */
