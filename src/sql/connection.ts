@@ -9,7 +9,6 @@ import type { MonoMs } from '../base/scalars.ts';
 import { isTokenUser } from '../base/tenant-token.ts';
 import { expiryOf } from '../base/token-expiry.ts';
 import { encodeEarlyError, encodeError, encodeOk } from '../mysql/answers.ts';
-import { characterSetName } from '../mysql/character-sets.ts';
 import { decodeChangeUser } from '../mysql/handshake.ts';
 import { killQueryOf } from '../mysql/kill-command.ts';
 import { earlyLoginMs, loginBytesMax, loginTimeoutMs, sessionStateBytesMax } from '../mysql/limits.ts';
@@ -327,7 +326,7 @@ export class Connection {
     this.#collation = attempt.collation ?? this.#collation;
     if (claim?.tenantName !== undefined) session.parts.state.databases.reachedAs(claim.tenantName);
     if (attempt.schema !== null) await session.useSchema(attempt.schema);
-    session.settings.useLoginCharacterSet(characterSetName(this.#collation));
+    session.settings.useLoginCollation(this.#collation);
     if (claim === undefined) this.#channel.payloadBytesMax = this.#host.limits.statementBytesMax;
     const channel = this.#proxy ?? this.#channel;
     this.#commands = new ConnectionCommands({

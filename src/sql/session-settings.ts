@@ -5,8 +5,10 @@
  */
 import type { Cell } from '../base/cell.ts';
 import { ObError } from '../base/errors.ts';
+import { listedCollations } from '../base/collations.ts';
 import { ownCopy } from '../base/own-copy.ts';
-import { type CharacterSet, characterSet } from '../mysql/character-sets.ts';
+import { type CharacterSet, characterSet, characterSetName } from '../mysql/character-sets.ts';
+import { charset } from '../mysql/wire-constants.ts';
 import { isTimeZone } from '../builtins/values/time-zones.ts';
 import { deferForeignKeysBit, writePragmas } from '../tenant/write-pragmas.ts';
 import {
@@ -75,7 +77,8 @@ export class SessionSettings {
   /** Undefined for UTF-8. */
   clientCharacterSet: CharacterSet | undefined;
   resultsCharacterSet: CharacterSet | undefined;
-  #loginCharacterSet: string | undefined;
+  /** The number of the collation that the client named at login. */
+  #loginCollation: number | undefined;
   /** Set by `innodb_lock_wait_timeout` or `PRAGMA busy_timeout`. If undefined, the server's limit applies. */
   lockWaitMs: number | undefined;
   /** Set by `wait_timeout`. If undefined, the server's limit applies. */
@@ -132,16 +135,24 @@ export class SessionSettings {
     const settings = new SessionSettings();
     settings.version = this.version + 1;
     settings.tenantDefaults = this.tenantDefaults;
-    settings.useLoginCharacterSet(this.#loginCharacterSet);
+    settings.useLoginCollation(this.#loginCollation);
     return settings;
   }
 
   /** As SET NAMES, and again after every reset. Throws OBS_SQL_CHARACTER_SET. */
-  useLoginCharacterSet(value: string | undefined): void {
-    this.#loginCharacterSet = value;
+  useLoginCollation(collation: number | undefined): void {
+    this.#loginCollation = collation;
+    const value = characterSetName(collation);
     if (value === undefined) return;
     for (const part of ['client', 'connection', 'results'])
       this.assign({ scope: 'session', name: `character_set_${part}`, value });
+  }
+
+  /** Undefined after SET NAMES, and for the collation of the greeting, which many clients only repeat. */
+  get collationOfLogin(): string | undefined {
+    if (this.#loginCollation === charset.utf8mb4 || this.variable('character_set_connection') !== undefined)
+      return undefined;
+    return listedCollations.find(([, id]) => id === this.#loginCollation)?.[0];
   }
 
   /** False while a setting applies that the plan of a prepared statement has not been made for. */

@@ -230,7 +230,10 @@ export class SessionState implements DialectContext {
     const set = String(this.settings.variable('character_set_connection') ?? 'utf8mb4').toLowerCase();
     if (set === 'binary') return set;
     if (set !== 'utf8mb4') return 'utf8mb3_general_ci';
-    return this.tenantCollation.endsWith('_ci') ? this.tenantCollation : usualCollation;
+    return (
+      this.settings.collationOfLogin ??
+      (this.tenantCollation.endsWith('_ci') ? this.tenantCollation : usualCollation)
+    );
   }
 
   /**

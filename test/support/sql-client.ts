@@ -1,9 +1,16 @@
 /** A client of a whole front-end, for the tests of one file. Each test starts without tables. */
-import { type Connection, createConnection } from 'mysql2/promise';
+import { type Connection, type ConnectionOptions, createConnection } from 'mysql2/promise';
 import { afterAll, beforeAll, beforeEach } from 'vitest';
 import type { MysqlFrontEndOptions } from '../../src/sql/front-end.ts';
 import { rootPassword } from './front-end.ts';
 import { startWholeFrontEnd, type WholeFrontEnd } from './whole-front-end.ts';
+
+const loginTo = ({ port }: WholeFrontEnd) => ({
+  host: '127.0.0.1',
+  port,
+  user: 'root@acme',
+  password: rootPassword,
+});
 
 export function useSqlClient(options: Partial<MysqlFrontEndOptions> = {}) {
   let server: WholeFrontEnd;
@@ -17,9 +24,8 @@ export function useSqlClient(options: Partial<MysqlFrontEndOptions> = {}) {
     (await rows(sql, parameters)).map(([first]) => first);
   beforeAll(async () => {
     server = await startWholeFrontEnd(options);
-    const login = { host: '127.0.0.1', port: server.port, user: 'root@acme', password: rootPassword };
     connection = await createConnection({
-      ...login,
+      ...loginTo(server),
       database: 'acme',
       rowsAsArray: true,
       multipleStatements: true,
@@ -36,6 +42,9 @@ export function useSqlClient(options: Partial<MysqlFrontEndOptions> = {}) {
     await server.stop();
   });
   return {
+    /** Another client, which the caller closes. */
+    connect: (given: ConnectionOptions): Promise<Connection> =>
+      createConnection({ ...loginTo(server), rowsAsArray: true, ...given }),
     rows,
     firsts,
     /** The error's number and message, without its hint. */

@@ -58,7 +58,7 @@ export const libsqlErrors = {
   OBS_LIBSQL_RESPONSE_TOO_LARGE: {
     message:
       'the response exceeds libsql.responseBytesMax, or the memory that other large responses have left',
-    hint: 'The statement has run, so a write with RETURNING has taken effect. Read fewer rows at a time, or raise the limit.',
+    hint: 'The statement has run. A write with RETURNING has taken effect, unless its transaction is rolled back, as that of a failed batch() is. Read fewer rows at a time, or raise the limit.',
   },
   OBS_LIBSQL_FULL: {
     kind: 'unavailable',

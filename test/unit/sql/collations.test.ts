@@ -6,7 +6,7 @@ import { expect, test } from 'vitest';
 import { weightTables } from '../../../src/builtins/values/weight-tables.ts';
 import { useSqlClient } from '../../support/sql-client.ts';
 
-const { rows, firsts, failure } = useSqlClient();
+const { connect, rows, firsts, failure } = useSqlClient();
 
 test('the weights that indexes store never change', () => {
   expect(createHash('sha256').update(JSON.stringify(weightTables)).digest('hex')).toBe(
@@ -74,9 +74,26 @@ test('a stored _ci column without weights compares with them, and keeps the dupl
   );
 });
 
+test.each([
+  [undefined, 'utf8mb4_unicode_ci', 1, 1],
+  ['UTF8MB4_0900_AI_CI', 'utf8mb4_0900_ai_ci', 0, 1],
+  ['UTF8MB4_BIN', 'utf8mb4_bin', 1, 0],
+])('literals have the collation of a login with %s, also after a reset', async (charset, ...expected) => {
+  const client = await connect({ charset });
+  const compared = async () =>
+    (await client.query("SELECT @@collation_connection, 'a' = 'a ', 'a' = 'A'"))[0];
+  expect(await compared()).toEqual([expected]);
+  await client.query('SET NAMES utf8mb4');
+  expect(await compared()).toEqual([['utf8mb4_0900_ai_ci', 0, 1]]);
+  await client.reset();
+  expect(await compared()).toEqual([expected]);
+  await client.end();
+});
+
 test("the tenant's default is reported, and reaches new tables unless they are binary", async () => {
   const reported =
     'SELECT @@collation_database, @@collation_connection, MAX(default_collation_name) FROM information_schema.schemata';
+  await rows('SET NAMES utf8mb4');
   expect(await rows(reported)).toEqual([Array(3).fill('utf8mb4_0900_ai_ci')]);
   await rows(
     'ALTER DATABASE COLLATE utf8mb4_unicode_ci; CREATE TABLE t (v TEXT); CREATE TABLE u (v TEXT) DEFAULT CHARSET=binary',

@@ -57,7 +57,7 @@ const variables = {
   character_set_client: 'latin1',
   character_set_connection: 'latin1',
   character_set_results: 'latin1',
-  collation_connection: 'utf8mb4_unicode_ci',
+  collation_connection: 'utf8mb4_unicode_520_ci',
   default_week_format: '3',
   foreign_key_checks: '0',
   group_concat_max_len: '70',
