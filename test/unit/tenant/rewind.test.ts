@@ -129,7 +129,8 @@ test('a rewind that stops at any of its entries leaves the old state, which take
     const outcome = await outcomeOf(leader.engine.rewindTo(file, scn(1)));
     failing.mockRestore();
     if (outcome === 'done') break;
-    expect(outcome).toBe('OBS_LOG_ENTRY_TOO_LARGE');
+    // Two entries are in flight, so the one that answers the rewind may have followed the refused one.
+    expect(outcome).toBeOneOf(['OBS_LOG_ENTRY_TOO_LARGE', 'OBS_TENANT_UNDONE']);
     await expectEverywhere(before);
     await leader.engine.close();
     await leader.openEngine();
