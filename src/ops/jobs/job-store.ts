@@ -29,9 +29,10 @@ export class JobStore {
   }
 
   /** The history keeps the newest `runsMax` runs. */
-  async save({ rows, finished, repeated, droppedTenants }: Changes, runsMax: number): Promise<void> {
-    if (rows.length + finished.length + droppedTenants.length === 0) return;
-    const added = finished.filter(({ id }) => !repeated.includes(id));
+  async save(changes: Changes, runsMax: number): Promise<void> {
+    const { rows, finished, unscheduled, repeated, droppedTenants } = changes;
+    if (rows.length + finished.length + unscheduled.length + droppedTenants.length === 0) return;
+    const added = [...finished.filter(({ id }) => !repeated.includes(id)), ...unscheduled];
     const excess = Math.max(0, this.#runs + added.length - runsMax);
     await this.#session.change(({ write }) => {
       for (const row of rows)

@@ -71,6 +71,8 @@ export interface ScheduledTenant {
 export interface Changes {
   readonly rows: JobRow[];
   readonly finished: JobRun[];
+  /** Work that was done outside the scheduler. It is only listed in the history. */
+  readonly unscheduled: JobRun[];
   /** The ids of the runs that only repeat a built-in job's last skipped run. The history omits them. */
   readonly repeated: number[];
   readonly droppedTenants: number[];
@@ -122,7 +124,7 @@ export class ScheduleCore {
   readonly #sleeping = new RankedSet<Job>();
   readonly #waitingRuns = new RankedSet<Job>();
   readonly #waitingJobs = new RankedSet<Job>();
-  #changes: Changes = { rows: [], finished: [], repeated: [], droppedTenants: [] };
+  #changes: Changes = { rows: [], finished: [], unscheduled: [], repeated: [], droppedTenants: [] };
   #lastRunId: number;
   /** No waiting job can get a slot before this time; 0 after a change. */
   #wakeTime = 0;
@@ -143,7 +145,7 @@ export class ScheduleCore {
   /** Returns the changes since the last call. */
   takeChanges(): Changes {
     const changes = this.#changes;
-    this.#changes = { rows: [], finished: [], repeated: [], droppedTenants: [] };
+    this.#changes = { rows: [], finished: [], unscheduled: [], repeated: [], droppedTenants: [] };
     return changes;
   }
 
@@ -286,7 +288,7 @@ export class ScheduleCore {
   }
 
   addToHistory(run: Omit<JobRun, 'id'>): void {
-    this.#changes.finished.push({ id: ++this.#lastRunId, ...run });
+    this.#changes.unscheduled.push({ id: ++this.#lastRunId, ...run });
   }
 
   /** Queues a run, or returns the unfinished one. Throws OBS_JOB_NO_RETENTION_WINDOW. */

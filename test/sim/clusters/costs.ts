@@ -1,4 +1,5 @@
 /** Records the work that the servers of a simulation do, so that a test can hold an operation to a budget. */
+import { quietAuditMs } from '../../../src/archive/limits.ts';
 
 /**
  * `archive` is a request to the store. `flush` is a durable file operation of a user tenant, including a
@@ -17,13 +18,26 @@ export interface Cost {
 export class Costs {
   readonly #now: () => number;
   readonly #open = new Set<Cost[]>();
+  readonly #nextAudits = new Map<string, number>();
 
   constructor(now: () => number) {
     this.#now = now;
   }
 
   add(kind: CostKind, server: string, what: string): void {
-    for (const costs of this.#open) costs.push({ kind, at: this.#now(), server, what });
+    const cost = { kind, at: this.#now(), server, what: this.#isAudit(server, what) ? 'audit' : what };
+    for (const costs of this.#open) costs.push(cost);
+  }
+
+  /**
+   * A site lists one cold tenant's directory a minute, however many it has. That request counts as the site's
+   * own. Any further listing counts as its tenant's.
+   */
+  #isAudit(server: string, what: string): boolean {
+    const isDue = this.#now() >= (this.#nextAudits.get(server) ?? 0);
+    if (!isDue || !/^list tenant-[^/]+\/$/.test(what)) return false;
+    this.#nextAudits.set(server, this.#now() + 0.9 * quietAuditMs);
+    return true;
   }
 
   /** Records until the returned function is called. */

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest';
 import type { TenantInfo } from '../../../src/api/tenant-types.ts';
 import { lagsOf } from '../../../src/api/status/lags.ts';
-import { failoverSummaryOf } from '../../../src/ops/dashboard/failover-summary.ts';
+import { failoverSummariesOf } from '../../../src/ops/dashboard/failover-summary.ts';
 import { logPathsOf } from '../../../src/ops/dashboard/log-paths.ts';
 import { SimRandom } from '../../support/sim/random.ts';
 import { run, show } from '../clusters/site-commands.ts';
@@ -79,7 +79,7 @@ test.each([
       }
       const tenants = await world.call<TenantInfo[]>(b, 'tenant-list', {});
       expect(tenants.some(({ cold }) => cold)).toBe(cools);
-      expect(failoverSummaryOf(tenants, 0)).toMatchObject({
+      expect(failoverSummariesOf(tenants, [], 0).failover).toMatchObject({
         tenants: 3,
         uncounted: 0,
         worst: [{ name: 't0', lostTransactions: 1 }],
