@@ -1,6 +1,7 @@
 /** `obstandby sql`: a small SQL shell, so that the first steps need no MySQL client. */
+import type { Socket } from 'node:net';
 import { Option } from 'commander';
-import type { Connection } from 'mysql2/promise';
+import type { Connection, ConnectionOptions } from 'mysql2/promise';
 import { isWildcardHost, type NetAddress, netAddress, parseAddress } from '../../base/address.ts';
 import { messageOf, ObError } from '../../base/errors.ts';
 import { openMysqlSocket } from '../../client/mysql-socket.ts';
@@ -49,6 +50,16 @@ const accessDenied = 1045;
 const loginUndecided = 4038;
 
 /** Without a password, root logs in by the API token. A wrong password stays an error. */
+const greetingMs = 10_000;
+
+/** mysql2's own limit covers the whole login, which a proxy holds for as long as a failover takes. */
+function withGreetingLimit(socket: ReturnType<typeof openMysqlSocket>): ConnectionOptions {
+  const stream = socket.stream as Socket;
+  stream.setTimeout(greetingMs, () => stream.destroy(new Error('connect ETIMEDOUT')));
+  stream.once('data', () => stream.setTimeout(0));
+  return { ...socket, connectTimeout: 0 };
+}
+
 async function connect(name: string, options: SqlOptions): Promise<Connection> {
   const { createConnection } = await import('mysql2/promise');
   const { tls, ...address } = await endpointOf(name, options);
@@ -56,7 +67,7 @@ async function connect(name: string, options: SqlOptions): Promise<Connection> {
     createConnection({
       // The server's own offer, so that literals compare by the tenant's collation.
       charset: 'UTF8MB4_GENERAL_CI',
-      ...openMysqlSocket(address, tls ? {} : undefined),
+      ...withGreetingLimit(openMysqlSocket(address, tls ? {} : undefined)),
       user: `${options.user}@${name}`,
       password,
       // Tells the server that no driver has escaped anything in the text.
