@@ -32,7 +32,7 @@ interface ScriptReport {
 const tenantOf = (index: number): string => `shop${String(index).padStart(2, '0')}`;
 const countOrders = 'SELECT count(*) FROM orders WHERE customer = 7';
 
-/** Each run writes the file anew. */
+/** Each run overwrites the file. */
 const exporter = (file: string, write: (file: string) => Promise<unknown>): Contestant => ({
   run: () => write(file),
   effect: () => {
