@@ -47,8 +47,8 @@ export type DayLoad = 'rest' | 'idle' | 'commitEvery1s' | 'commitEvery10s';
 const coolAfterMs = 300_000;
 /** A multiple of the periods of the background work. */
 const windowMs = 30_000;
-/** A watermark writer's own objects, and its audit of one idle tenant a minute. */
-const writerRequest = /^\w+ watermarks\/|^list tenant-[^/]+\/$/;
+/** A watermark writer's own objects, and the audits of one idle and one cold tenant a minute. */
+const writerRequest = /^\w+ watermarks\/|^list tenant-[^/]+\/$|^audit$/;
 
 export class OrdinaryDay extends ColdSites {
   readonly work = {} as Record<DayLoad, Work>;
