@@ -15,10 +15,7 @@ const time = z.number().min(0).transform(monoMs);
 const name = z.string().min(1).max(128);
 const proposal = whole.transform(proposalId);
 
-/**
- * A leader's view of a follower. One whose grants lack `isLasting` parks only if its log ends at `end` and is
- * all committed.
- */
+/** A leader's view of a follower. */
 const offer = z.object({
   proposal,
   version: z.object({ proposalId: proposal, sequence: whole }),
@@ -75,8 +72,8 @@ const grant = z.object({
   answers: z.array(answer).max(serverLeaseAnswersMax),
   /** The number of commands received. */
   acknowledged: whole,
-  /** The sender's followers may stay parked while their log grows. */
-  isLasting: z.boolean().default(false),
+  /** Until 0.9: without this, a leader of 0.7.0 wakes the sender's followers at every write. */
+  isLasting: z.boolean().optional(),
 });
 export type LeaseGrant = z.output<typeof grant>;
 

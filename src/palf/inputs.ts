@@ -67,8 +67,6 @@ export interface RestNews {
   /** The last grant before the change, if the stream had a ticket. */
   readonly grantedAt?: MonoMs;
   readonly stretchMs?: number;
-  /** The follower may stay parked while the log grows. */
-  readonly isLasting?: boolean;
 }
 
 /** When the newest heartbeat was sent that the server of a parked follower has granted. */

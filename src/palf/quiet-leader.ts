@@ -7,8 +7,7 @@
  *
  * Anything but the ordinary flow of log wakes all followers in the same step, and does not wait for them: the
  * lease goes on from the last grant. So no follower is parked while a record changes, during a transfer, or
- * while the disk is slow (C3, E9). A follower whose grants lack `isLasting` does not ask for a lost commit
- * notice, so any write wakes it (Q8).
+ * while the disk is slow (C3, E9).
  *
  * A stream with an arbiter keeps its renewals: degrading a member relies on them.
  */
@@ -35,8 +34,8 @@ interface Place {
   readonly peer: PeerProgress;
   /** Null if it was not responding. */
   readonly offer: QuiesceOffer | null;
-  /** Its server has said that it stays parked while the log grows. */
-  isLasting: boolean;
+  /** It has accepted this offer, or the one that `stir` replaced with it. */
+  hasAccepted: boolean;
 }
 
 /** The next grant carries an offer's response. Renewals resume when the last is this many intervals old. */
@@ -70,18 +69,12 @@ export class QuietLeader {
     }
   }
 
-  onRest({
-    node,
-    rest,
-    grantedAt,
-    stretchMs = 0,
-    isLasting = false,
-  }: Extract<PalfInput, { kind: 'peerRest' }>): void {
+  onRest({ node, rest, grantedAt, stretchMs = 0 }: Extract<PalfInput, { kind: 'peerRest' }>): void {
     const place = this.#places.get(node);
     if (place === undefined) return;
     if (grantedAt !== undefined) this.credit([{ node, grantedAt, stretchMs }]);
     place.peer.rest = rest;
-    place.isLasting = isLasting;
+    place.hasAccepted = rest === 'parked';
     if (rest !== 'awake') return;
     this.#places.delete(node);
     this.#postpone();
@@ -108,14 +101,14 @@ export class QuietLeader {
   }
 
   /**
-   * Wakes the followers so that their higher layers notice. The same heartbeat parks them again if their
-   * release supports it.
+   * Wakes the followers so that their higher layers notice. The same heartbeat parks those again that were
+   * parked.
    */
   stir(): void {
-    for (const { peer, isLasting } of Array.from(this.#places.values())) {
+    for (const { peer, hasAccepted } of Array.from(this.#places.values())) {
       if (peer.rest === 'absent') continue;
       this.#wake(peer);
-      if (!isLasting || !this.#mayRest) continue;
+      if (!hasAccepted || !this.#mayRest) continue;
       peer.renewsFrom = monoMs((peer.grantedAt ?? 0) + answerRenewals * this.#replica.settings.renewMs);
       this.#offer(peer, true);
     }
@@ -148,22 +141,15 @@ export class QuietLeader {
   }
 
   /** A delayed message can change what is known of a follower after it has accepted. */
-  #isStill({ peer, offer, isLasting }: Place): boolean {
+  #isStill({ peer, offer }: Place): boolean {
     if (offer === null) return true;
     if (peer.mendings !== offer.mendings || peer.priority !== offer.priority || !this.#mayPark(peer))
       return false;
-    const hasWholeLog = this.#leadership.hasWholeLog(peer);
     // Log is not resent for long to a server that is down: once awake, its follower is found absent.
-    if (isLasting || peer.rest === 'offered') return hasWholeLog || this.#leadership.answers(peer.node);
-    return (
-      hasWholeLog &&
-      this.#leadership.isIdle &&
-      peer.flushed === offer.end &&
-      peer.checkpoint === offer.checkpoint
-    );
+    return this.#leadership.hasWholeLog(peer) || this.#leadership.answers(peer.node);
   }
 
-  #offer(peer: PeerProgress, isLasting: boolean): void {
+  #offer(peer: PeerProgress, hasAccepted: boolean): void {
     const { node, flushed: end, version, checkpoint, mendings, priority } = peer;
     const answers = this.#leadership.answers(node);
     // The priority is unknown until the first renewal is answered.
@@ -172,7 +158,7 @@ export class QuietLeader {
     const { proposal } = this.#leadership;
     const offer = answers ? { proposal, version, end, checkpoint, mendings, priority } : null;
     peer.rest = 'offered';
-    this.#places.set(node, { peer, offer, isLasting });
+    this.#places.set(node, { peer, offer, hasAccepted });
     this.#replica.out.push({ kind: 'offerRest', node, offer });
   }
 

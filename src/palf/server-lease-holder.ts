@@ -90,7 +90,7 @@ export class ServerLeaseHolder<S> {
   readonly #absent = new Set<S>();
   #isDown = false;
   /** The other server has answered a heartbeat since it connected. */
-  #knowsLeases = false;
+  #hasAnswered = false;
   #hasHadGrace = false;
   #offeredAt: MonoMs = monoMs(0);
   #wakeAt: MonoMs | undefined;
@@ -172,7 +172,7 @@ export class ServerLeaseHolder<S> {
 
   #onGrant(grant: LeaseGrant, now: MonoMs): HolderEffect<S>[] {
     if (grant.boot !== this.#boot || grant.session !== this.#session || grant.sentAt > now) return [];
-    this.#knowsLeases = true;
+    this.#hasAnswered = true;
     this.#isDown = false;
     const isSameEpoch = this.#stamp === null || this.#stamp.epoch === grant.stamp.epoch;
     const hasLapsed = this.#stamp !== null && now - this.#stampedAt > serverLeaseGapMsMax;
@@ -193,7 +193,6 @@ export class ServerLeaseHolder<S> {
         rest: isAccepted ? 'parked' : 'awake',
         grantedAt: this.#grantedAt,
         stretchMs: this.#stretchMs,
-        isLasting: grant.isLasting,
       });
     }
     const done = this.#orders.splice(0, Math.max(0, grant.acknowledged - this.#firstOrder));
@@ -216,14 +215,14 @@ export class ServerLeaseHolder<S> {
     now: MonoMs,
   ): HolderEffect<S>[] {
     const { leaseMs } = this.#timing;
-    if (!isConnected) this.#knowsLeases = false;
+    if (!isConnected) this.#hasAnswered = false;
     let effects: HolderEffect<S>[] = [];
     if (now - this.#grantedAt >= leaseMs + (isConnected ? Math.max(patienceMs, this.#stretchMs) : 0)) {
       // Waiting is safe: leases are computed from `grantedAt`, whether or not the streams are told.
       if (isLate && !this.#hasHadGrace) this.#hasHadGrace = true;
       else {
-        // A server that is connected and has never answered does not count as down.
-        this.#isDown = this.#knowsLeases || !isConnected;
+        // A server answers only once it has opened a log stream. Until then, its connection shows it is up.
+        this.#isDown = this.#hasAnswered || !isConnected;
         if (this.#stamp !== null)
           effects = this.#withdrawExpired(patienceMs > 0 ? lateWithdrawalsMax : expiredWithdrawalsMax);
       }

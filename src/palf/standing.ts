@@ -29,7 +29,7 @@ export function tieBreakOf(incarnation: string, node: NodeId, term = 0): number 
   return (hash >>> 0) % tieBreaks;
 }
 
-/** An unfit replica keeps its plain priority, and ranks after the fit ones of every release. */
+/** An unfit replica keeps its plain priority, and ranks after all fit ones. */
 function priorityOf({ settings, meta, hasTieBreak }: Replica): number {
   const { priority, spreadsSuccessors, spreadsFirstLeaders } = settings;
   if (!spreadsSuccessors || priority >= unfitPriority) return priority;

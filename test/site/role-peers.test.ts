@@ -160,7 +160,7 @@ test('logins whose tunnel breaks make connections of their own, and do not take 
 
 test('a server that knows no tunnels gets a connection for each login', async () => {
   let refusals = 0;
-  const asRelease020 = (connection: Connection): Connection => {
+  const refusingTunnels = (connection: Connection): Connection => {
     const onData = connection.onData.bind(connection);
     connection.onData = listener =>
       onData(bytes => {
@@ -171,7 +171,7 @@ test('a server that knows no tunnels gets a connection for each login', async ()
       });
     return connection;
   };
-  const { checkAll, answers } = await manyTenants(asRelease020);
+  const { checkAll, answers } = await manyTenants(refusingTunnels);
   expect(await checkAll()).toEqual(answers);
   await until(() => refusals > 0);
   expect(await checkAll()).toEqual(answers);

@@ -16,7 +16,6 @@ import type { Clock } from '../../../src/platform/clock.ts';
 import { silentLogger } from '../../../src/platform/logger.ts';
 import type { MemberNet } from '../../../src/rpc/member-net.ts';
 import { SimRandom } from '../../support/sim/random.ts';
-import { asRelease020 } from '../../support/sim/release-020.ts';
 import { Crowd } from './crowd.ts';
 import { deadlineFromNow } from './ending.ts';
 import { e9Resting } from './invariants/e9-no-renewal-on-a-stuck-disk.ts';
@@ -33,18 +32,15 @@ export class Quiescence {
   /** When a replica last received a message or was woken by its timer. */
   stirredAt = 0;
   readonly crowd: Crowd | undefined;
-  /** Nodes currently running release 0.2.0. */
-  readonly previous = new Set<GroupNode>();
   readonly #world: GroupWorld;
   readonly #random: SimRandom;
-  /** Nodes currently running a release without quiescence. */
-  readonly #old = new Set<GroupNode>();
+  /** Nodes whose current process has no leases between servers. */
+  readonly #withoutLeases = new Set<GroupNode>();
   readonly #patienceMs = new Map<GroupNode, () => number>();
   #down: GroupNode | undefined;
   /**
-   * A leader notices that a server has returned to release 0.1.0 only by finding its connection closed at a
-   * heartbeat. So a node that restarts between two heartbeats does not take that step. Downgrades are not
-   * promised.
+   * A leader notices a restart only by finding the connection closed at a heartbeat, or by the next grant. So
+   * a node that restarts between two heartbeats keeps its leases, as every real server does.
    */
   #restartsAtOnce: GroupNode | undefined;
 
@@ -68,19 +64,16 @@ export class Quiescence {
   /** The options of a log stream in a process that starts now. */
   optionsOf(node: GroupNode, clock: Clock, net: MemberNet, timing: Timing): Partial<LogStreamOptions> {
     const { quiescence } = this.#world.options;
-    this.#old.delete(node);
-    this.previous.delete(node);
+    this.#withoutLeases.delete(node);
     this.#patienceMs.delete(node);
-    const drawsOld = quiescence?.hasOldRelease === true && this.#random.chance(1, 3);
-    if (quiescence === null || (drawsOld && node !== this.#restartsAtOnce)) {
-      this.#old.add(node);
+    const drawsNone = quiescence?.hasNodesWithoutLeases === true && this.#random.chance(1, 3);
+    if (quiescence === null || (drawsNone && node !== this.#restartsAtOnce)) {
+      this.#withoutLeases.add(node);
       return { timing };
     }
-    if (quiescence.hasOldRelease && this.#random.chance(1, 2)) this.previous.add(node);
-    const leaseNet = this.previous.has(node) ? asRelease020(net) : net;
     const services = streamServices({
       clock,
-      net: this.crowd?.watch(node, leaseNet) ?? leaseNet,
+      net: this.crowd?.watch(node, net) ?? net,
       timing,
       isConnected: id => this.#world.node(id).isUp,
       boot: `${node.id} ${this.#world.loop.steps}`,
@@ -134,7 +127,7 @@ export class Quiescence {
     const world = this.#world;
     const config = world.leader()?.life?.log.state().config;
     if (config === undefined || config.arbiter !== null) return;
-    if (replicasOf(config).some(id => this.#old.has(world.node(id)))) return;
+    if (replicasOf(config).some(id => this.#withoutLeases.has(world.node(id)))) return;
     q2(world, 'a healthy group');
     world.counts.silences += 1;
     // Damage that no replica has read yet would be a second fault.

@@ -139,8 +139,8 @@ interface QuiescenceOptions {
   readonly afterMs: number;
   /** One in this many client calls is followed by an idle period. */
   readonly lullEvery: number;
-  /** Some processes run release 0.1.0, which has no quiescence, and some run 0.2.0. */
-  readonly hasOldRelease: boolean;
+  /** Some processes never go quiet, and answer no heartbeats of the leases between servers. */
+  readonly hasNodesWithoutLeases: boolean;
   readonly hasSmallSkew: boolean;
 }
 
@@ -195,7 +195,7 @@ function drawSwarm(random: SimRandom): SwarmOptions {
     quiescence: {
       afterMs: options.leaseMs * random.pick([0.1, 0.25, 1]),
       lullEvery: random.pick([16, 64, 128, 1_000]),
-      hasOldRelease: random.chance(1, 6),
+      hasNodesWithoutLeases: random.chance(1, 6),
       hasSmallSkew: random.chance(1, 2),
     },
   };
@@ -442,7 +442,7 @@ function drawCrowded(random: SimRandom): SwarmOptions {
     quiescence: {
       afterMs: leaseMs * random.pick([0.1, 0.25, 1]),
       lullEvery: random.pick([2, 8]),
-      hasOldRelease: random.chance(1, 12),
+      hasNodesWithoutLeases: random.chance(1, 12),
       hasSmallSkew: random.chance(1, 2),
     },
     crowded: { streams: random.pick([40, 100, 160]), turnMsMax: leaseMs * random.pick([0.1, 0.25, 0.5]) },

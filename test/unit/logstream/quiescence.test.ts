@@ -26,13 +26,10 @@ import { EventLoop } from '../../support/sim/event-loop.ts';
 import { SimMemberNet } from '../../support/sim/member-net.ts';
 import { ProcessTime } from '../../support/sim/process-time.ts';
 import { SimRandom } from '../../support/sim/random.ts';
-import { asRelease020 } from '../../support/sim/release-020.ts';
 import { outsidePromises } from '../../support/sim/settle.ts';
 
 const { leaseMs, renewMs } = palfSettingsDefault;
 const members = ['a', 'b', 'c'].map(nodeId);
-
-type Release = '0.1.0' | '0.2.0';
 
 class Server {
   readonly id: NodeId;
@@ -41,24 +38,16 @@ class Server {
   readonly logs: LogStream[] = [];
   readonly open: (index: number) => void;
 
-  constructor(fleet: Fleet, id: NodeId, release?: Release) {
-    const isOld = release === '0.1.0';
+  constructor(fleet: Fleet, id: NodeId, hasLeases: boolean) {
     this.id = id;
     this.time = new ProcessTime(fleet.loop);
     const { net } = fleet.net.attach(id, this.time);
     const clock = simClock(this.time);
     this.disk = new SimDisk(this.time, new SimRandom(1));
     const disk = this.disk.attach();
-    const timing = isOld ? {} : { quiesceAfterMs: leaseMs };
+    const timing = hasLeases ? { quiesceAfterMs: leaseMs } : {};
     const isConnected = (other: NodeId) => !fleet.net.isCut(id, other);
-    const services = streamServices({
-      clock,
-      net: release === '0.2.0' ? asRelease020(net) : net,
-      timing,
-      isConnected,
-      boot: id,
-      logger: silentLogger,
-    });
+    const services = streamServices({ clock, net, timing, isConnected, boot: id, logger: silentLogger });
     this.open = index =>
       void LogStream.open({
         disk,
@@ -73,7 +62,7 @@ class Server {
         initialConfig: { members, learners: [] },
         priority: members.indexOf(id),
         timing,
-        ...(isOld ? {} : { services }),
+        ...(hasLeases ? { services } : {}),
         onFatal: error => expect.fail(error.message),
       }).then(log => {
         this.logs[index] = log;
@@ -93,8 +82,8 @@ class Fleet {
   readonly b: Server;
   readonly c: Server;
 
-  constructor(streams: number, { third }: { third?: Release } = {}) {
-    const [a, b, c] = members.map(id => new Server(this, id, id === 'c' ? third : undefined));
+  constructor(streams: number, { thirdHasLeases = true } = {}) {
+    const [a, b, c] = members.map(id => new Server(this, id, id !== 'c' || thirdHasLeases));
     [this.a, this.b, this.c] = [must(a, 'a'), must(b, 'b'), must(c, 'c')];
     for (let index = 0; index < streams; index++)
       for (const server of [this.a, this.b, this.c]) server.open(index);
@@ -278,14 +267,17 @@ simulated('a leader whose disk is stuck is replaced, though its server is alive'
   expect(fleet.a.logs.map(leads)).toEqual([false, true]);
 });
 
-simulated('a follower of release 0.2.0 gets renewals while the stream is busy, and parks afterwards', () => {
-  const fleet = new Fleet(1, { third: '0.2.0' });
-  expect(fleet.traffic(leaseMs).pairs).toEqual([]);
-  const counts = fleet.count(() => fleet.write(50));
-  expect(counts['renew a>c']).toBeGreaterThan(10);
-  expect(counts['renew a>b']).toBeUndefined();
-  fleet.pass(3 * leaseMs);
-  expect(fleet.traffic(leaseMs).pairs).toEqual([]);
+// Until 0.9: a leader of 0.7.0 reads this field.
+simulated('every grant says that its followers stay parked while the log grows', () => {
+  const fleet = new Fleet(1);
+  const said = new Set<boolean | undefined>();
+  fleet.net.loses = (_from, _to, payload) => {
+    const message = decodeServerLease(payload);
+    if (message.kind === 'grant') said.add(message.isLasting);
+    return false;
+  };
+  fleet.pass(leaseMs);
+  expect([...said]).toEqual([true]);
 });
 
 simulated('a closed replica no longer supports its leader, though its server does', () => {
@@ -319,8 +311,8 @@ simulated('the closed SCN of a quiet leader that is cut off stays below the entr
   expect(old.closedScn()).toBeLessThan(scn);
 });
 
-simulated('a server of release 0.1.0 keeps its renewals', () => {
-  const fleet = new Fleet(3, { third: '0.1.0' });
+simulated('a connected server that answers no heartbeats keeps its renewals', () => {
+  const fleet = new Fleet(3, { thirdHasLeases: false });
   expect(fleet.traffic(leaseMs).pairs).toEqual(['a>c', 'c>a']);
   fleet.isolate(fleet.c);
   fleet.pass(4 * leaseMs);

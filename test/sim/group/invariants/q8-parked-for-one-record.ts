@@ -1,6 +1,6 @@
 /**
  * Q8: a follower is parked only under the proposal and the record of its offer, and its leader counts it only
- * under those. A follower of release 0.2.0 is counted only while its leader writes nothing.
+ * under those.
  */
 import { compareVersions } from '../../../../src/codec/config-record.ts';
 import type { QuiesceOffer } from '../../../../src/codec/server-lease-message.ts';
@@ -13,35 +13,26 @@ const isUnder = (view: PalfView, offer: QuiesceOffer | null | undefined): boolea
 export const q8: MakeInvariant = world => {
   /** The last offer, keyed by leader and follower. */
   const made = new Map<string, QuiesceOffer | null>();
-  /** The last accepted offer, keyed both by follower and by leader and follower. */
-  const taken = new Map<string, { readonly offer: QuiesceOffer; readonly isPrevious: boolean }>();
+  /** The last accepted offer, keyed by follower. */
+  const taken = new Map<string, QuiesceOffer>();
   return {
     afterEvent() {
-      for (const { node, self, input, effects, view } of world.facts.steps) {
+      for (const { self, input, effects, view } of world.facts.steps) {
         for (const effect of effects) {
           if (effect.kind === 'offerRest') made.set(`${self} ${effect.node}`, effect.offer);
-          if (effect.kind !== 'parked' || input.kind !== 'park') continue;
-          const parking = { offer: input.offer, isPrevious: world.quiescence.previous.has(node) };
-          for (const name of [self, `${input.from} ${self}`]) taken.set(name, parking);
+          if (effect.kind === 'parked' && input.kind === 'park') taken.set(self, input.offer);
         }
         hold(
           'Q8',
-          !view.isParked || isUnder(view, taken.get(self)?.offer),
+          !view.isParked || isUnder(view, taken.get(self)),
           () => `${self} is parked under another proposal or record than it was offered`,
         );
         for (const peer of view.peers) {
           if (peer.rest !== 'parked') continue;
-          const name = `${self} ${peer.node}`;
           hold(
             'Q8',
-            isUnder(view, made.get(name)),
+            isUnder(view, made.get(`${self} ${peer.node}`)),
             () => `${self} counts on ${peer.node} under another proposal or record than it offered`,
-          );
-          const isWriting = view.writingSince !== null || view.maxLsn !== view.committed.lsn;
-          hold(
-            'Q8',
-            !isWriting || taken.get(name)?.isPrevious !== true,
-            () => `${self} writes while ${peer.node}, of release 0.2.0, is parked`,
           );
         }
       }

@@ -56,12 +56,8 @@ export const frequentFlashbacks: Alteration = ({ operator, leaseMs }) => ({
 
 /** Streams go quiet soon and often. */
 export const mostlyIdle: Alteration = ({ leaseMs }) => ({
-  quiescence: { afterMs: leaseMs / 10, lullEvery: 4, hasOldRelease: false, hasSmallSkew: true },
+  quiescence: { afterMs: leaseMs / 10, lullEvery: 4, hasNodesWithoutLeases: false, hasSmallSkew: true },
 });
-
-export const mixedReleases = combined(mostlyIdle, ({ quiescence }) => ({
-  quiescence: quiescence && { ...quiescence, hasOldRelease: true },
-}));
 
 /** An operator changes the members and the access mode often. */
 export const frequentChanges: Alteration = ({ operator, leaseMs }) => ({

@@ -21,7 +21,6 @@ import {
   combined,
   frequentChanges,
   frequentPriorities,
-  mixedReleases,
   mostlyIdle,
   outageOnly,
   stormy,
@@ -231,19 +230,6 @@ export const quiescenceMutants = ofCore(
       alter: outageOnly,
       caughtBy: /^Q7:/,
       seed: 5,
-    },
-    {
-      mistake: 'a follower of release 0.2.0 stays parked during writes',
-      patches: [
-        wrap(
-          QuietLeader.prototype,
-          it => it.onRest,
-          (real, news) => real({ ...news, isLasting: true }),
-        ),
-      ],
-      alter: combined(calm, mixedReleases),
-      caughtBy: /^Q8:.*0\.2\.0/,
-      seed: 1,
     },
     {
       mistake: 'followers stay parked while their leader changes the record',
