@@ -49,7 +49,7 @@ export async function inspectArchive(
   const absent = await missingKeys(store, scope === 'full' ? manifests.slice(0, -1) : manifests);
   if (absent.has(layout.manifest(state.number))) return 'stale';
   if (scope === 'full' && !(await new ManifestChain(store, layout, tenant).holds(head))) return 'stale';
-  // Only S3 has storage classes. The new full state that mends a hole also makes cold manifests needless.
+  // Only S3 has storage classes. The new full state that repairs a hole also supersedes cold manifests.
   const mayBeCold = scope === 'full' && store.traits?.isBilled === true && head.fullAt > 0;
   const isBaseCold = mayBeCold && isCold(await orCold(store.getRange(layout.manifest(head.fullAt), 0, 1)));
   return {

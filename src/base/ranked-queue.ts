@@ -1,6 +1,6 @@
 /**
  * Items in the order of their tenants' ranks (`urgency.ts`), and within a rank in the order of arrival. An
- * item moves ahead when its rank rises, and never falls back: whoever asked for it may still be waiting.
+ * item moves ahead when its rank rises, and never falls back: the caller that raised it may still be waiting.
  */
 import { precedes, type Rank, ranks, type Urgency } from './urgency.ts';
 

@@ -13,7 +13,7 @@ import { askedMs, writtenMs } from './limits.ts';
  * - `guest`: work that visits many tenants waits, such as a migration or a job.
  * - `unshipped`: a standby or an archive may lack log, or commits wait for a standby.
  * - `peer`: another server or site waits.
- * - `owed`: nobody waits yet, but the replica has work to do.
+ * - `owed`: no caller waits yet, but the replica has work to do.
  */
 export const ranks = ['client', 'guest', 'unshipped', 'peer', 'owed', 'idle'] as const;
 export type Rank = (typeof ranks)[number];
@@ -39,7 +39,7 @@ export class Urgency {
     return ranks.find(rank => this.has(rank)) ?? 'idle';
   }
 
-  /** Somebody waits for the tenant, whatever the state of its log. */
+  /** A caller waits for the tenant, whatever the state of its log. */
   get isAwaited(): boolean {
     return this.has('client') || this.has('guest') || this.has('peer');
   }

@@ -58,7 +58,7 @@ export class BackgroundWork {
     return this.#running;
   }
 
-  /** The keys that keep failing. Work that is no longer retried has become needless, and is left out. */
+  /** The keys that keep failing. Work that is no longer retried is no longer needed, and is left out. */
   get stuck(): [string, WorkFailure][] {
     const now = this.#clock.now();
     return [...this.#failures].filter(

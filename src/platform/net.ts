@@ -31,7 +31,7 @@ export interface ServerTls {
   readonly onRenewed?: (listener: () => void) => void;
 }
 
-/** Read anew for each connection. */
+/** Read again for each connection. */
 export interface ClientTls {
   readonly authorities?: string;
   /** The server must have one of these keys. Its name, its dates and `authorities` do not count then. */

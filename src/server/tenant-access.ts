@@ -223,8 +223,8 @@ export function peerDirectory(parts: Parts): PeerDirectory {
 }
 
 /**
- * Where to ask for a tenant that has no replica here: its leader if that is known. Whoever led last may be
- * down since, and nobody here is told who leads now; any server with a replica that is up knows.
+ * Where to ask for a tenant that has no replica here: its leader if that is known. The last known leader may
+ * be down, and this server is not notified of a new one. Any running server with a replica knows it.
  */
 function nodesFor({ host, control }: Parts, name: string): readonly NodeId[] {
   const { topology, leaders } = control.node;

@@ -76,7 +76,7 @@ test('it starts with an open secret file, a foreign or a used directory, or a da
   expect(codeOf((await start()).output)).toBe('OBS_ARBITER_DIRECTORY_FOREIGN');
 });
 
-/** The same batches under a later number: their checksums are made anew. */
+/** The same batches under a later number: their checksums are recomputed. */
 function withSequence(journal: Buffer, sequence: number): Buffer {
   const copy = Buffer.from(journal);
   const length = copy.readUInt32LE(8) + 16;

@@ -249,7 +249,7 @@ test('a server is removed, and what it held is gone from it', async () => {
   ]);
 });
 
-test('a server that lost its data comes back as a new one, and its replicas are made anew', async () => {
+test('a server that lost its data comes back as a new one, and its replicas are rebuilt', async () => {
   const lost = server(1);
   const before = (await lost.api.call('cluster-status', {})).self;
   await lost.kill();

@@ -1,6 +1,6 @@
 /**
- * Clients that stay connected to a server while the replica behind it leads, follows, leads again, or is made
- * anew.
+ * Clients that stay connected to a server while the replica behind it leads, follows, leads again, or is
+ * rebuilt.
  */
 import { createConnection, type Connection, type RowDataPacket } from 'mysql2/promise';
 import { afterEach, expect, test, vi } from 'vitest';
@@ -117,7 +117,7 @@ test('@@read_only follows the leader, and a follower answers what reads no table
   expect([await roleAt(first), await roleAt(second)]).toEqual(['1111 ON', '0001 OFF']);
 });
 
-test('clients of a replica that is copied anew are told, and connect again', async () => {
+test('clients of a replica that is rebuilt are told, and connect again', async () => {
   const { leader, other } = await start();
   const listener = await openListener(other);
   const client = await connect(listener);

@@ -52,7 +52,7 @@ async function startWithTable(): Promise<{ leader: TenantNode; away: TenantNode 
   return { leader, away: must(cluster.followersOf(leader)[0], 'a follower') };
 }
 
-test('a replica that has missed too much log is copied anew, follows, and can lead', async () => {
+test('a replica that has missed too much log is rebuilt, follows, and can lead', async () => {
   const { leader, away } = await startWithTable();
   await away.close();
   const count = await outgrow(leader);
@@ -98,7 +98,7 @@ test('a copy that a checkpoint went through shows nothing before it has the log 
   expect(new Set(await cluster.digests()).size).toBe(1);
 });
 
-test('a rebuild that its node does not survive is begun anew at its next start', async () => {
+test('a rebuild that its node does not survive begins again at its next start', async () => {
   const { leader, away } = await startWithTable();
   await away.close();
   await outgrow(leader);
@@ -196,7 +196,7 @@ function spoil(node: TenantNode, when: Promise<void> = Promise.resolve()): void 
   engine.apply = () => when.then(() => Promise.reject(damage));
 }
 
-test('a replica whose engine cannot apply its log is copied anew, also when it finds out while nobody leads', async () => {
+test('a replica whose engine cannot apply its log is rebuilt, also when it finds out while nobody leads', async () => {
   const { away } = await startWithTable();
   const failure = Promise.withResolvers<void>();
   const { end } = away.userTenant.log.state();
@@ -271,7 +271,7 @@ test('a copy for which there is no room ends nothing, leaves nothing behind, and
   expect(new Set(await cluster.digests()).size).toBe(1);
 });
 
-test('a leader of a standby whose engine cannot apply the log hands over, and is copied anew', async () => {
+test('a leader of a standby whose engine cannot apply the log hands over, and is rebuilt', async () => {
   cluster = await TenantNodes.start({ site: 'here' });
   await run(await cluster.writable(), 'CREATE TABLE t (id INTEGER PRIMARY KEY, v TEXT)');
   const there = await TenantNodes.start({ site: 'there', standbyOf: cluster });
@@ -301,7 +301,7 @@ test('a replica whose engine fails to lead, though nothing is damaged, leads wit
   expect(new Set(await cluster.digests()).size).toBe(1);
 });
 
-test('a leader whose engine is just being opened anew when its term ends follows', async () => {
+test('a leader whose engine is just being reopened when its term ends follows', async () => {
   cluster = await TenantNodes.start({ site: 'here' });
   await run(await cluster.writable(), 'CREATE TABLE t (id INTEGER PRIMARY KEY, v TEXT)');
   const there = await TenantNodes.start({ site: 'there', standbyOf: cluster });
@@ -329,7 +329,7 @@ test('a leader whose engine is just being opened anew when its term ends follows
   }
 });
 
-test('a leader of a standby whose engine was opened anew is copied by other sites, and has its role changed by them', async () => {
+test('a leader of a standby whose engine was reopened is copied by other sites, and has its role changed by them', async () => {
   cluster = await TenantNodes.start({ site: 'here', count: 1 });
   const primary = await cluster.writable();
   await run(primary, 'CREATE TABLE t (id INTEGER PRIMARY KEY, v TEXT)');
@@ -393,7 +393,7 @@ test('a sole replica whose engine cannot apply its log has a role, and is promot
   }
 });
 
-test('a replica whose checkpoint record is damaged is copied anew; its log was whole', async () => {
+test('a replica whose checkpoint record is damaged is rebuilt; its log was whole', async () => {
   const { leader, away } = await startWithTable();
   await run(leader, "INSERT INTO t VALUES (1, 'one')");
   await cluster.settled();

@@ -1,5 +1,5 @@
 /**
- * The sys tenant's replica of a server over its starts: made once, removed as a whole, never begun anew by
+ * The sys tenant's replica of a server over its starts: made once, removed as a whole, never recreated by
  * itself.
  */
 import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';

@@ -1,6 +1,6 @@
 /**
  * `npm run soak -- [--minutes 5] [--threads 16] [--every 20] [--seed N]`: sysbench oltp_read_write on a
- * tenant with three full replicas while a server of the cluster, drawn anew each time, is killed and started
+ * tenant with three full replicas while a server of the cluster, chosen at random, is killed and started
  * again. Beside it clients with a ledger. In the end every acknowledged row must be there and no other, the
  * table must have the rows it had, and all replicas must be equal, page by page. Kills come by the clock,
  * however long the healing took. Between each two, before the first and after the last, a whole run of

@@ -9,7 +9,7 @@ import { BankAudit } from './page-bank.ts';
 import { connect } from './page-replicas.ts';
 
 /**
- * `look`: one audit after another; `hold`: audits again and again in one snapshot; `churn`: opens anew each
+ * `look`: one audit after another; `hold`: audits again and again in one snapshot; `churn`: reopens each
  * time.
  */
 export type ReaderKind = 'look' | 'hold' | 'churn';

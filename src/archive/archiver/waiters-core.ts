@@ -33,7 +33,7 @@ export class Waiters {
     this.#waiting = this.#waiting.filter(waiter => waiter.token !== token);
   }
 
-  /** Somebody waits for log above `archived`. */
+  /** A caller waits for log above `archived`. */
   isPressing(archived: number): boolean {
     return this.#waiting.some(waiter => (waiter.kind === 'flush' ? waiter.to : waiter.record.lsn) > archived);
   }

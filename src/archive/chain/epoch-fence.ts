@@ -88,7 +88,7 @@ export class EpochFence {
 
   /**
    * Makes the archive `epoch`'s. The same claim again (same epoch, site and operation) is `claimed`. `cut` is
-   * the end of the log that the new primary takes over; what the archive has above it is nobody's past.
+   * the end of the log that the new primary takes over; archived log above it belongs to no history.
    * Throws OBS_ARCHIVE_OUTCOME_UNKNOWN (call again: it reads back), OBS_ARCHIVE_UNAVAILABLE,
    * OBS_ARCHIVE_DIVERGED (the cut is not on the archived history).
    */

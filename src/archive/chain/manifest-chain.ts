@@ -90,7 +90,7 @@ export class ManifestChain {
         if (isObError(link)) throw link;
         return await this.#fold(link);
       } catch (error) {
-        // A reader so slow that what it folds is removed meanwhile begins anew.
+        // A slow reader starts again if the manifests that it folds were removed meanwhile.
         if (!isObError(error) || error.kind !== 'corrupt' || newest <= tried) throw error;
         tried = newest;
         if ((await this.#firstOf([newest + 1, ...guardsOf(newest)])) === undefined) throw error;

@@ -5,7 +5,7 @@ import { messageOf } from '../../base/errors.ts';
 export interface S3Failure {
   /**
    * `doubt`: it may have happened, or may work later. `refused`: it did not happen and will not without
-   * somebody's help (credentials, bucket, a method the store does not have).
+   * an operator's help (credentials, bucket, a method the store does not have).
    */
   readonly kind: 'doubt' | 'refused';
   readonly cause: 'full' | 'cold' | 'region' | 'clock' | 'credentials' | 'permission' | 'other';

@@ -319,8 +319,8 @@ export class EnrolledSite {
 
   /**
    * Gives the assurance if no role row shows a failover against the other site. The rows miss a failover that
-   * begins after they are read, so every server must run a release whose manual failovers call `revoke` (see
-   * `canAssure`). If one has done so since the read began, the assurance is not given.
+   * begins after they are read, so a manual failover calls `revoke`. If one has done so since the read began,
+   * the assurance is not given.
    */
   async #reviewAssurance(): Promise<void> {
     const { core } = this;

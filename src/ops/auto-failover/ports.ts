@@ -48,7 +48,7 @@ export interface FailoverPorts extends ServicePorts, ArchiveObserverPorts {
    */
   readonly askServers: (reset: boolean) => Promise<boolean>;
   readonly sightings?: SiteSightings;
-  /** Whether every server's release reports manual failovers, and no site except `peer` follows this one. */
+  /** Whether no site except `peer` follows this one. */
   readonly canAssure: (peer: string) => Promise<boolean>;
   readonly record: (event: NewEvent) => void;
 }

@@ -95,7 +95,7 @@ export class SiteRestore {
       );
       const sources = new Set(tenants.filter(isWanted).flatMap(({ record }) => record?.site ?? []));
       sources.delete(siteId);
-      // Their tenants that are left out must not be reported as those of a stranger.
+      // Their tenants that are left out must not be reported as those of an unknown site.
       await site.acceptSites([...sources]);
       const restored = await this.#forEach(tenants, each => takeTenant(each, () => this.#restore(each)));
       const erased = inventory.erased.filter(({ name }) => matchesGlob(pattern, name));

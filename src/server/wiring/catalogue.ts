@@ -51,8 +51,8 @@ const filesOrder = z.object({
 const filesReport = z.object({ savedFiles: z.int(), hasReplica: z.boolean(), unlisted: z.array(z.string()) });
 
 /**
- * The calls that a replica makes to the catalogue. The root service may be unavailable, or may run a release
- * without a catalogue. The calls do not throw then, so that the caller continues without it.
+ * The calls that a replica makes to the catalogue. The root service may be unavailable. The calls do not
+ * throw then, so that the caller continues without it.
  */
 export function catalogueCalls(
   box: SecretBox,

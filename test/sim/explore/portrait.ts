@@ -163,7 +163,7 @@ export function portraitOf(core: object, now: MonoMs, ages: Ages): string {
       const known = seen.get(value);
       if (known !== undefined) return `^${known}`;
       seen.set(value, seen.size);
-      // A word that has run out binds nobody, and is given anew as if it had never been given.
+      // An expired lease binds no replica, and the next one is granted as if it were the first.
       const isWord = '_until' in value && '_proposal' in value && '_to' in value;
       if (!ages.isExact && isWord && Number(value['_until']) <= now) return 'free';
     }

@@ -57,7 +57,7 @@ export function isListSafe(world: GroupWorld, voters: readonly NodeId[]): boolea
 }
 
 /**
- * Whether the log may be cut back to `to`: a replica whose database holds more begins anew, and where others
+ * Whether the log may be cut back to `to`: a replica whose database holds more is rebuilt, and where others
  * lost their data that may be one too many. With nobody lost it is for the log itself to refuse.
  */
 export function isFlashbackSafe(world: GroupWorld, members: readonly NodeId[], to: Scn): boolean {

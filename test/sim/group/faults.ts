@@ -223,9 +223,8 @@ export class MachineFaults {
       this.#world.note(`${node.id} disk stalls for ${ms}`);
       disk.stalledUntil = Math.max(disk.stalledUntil, this.#world.loop.now + ms);
     }
-    // Rot that is mended as the disk fails may be mended in the page cache alone, and comes back with the
-    // next loss of power: found and mended then, as any rot, but until then its platter has less than it
-    // says.
+    // A repair made while the disk fails may reach only the page cache, so the corruption returns at the next
+    // power loss. It is repaired again then, but until then the disk holds less than the replica reports.
     if (what === 'fail' && options.hasFailing && node.isUp && !node.isRotten) {
       this.#world.note(`${node.id} disk fails`);
       node.hasFailed = true;

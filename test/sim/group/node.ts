@@ -399,7 +399,7 @@ export class GroupNode {
   apply(): void {
     const { life } = this;
     if (life === undefined || life.isApplying || life.isRebuilding || this.isCutting) return;
-    // What it has may be a copy's already, and not its log: a copy that a crash cut short is made anew.
+    // What it has may be a copy's already, and not its log: a crash during a copy restarts the copy.
     if (life.log.isBeingRebuilt) return;
     const from = this.appliedLsn;
     if (from >= life.log.state().end.lsn) return;

@@ -231,7 +231,7 @@ class RandomRun {
     return () => void sim.loop.after(thresholdMs, end);
   }
 
-  /** The tenant moves to C without B hearing of it, and the pair is enrolled anew before A is lost. */
+  /** The tenant moves to C without B hearing of it, and the pair is enrolled again before A is lost. */
   #handOverUnseen(lengthMs: number): void {
     const world = this.#world;
     const tenant = this.#sim.random.pick(world.tenants);

@@ -1,4 +1,4 @@
-/** The clock of a simulated process: its monotonic time starts anew with it, its wall clock may be wrong. */
+/** The clock of a simulated process: its monotonic time restarts with it, its wall clock may be wrong. */
 import { monoMs, wallMicros } from '../../../src/base/scalars.ts';
 import type { Clock } from '../../../src/platform/clock.ts';
 import type { SimTime } from './event-loop.ts';

@@ -181,7 +181,7 @@ test('a start writes no log again that was durable before the meta image', async
   await run(before.close());
   const { log, written } = await start();
   expect(written).toBe(0);
-  // Killed, it may have failed: but only what came since the image, which leading anew wrote.
+  // Killed, it may have failed: but only what came since the image, which the new term wrote.
   const from = log.state().end.lsn;
   await run(log.committed(log.append(redo('since '.repeat(100))).endLsn));
   const to = log.state().end.lsn;

@@ -1,4 +1,4 @@
-/** Damaged log of a replica: mended from the others where they have it, and never counted before. */
+/** A replica's damaged log is repaired from the others if they have it, and does not count until then. */
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
 import { isObError } from '../../../src/base/errors.ts';
@@ -36,7 +36,7 @@ async function sameLog(): Promise<void> {
   for (const other of ends) expect(other).toEqual(end);
 }
 
-test('damaged log is mended from the others at the start, and the replica counts as before', async () => {
+test('damaged log is repaired from the others at the start, and the replica counts as before', async () => {
   const leader = await group.begin();
   await group.commit(leader, ...Array.from({ length: 40 }, (_, index) => `entry ${index} `.repeat(20)));
   await group.settle(leader);
@@ -50,7 +50,7 @@ test('damaged log is mended from the others at the start, and the replica counts
   await sameLog();
 });
 
-test('damage that nobody can mend at the start makes a replica that does not vote until its leader has mended it', async () => {
+test('damage that no replica can repair at the start makes a replica that does not vote until its leader has repaired it', async () => {
   const leader = await group.begin();
   await group.commit(leader, ...Array.from({ length: 40 }, (_, index) => `entry ${index} `.repeat(20)));
   await group.settle(leader);
@@ -76,7 +76,7 @@ test('damage that nobody can mend at the start makes a replica that does not vot
   await group.commit(await group.elect(), 'with two');
 });
 
-test('damage met by a reader is mended from the others', async () => {
+test('damage met by a reader is repaired from the others', async () => {
   const leader = await group.begin();
   await group.commit(leader, ...Array.from({ length: 400 }, (_, index) => `entry ${index} `.repeat(20)));
   await group.settle(leader);
@@ -105,7 +105,7 @@ test('damaged log that a reader met, and that cannot be written again, ends its 
   ]);
 });
 
-test('a block of a running leader that does not say any more where it begins is mended, and followers get its log', async () => {
+test('a block of a running leader that does not say any more where it begins is repaired, and followers get its log', async () => {
   const first = await group.begin();
   const away = must(group.followersOf(first)[0], 'a follower');
   for (let count = 0; count < 8; count++) {
@@ -119,7 +119,7 @@ test('a block of a running leader that does not say any more where it begins is 
     group.kill(away);
   }
   await group.settle(first);
-  // Who starts anew has its log on the disk alone.
+  // After a restart, a replica has its log only on disk.
   for (const member of group.running) await group.restart(member);
   const leader = await group.elect();
   leader.spoil(8, 1);
@@ -131,7 +131,7 @@ test('a block of a running leader that does not say any more where it begins is 
   expect(leader.roles.at(-1)).toMatchObject({ role: 'leader' });
 });
 
-test('a replica that needs log which its leader cannot read, and nobody can mend, asks for a copy', async () => {
+test('a replica that needs log which its leader cannot read, and no replica can repair, asks for a copy', async () => {
   const before = await group.begin();
   const away = first(group.followersOf(before));
   await group.commit(before, 'early');
@@ -140,7 +140,7 @@ test('a replica that needs log which its leader cannot read, and nobody can mend
   await group.commit(before, ...Array.from({ length: 400 }, (_, index) => `entry ${index} `.repeat(30)));
   await group.settle(before);
   for (const { log } of group.running) await group.run(log.advanceBase(log.state().end.lsn));
-  // Who starts anew has its log on the disk alone.
+  // After a restart, a replica has its log only on disk.
   for (const member of group.running) await group.restart(member);
   const leader = await group.elect();
   // There is no block before it that says where it begins.
@@ -151,7 +151,7 @@ test('a replica that needs log which its leader cannot read, and nobody can mend
   expect(leader.log.state().role).toBe('leader');
 });
 
-test('damaged log is not mended with what a flashback has cut off', async () => {
+test('damaged log is not repaired with what a flashback has cut off', async () => {
   const leader = await group.begin();
   await group.commit(leader, 'one');
   const kept = leader.log.state().end;

@@ -224,7 +224,7 @@ test('a read that a flashback overtakes leaves nothing behind of the log that wa
   const [old] = await commit(first, redo('old'.repeat(100)));
   await commit(first, redo('older'));
   await first.close();
-  // Opened anew, so that reads go to the disk.
+  // Reopened, so that reads go to the disk.
   const log = await place.open();
   await log.changeMode({ to: 'RAW_WRITE', expectedModeVersion: 1, referenceScn: scn(0) });
   await log.changeMode({ to: 'FLASHBACK', expectedModeVersion: 2, referenceScn: scn(0) });
@@ -249,7 +249,7 @@ test('a read of log before the place where it is cut meanwhile is not disturbed'
   const [kept] = await commit(first, redo('kept'));
   await commit(first, redo('old'));
   await first.close();
-  // Opened anew, so that reads go to the disk.
+  // Reopened, so that reads go to the disk.
   const log = await place.open();
   await log.changeMode({ to: 'RAW_WRITE', expectedModeVersion: 1, referenceScn: scn(0) });
   await log.changeMode({ to: 'FLASHBACK', expectedModeVersion: 2, referenceScn: scn(0) });
@@ -292,7 +292,7 @@ test.for(['before', 'while'] as const)(
         await reading;
       },
     };
-    // Opened anew, so that reads go to the disk.
+    // Reopened, so that reads go to the disk.
     const log = await place.open({ disk });
     await log.changeMode({ to: 'RAW_WRITE', expectedModeVersion: 1, referenceScn: scn(0) });
     await log.changeMode({ to: 'FLASHBACK', expectedModeVersion: 2, referenceScn: scn(0) });
@@ -311,7 +311,7 @@ test('a flashback that another overtakes is refused, whatever it read of the log
   const [kept] = await commit(first, redo('kept'));
   for (let index = 0; index < 20; index++) await commit(first, redo('old'.repeat(3_000)));
   await first.close();
-  // Opened anew, so that the search reads the disk.
+  // Reopened, so that the search reads the disk.
   const log = await place.open({ limits });
   await log.changeMode({ to: 'RAW_WRITE', expectedModeVersion: 1, referenceScn: scn(0) });
   await log.changeMode({ to: 'FLASHBACK', expectedModeVersion: 2, referenceScn: scn(0) });

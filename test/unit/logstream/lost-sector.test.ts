@@ -1,6 +1,6 @@
 /**
  * The usual way in which a disk loses log: a sector that cannot be read any more (EIO), and can again when it
- * was written anew.
+ * was rewritten.
  */
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
@@ -51,7 +51,7 @@ test('a follower that was away gets log that its leader cannot read, but a third
   group.kill(away);
   await group.commit(leader, ...entries);
   await group.settle(leader);
-  // Who starts anew has its log on the disk alone.
+  // After a restart, a replica has its log only on disk.
   for (const member of group.running) await group.restart(member);
   const next = await group.elect();
   spoil(next);
@@ -77,7 +77,7 @@ test.for([
   ['the first log', () => blockHeaderBytes + 900],
   ['the last log', (end: number) => blockHeaderBytes + end - 1],
   ['what is not written yet', (end: number) => blockHeaderBytes + end + 8_192],
-] as const)('a replica that cannot read %s starts, and is mended from the others', async ([, place]) => {
+] as const)('a replica that cannot read %s starts, and is repaired from the others', async ([, place]) => {
   const { leader, replica } = await begin();
   await group.commit(leader, ...entries.slice(0, 100));
   await group.settle(leader);

@@ -1,4 +1,4 @@
-/** What is found at a start in a log that others have too: damage is mended from them, or left and told. */
+/** Recovery of a replicated log: damage is repaired from other replicas, or reported and left unchanged. */
 import { existsSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
@@ -114,7 +114,7 @@ const damages: readonly (readonly [string, () => void])[] = [
   ['all blocks gone', () => [0, 1, 2, 3, 4].forEach(id => rmSync(block(id), { force: true }))],
 ];
 
-test.for(damages)('%s is mended from another replica', async ([, damage]) => {
+test.for(damages)('%s is repaired from another replica', async ([, damage]) => {
   const before = [0, 1, 2].map(id => readFileSync(block(id)).subarray(4_096, 4_096 + room));
   damage();
   const found = await recover(peer());
@@ -129,7 +129,7 @@ test.for(damages)('%s is mended from another replica', async ([, damage]) => {
   expect(after.map(bytes => bytes.length)).toEqual(before.map(bytes => bytes.length));
 });
 
-test.for(damages)('%s that nobody can mend is told, and nothing is changed', async ([, damage]) => {
+test.for(damages)('%s that no replica can repair is told, and nothing is changed', async ([, damage]) => {
   damage();
   const found = await recover(peer(lsn(0)));
   expect(found.damage).not.toBeNull();
@@ -153,7 +153,7 @@ test('what is behind damage is overwritten once the log is cut there', async () 
   expect(await recover(null)).toMatchObject({ end: chunk.end, damage: null });
 });
 
-test('a base in the middle of a block whose header is damaged begins the log anew there', async () => {
+test('a base in the middle of a block whose header is damaged begins the log again there', async () => {
   const base = (await whole.read(lsn(5_000), 1)).start;
   await rewriteMeta(image => ({ ...image, base, checkpointLsn: base.lsn }));
   spoil(0, 30);

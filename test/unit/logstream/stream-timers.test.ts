@@ -35,7 +35,7 @@ test('the last wake-up asked for counts, earlier or later, and a cancelled one n
   expect(heard).toEqual(['earlier at 30', 'later at 50']);
 });
 
-test('one that wakes may stop another that is due, and ask anew', () => {
+test('one that wakes may stop another that is due, and ask again', () => {
   const { loop, clock, heard } = rig();
   const timers = StreamTimers.of(clock);
   const second = timers.alarm(() => heard.push('second'));

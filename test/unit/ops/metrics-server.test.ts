@@ -29,7 +29,7 @@ test('a stalled disk does not hold up a scrape, and is asked only once', async (
   expect(await scrape()).toMatch(/^obstandby_disk_free_bytes 4096$/m);
 });
 
-test("the event loop's delays come from the load shedder's samples, for each scrape anew", async () => {
+test("the event loop's delays come from the load shedder's samples, separately for each scrape", async () => {
   const registry = new Registry();
   const clock = new ManualClock();
   const load = new LoadShedder(clock, 4_000);

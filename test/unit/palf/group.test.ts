@@ -424,7 +424,7 @@ test('a flashback goes no further back than the databases of a quorum', () => {
   expect(leader.replies.get(token)).toMatchObject({ refusal: { why: 'below-base' } });
 });
 
-test('a replica that lost durable log neither votes nor counts until its leader has mended it', () => {
+test('a replica that lost durable log neither votes nor counts until its leader has repaired it', () => {
   const rig = three();
   const leader = rig.elect();
   for (let count = 0; count < 5; count++) rig.commit(leader);
@@ -469,7 +469,7 @@ const goesOnWithout = (rig: PalfRig, leader: RigNode, away: RigNode): RigNode =>
   return next;
 };
 
-test('a replica that lost log votes for who accepted a later leader than it ever did, and is mended', () => {
+test('a replica that lost log votes for who accepted a later leader than it ever did, and is repaired', () => {
   const rig = three();
   const leader = rig.elect();
   rig.commit(leader);

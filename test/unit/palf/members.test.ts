@@ -177,7 +177,7 @@ test('one of two goes, and the other goes on alone', () => {
   rig.commit(leader);
 });
 
-test('a replica made anew on a node that was a voter elects nobody by the list that counted it', () => {
+test('a replica recreated on a node that was a voter elects nobody by the list that counted it', () => {
   const rig = three();
   const leader = rig.elect();
   rig.commit(leader);

@@ -355,7 +355,7 @@ test('a frame that is forged, changed, repeated or left out ends the connection'
   expect(b.fatal).toEqual([]);
 });
 
-test('a byte changed on the way ends the connection, which is made anew', async () => {
+test('a byte changed on the way ends the connection, which is reopened', async () => {
   const a = await startNode('a');
   const b = await startNode('b');
   const proxy = await new TcpProxy(b.address).start();

@@ -289,7 +289,7 @@ test('a knock that was heard is no problem', async () => {
   expect(b.links.status().problems).toEqual([]);
 });
 
-test('a connection on which nothing comes is cut and made anew', async () => {
+test('a connection on which nothing comes is closed and reopened', async () => {
   const clock = new ManualClock();
   const a = await startNode('a', { clock });
   const b = await startNode('b', { clock });

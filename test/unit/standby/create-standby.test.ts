@@ -172,7 +172,7 @@ test('a copy that is not whole leaves no file under its name', async () => {
   expect(existsSync(join(directory, 'tenant.db'))).toBe(false);
 });
 
-test('a source that dies in the middle of a copy, or cannot make one, is an error, and a later try begins anew', async () => {
+test('a source that dies in the middle of a copy, or cannot make one, is an error, and a later try begins again', async () => {
   const primary = await openLog();
   await append(primary, 'x');
   const tenant = testTenant(primary);

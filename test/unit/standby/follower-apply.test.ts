@@ -175,7 +175,7 @@ test('log that turns out to be damaged when its age is looked at ends the apply,
   await apply.stop();
 });
 
-test('how far the engine had come is told while it is opened anew, but nothing begins from there', async () => {
+test('how far the engine had come is told while it is reopened, but nothing begins from there', async () => {
   const rig = new Rig();
   rig.apply.start();
   rig.append();

@@ -10,7 +10,7 @@ const inOrder = (_: string, value: unknown): unknown =>
     ? Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1)))
     : value;
 
-/** Of a replica that was made anew: what it was told, until a leader tells it more. */
+/** The initial record of a recreated replica, which it keeps until a leader sends a newer one. */
 const isBirthRecord = (nodes: readonly GroupNode[], who: string, { version }: ConfigRecord): boolean => {
   const birth = nodes.find(({ id }) => id === who)?.birth;
   return birth?.kind === 'anew' && compareVersions(birth.record.version, version) === 0;

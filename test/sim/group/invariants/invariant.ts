@@ -11,7 +11,7 @@ export interface Invariant {
   readonly atEnd?: () => void;
 }
 
-/** Made anew for each run, so that it may remember. */
+/** Called once for each run, so that the invariant may keep state. */
 export type MakeInvariant = (world: GroupWorld) => Invariant;
 
 /** A broken invariant, by its id. */

@@ -1,7 +1,7 @@
 /**
  * L10: what counted for a commit is never reported as "never had": damage is not an earlier end, and who lost
  * log is whole again when it has it, not before. Nor is what was never written whole reported as damage: a
- * replica whose files are sound needs nobody to mend them, whatever cut its writes off.
+ * replica whose files are sound needs no repair, whatever interrupted its writes.
  */
 import { branchId } from '../world.ts';
 import { hold, type MakeInvariant } from './invariant.ts';

@@ -21,7 +21,7 @@ const heartbeat = (leaseMs: number | undefined, node = 'a') => ({
   events: [],
 });
 
-test('a server with another lease is told of at once, once a minute, and again when it is another anew', () => {
+test('a server with another lease is told of at once, once a minute, and again when it changes', () => {
   const told: unknown[] = [];
   const check = new LeaseCheck(1_200, { ...silentLogger, warn: context => told.push(context) });
   const toldAt = (at: number, leaseMs: number | undefined, node?: string): number => {

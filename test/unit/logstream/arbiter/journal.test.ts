@@ -175,7 +175,7 @@ test('a torn batch whose bytes are there out of order is cut off, or whole', asy
   await none.close();
 });
 
-test('any one byte that rots is mended from the other copy', async () => {
+test('any one byte that rots is repaired from the other copy', async () => {
   await writeBatches(3);
   const whole = readFileSync(path);
   for (let at = 0; at < whole.length; at += 1) {
@@ -207,7 +207,7 @@ test('a batch that is lost in both copies, with others behind it, is refused and
   expect(await refusalOf()).toBe('OBS_ARBITER_JOURNAL_DAMAGED');
 });
 
-test('it is written anew when most of it does not count any more', async () => {
+test('it is rewritten when most of it does not count any more', async () => {
   const journal = await open();
   const value = 'v'.repeat(65_536);
   let longest = 0;
@@ -271,7 +271,7 @@ test('what a failed write left in the page cache, and a restart found, is writte
   await third.close();
 });
 
-test('with no room to write it anew it goes on as it is, and tries again when it is twice as long', async () => {
+test('with no room for a rewrite it goes on as it is, and tries again when it is twice as long', async () => {
   let tried = 0;
   let isFull = true;
   const full: Disk = {

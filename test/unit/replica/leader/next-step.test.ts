@@ -197,7 +197,7 @@ test('a standby whose primary stays unreachable suggests a failover, also while 
   expect(step({ status: 'NORMAL', location, addresses: [], silentMs: 60_000 })).toBeNull();
 });
 
-test('a step that names a source anew repeats all that is known of it, as a shell reads it', () => {
+test('a step that names a source again repeats all that is known of it, as a shell reads it', () => {
   const source = {
     addresses: ['10.0.0.9:2882', '10.0.0.8:2882'],
     user: 'repl@orders',

@@ -84,7 +84,7 @@ test('both ends of new connections use renewed certificates, and open connection
 
 test.each([
   [
-    'links that are made anew, as certbot does',
+    'links that are recreated, as certbot does',
     (directory: string, to: string) => {
       for (const name of ['tls.crt', 'tls.key', 'ca.crt']) {
         unlinkSync(join(directory, name));

@@ -209,7 +209,7 @@ test('|| is OR, and joins texts in the sql_modes that say so', async () => {
   expect(await read()).toEqual([[0, 1, 0]]);
 });
 
-test('a template is translated anew when its table has changed', async () => {
+test('a template is translated again when its table has changed', async () => {
   const session = await prepared();
   const insert = 'INSERT INTO u (id, a) VALUES (1, DEFAULT)';
   expect((await session.translated(insert))[0]).toContain('NULL');
