@@ -140,7 +140,7 @@ export const electionMutants = ofCore([
       operator: { ...operator, priorityEveryMs: leaseMs * 2 },
     })),
     caughtBy: /^E12:/,
-    seed: 19,
+    seed: 26,
   },
   {
     mistake: 'a recreated replica votes by any list that counts its node',

@@ -87,7 +87,7 @@ export const quiescenceMutants = ofCore(
         ),
       ],
       caughtBy: /^(Q4|E2|E10):/,
-      seed: 2,
+      seed: 3,
     },
     {
       mistake: 'the grants of a restarted server count for its old tickets',
@@ -312,7 +312,7 @@ export const crowdMutants = ofCore(
         ),
       ],
       caughtBy: /^(E2|E10):/,
-      seed: 14,
+      seed: 51,
     },
     {
       mistake: 'a quiet leader counts on its server lease for too long',

@@ -145,7 +145,7 @@ export const repairMutants = ofCore([
     ],
     alter: combined(stormy, rottingTails),
     caughtBy: /^(L[137]|L10|K2):/,
-    seed: 19,
+    seed: 201,
   },
   {
     mistake: 'a replica that lost log is whole as soon as it has the record of its leader again',
