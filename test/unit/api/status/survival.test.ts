@@ -95,7 +95,7 @@ describe('the loss of a server', () => {
     ['1F and two read-only replicas', cluster(3, { all: { members: ['n1'] } }), 'partly', /only one replica/],
     ['2F1A', cluster(2, { all }, active), 'yes', /take over/],
     ['2F1A without its arbiter', cluster(2, { all }, { isArbiterActive: false }), 'no', /arbiter/],
-    ['2F1A as release 0.2.0 reports it', cluster(2, { all }), 'unknown', /arbiter/],
+    ['2F1A without a report on its arbiter', cluster(2, { all }), 'unknown', /arbiter/],
     [
       'a degraded 2F1A',
       cluster(2, { all, n1: { members: ['n1'], degraded: ['n2'] } }, active),
@@ -161,7 +161,7 @@ describe('a mistaken DELETE', () => {
     ['the whole log and no backup', archive({ restorableFromScn: 0 }), 'yes', createTime],
     ['a log older than this copy', archive({ restorableFromScn: 0, beginTime: 5 }), 'yes', 5],
     ['a lag', archive({}, 90), 'partly', 5e6],
-    ['a leader of release 0.2.0', archive({ restorableFromScn: undefined, lastBackupTime: 7e6 }), 'yes', 7e6],
+    ['only a backup time', archive({ restorableFromScn: undefined, lastBackupTime: 7e6 }), 'yes', 7e6],
     ['no inspection yet', archive({ restorableFromScn: null }), 'unknown'],
     ['no usable backup', archive({ fault: 'needs-backup' }), 'no'],
     ['a stop', archive({ state: 'STOP' }), 'no'],
