@@ -309,7 +309,7 @@ export class Leadership {
   }
 
   /** Everything ordered is committed, and no write is in flight. */
-  get isIdle(): boolean {
+  get #isIdle(): boolean {
     return this.isDrained && this.#replica.meta.writingSince === undefined;
   }
 
@@ -325,7 +325,8 @@ export class Leadership {
    */
   get wakeAt(): MonoMs | undefined {
     for (const peer of this.#peers.values()) {
-      const isWatched = peer.rest === 'parked' && !(this.holdsLease && this.isIdle && this.hasWholeLog(peer));
+      const isWatched =
+        peer.rest === 'parked' && !(this.holdsLease && this.#isIdle && this.hasWholeLog(peer));
       if (peer.needsRenewals || isWatched) return this.#nextTickAt;
     }
     return this.#leaving.size === 0 ? undefined : this.#nextTickAt;
