@@ -445,7 +445,10 @@ export class LogStream implements LogAccess, ReplicatedLog {
     const { accessMode, base, checkpointLsn, committed } = this.#now;
     if (accessMode !== 'FLASHBACK') throw this.#refused({ why: 'access-mode', accessMode }, {});
     if (base.scn > to) throw this.#refused({ why: 'below-base', base: base.lsn }, { scn: to });
-    const cut = await this.#files.cutPosition(to, base, committed.lsn, checkpointLsn);
+    // The search reads all log after its start. A failover usually keeps everything but trailing padding.
+    const keepsAll = committed.scn <= to && committed.lsn > base.lsn;
+    const from = keepsAll ? (await this.read(lsn(committed.lsn - 1), 1)).start : base;
+    const cut = await this.#files.cutPosition(to, from, committed.lsn, checkpointLsn);
     if (isProblem(cut))
       throw new ObError('OBS_LOG_CORRUPT', { stream: this.#options.stream, lsn: cut.lsn, what: cut.what });
     const outcome = await this.#call(

@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync, statSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
 import { metaImageBytesMax } from '../../../src/base/limits.ts';
 import type { LogChunk } from '../../../src/base/log-access.ts';
@@ -8,6 +8,7 @@ import { lsn, scn } from '../../../src/base/scalars.ts';
 import { isProblem } from '../../../src/codec/clog.ts';
 import { EntryAssembler } from '../../../src/codec/entry-assembler.ts';
 import { encodeMeta, type MetaImage } from '../../../src/codec/meta-image.ts';
+import { BlockReader } from '../../../src/logstream/block-reader.ts';
 import { dumpLogFile } from '../../../src/logstream/dump.ts';
 import { logHoldsMax } from '../../../src/logstream/limits.ts';
 import type { LogStream } from '../../../src/logstream/log-stream.ts';
@@ -216,6 +217,20 @@ test('a flashback cuts at an SCN, survives a restart, and is refused below the d
   const again = await place.open();
   expect(again.state()).toMatchObject({ end: kept, accessMode: 'FLASHBACK' });
   expect(await bodies(again)).toEqual(['one', 'two']);
+});
+
+test('a flashback that keeps everything reads only the end of the log', async () => {
+  const first = await place.open();
+  for (let index = 0; index < 16; index++) await commit(first, redo('x'.repeat(10_000)));
+  await first.close();
+  const log = await place.open();
+  await log.changeMode({ to: 'RAW_WRITE', expectedModeVersion: 1, referenceScn: scn(0) });
+  await log.changeMode({ to: 'FLASHBACK', expectedModeVersion: 2, referenceScn: scn(0) });
+  const { end } = log.state();
+  const reads = vi.spyOn(BlockReader.prototype, 'read');
+  onTestFinished(() => reads.mockRestore());
+  expect(await log.flashback(end.scn)).toEqual(end);
+  expect(Math.min(...reads.mock.calls.map(([from]) => from))).toBeGreaterThan(end.lsn - 20_000);
 });
 
 test('a read that a flashback overtakes leaves nothing behind of the log that was cut', async () => {
