@@ -246,7 +246,7 @@ function* activate(
     return yield* run(context, yield* forceActivate(context, row, command));
   }
   const again = yield* openedBy(context, row, ['activate']);
-  return again ?? (yield* run(context, yield* beginActivate(context, command)));
+  return again ?? (yield* run(context, yield* beginActivate(context, row, command)));
 }
 
 function* rollback(context: RoleContext, row: RoleRow, isRecovery: boolean): Procedure<CommandResult> {

@@ -23,7 +23,7 @@ const budgets = {
   standby: { archive: 16, login: 4, flush: 24, sysCommit: 11 },
   switchover: { archive: 98, login: 4, flush: 11, sysCommit: 23 },
   restart: { archive: 75, login: 3, flush: 19, sysCommit: 3 },
-  failover: { archive: 93, login: 0, flush: 11, sysCommit: 8 },
+  failover: { archive: 93, login: 0, flush: 8, sysCommit: 8 },
   return: { archive: 34, login: 5, flush: 13, sysCommit: 9 },
 };
 

@@ -297,9 +297,15 @@ type KnownEnd = NonNullable<SourceContact['end']>;
 const laterOf = (told: KnownEnd | null, here: KnownEnd): KnownEnd =>
   told !== null && told.lsn > here.lsn ? told : { lsn: here.lsn, scn: here.scn };
 
-/** Runs F1 and records F2. Pulling resumes if the failover is refused or could not be recorded. */
-export function* beginActivate(context: RoleContext, order: ActivateOrder): Procedure<RoleRow> {
-  const before = yield* load(context);
+/**
+ * Runs F1 and records F2. `before` is the row that the command has just loaded. Pulling resumes if the
+ * failover is refused or could not be recorded.
+ */
+export function* beginActivate(
+  context: RoleContext,
+  before: RoleRow,
+  order: ActivateOrder,
+): Procedure<RoleRow> {
   // This check comes first, because the handler below must not start pulling on a primary.
   refuseNoActivation(context, before, order.force);
   try {
@@ -461,9 +467,7 @@ export function* stopTakingLog(context: RoleContext, row: RoleRow): Procedure<Ro
   // A former primary may have stopped before it closed its engine, or before its log left APPEND.
   if (accessMode === 'APPEND' || current(row).operation.seal !== null) yield* call('local', 'demote');
   if (accessMode === 'APPEND') yield* call('local', 'changeMode', 'RAW_WRITE', end.scn);
-  if (accessMode === 'APPEND' || accessMode === 'RAW_WRITE') {
-    yield* call('local', 'changeMode', 'PREPARE_FLASHBACK', end.scn);
-  }
+  yield* call('local', 'changeMode', 'FLASHBACK', end.scn);
   return yield* advance(context, row, 'F3', each => ({
     ...each,
     ...beforeFailover(each),
@@ -484,9 +488,8 @@ export function* cutLog(context: RoleContext, row: RoleRow): Procedure<RoleRow> 
   yield* call('local', 'stopPulling');
   const before = yield* call('local', 'observe');
   if (!skips(operation, 'unapplied')) refuseUnapplied(before);
-  if (before.accessMode !== 'FLASHBACK') {
-    yield* call('local', 'changeMode', 'FLASHBACK', before.end.scn);
-  }
+  // A stored log can be in PREPARE_FLASHBACK at this step.
+  if (before.accessMode !== 'FLASHBACK') yield* call('local', 'changeMode', 'FLASHBACK', before.end.scn);
   const cut = yield* flashBack(context, before.replayableScn);
   return yield* advance(
     context,
