@@ -87,6 +87,7 @@ export class StatementCost {
   readonly #isRead: boolean;
   #loops: Loops | undefined;
   #isRewritten = false;
+  #hasUncheckedView = false;
   #checked: Database.Statement | undefined;
 
   constructor(catalog: LoopCatalog, sql: string, kind: StatementKind) {
@@ -110,7 +111,8 @@ export class StatementCost {
    * Throws as `beforeRun` does.
    */
   mayBeAttempted(bound: readonly unknown[]): boolean {
-    return Number.isFinite(this.#loopsOf(bound).scans) && this.beforeRun(bound) !== undefined;
+    const isRecursive = !Number.isFinite(this.#loopsOf(bound).scans);
+    return !isRecursive && this.beforeRun(bound) !== undefined && !this.#hasUncheckedView;
   }
 
   /**
@@ -127,7 +129,9 @@ export class StatementCost {
     // Checks slow a plain scan by half, so a read-only scan has them only to protect other tenants.
     const isLongScan = scans > 0 && (!this.#isRead || isSharing()) && catalog.scanMs >= longStatementMs;
     if (!isProduct && !isLongScan) return undefined;
-    const text = withLoopChecks(this.#sql, catalog, { scans, searches });
+    const text = withLoopChecks(this.#sql, catalog, { scans, searches }, () => {
+      this.#hasUncheckedView = true;
+    });
     const checked = text === undefined ? undefined : catalog.tryPrepare(text);
     if (checked === undefined && this.mayBeUnbounded(bound)) leaveIfLong(Number.POSITIVE_INFINITY);
     else this.#isRewritten = true;

@@ -15,7 +15,7 @@ export const longTransactionStatementMs = 200;
 export const readPollMs = 1;
 /** The average number of rows per interrupt check. It is prime, so that no common step of ids avoids it. */
 export const rowsPerCheck = 61;
-/** In a plan with up to this many loops those rows are chosen by their id, and in a larger one at random. */
+/** With up to this many loops and at most one scan, those rows are chosen by id, and otherwise at random. */
 export const rowIdSampledLoopsMax = 3;
 /** A statement or trigger gets no checks if its views, including nested ones, exceed this count or length. */
 export const expandedViewsMax = 256;

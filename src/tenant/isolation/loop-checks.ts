@@ -19,6 +19,10 @@ export interface LoopSchema {
   view(name: string): string | undefined;
 }
 
+interface Rewriting extends LoopSchema {
+  readonly onUncheckedView: () => void;
+}
+
 /** The WITH clauses around a query, outermost first, and the tables that they define. */
 interface Scope {
   readonly clauses: readonly string[];
@@ -61,10 +65,17 @@ class TooManyViews extends Error {}
 /**
  * Adds checks to a statement or to the CREATE text of a trigger. The `loops` of its plan set their frequency.
  * Returns undefined if its views expand beyond the limits: each level of views can double the text.
+ * Calls `onUncheckedView` for each view that it cannot replace, whose loops therefore have no checks.
  */
-export function withLoopChecks(sql: string, schema: LoopSchema, loops: Loops): string | undefined {
+export function withLoopChecks(
+  sql: string,
+  schema: LoopSchema,
+  loops: Loops,
+  onUncheckedView = (): void => {},
+): string | undefined {
   let [views, characters] = [0, 0];
-  const limited: LoopSchema = {
+  const limited: Rewriting = {
+    onUncheckedView,
     firstColumn: query => schema.firstColumn(query),
     view(name) {
       const text = schema.view(name);
@@ -85,7 +96,7 @@ export function withLoopChecks(sql: string, schema: LoopSchema, loops: Loops): s
 
 class LoopChecks {
   readonly #sql: string;
-  readonly #schema: LoopSchema;
+  readonly #schema: Rewriting;
   readonly #loops: Loops;
   /** The views that are being expanded. */
   readonly #views: readonly string[];
@@ -97,7 +108,7 @@ class LoopChecks {
   /** CREATE TABLE … AS stores the text of a result column as its name. */
   #keepsResultColumns = false;
 
-  constructor(sql: string, schema: LoopSchema, loops: Loops, views: readonly string[]) {
+  constructor(sql: string, schema: Rewriting, loops: Loops, views: readonly string[]) {
     this.#loops = loops;
     this.#sql = sql;
     this.#schema = schema;
@@ -147,6 +158,7 @@ class LoopChecks {
         at = this.#closer(at);
       } else if (word === 'with' && previous !== '.') scope = this.#withClause(at, scope);
       else if (word === 'select') inResultColumns = true;
+      else if (word === 'in') this.#noteViewAfterIn(at);
       else if (word === 'update' && previous !== 'do')
         at = this.#table(at + (this.#word(at + 1) === 'or' ? 3 : 1), query, scope, 'written');
       else if (word === 'from' && previous !== 'distinct') {
@@ -234,7 +246,15 @@ class LoopChecks {
   #view(name: string, scope: Scope): string | undefined {
     const sql = this.#views.includes(name) ? undefined : this.#schema.view(name);
     if (sql === undefined) return undefined;
-    return new LoopChecks(sql, this.#schema, this.#loops, [...this.#views, name]).#asSubquery(scope);
+    const query = new LoopChecks(sql, this.#schema, this.#loops, [...this.#views, name]).#asSubquery(scope);
+    if (query === undefined) this.#schema.onUncheckedView();
+    return query;
+  }
+
+  /** SQLite allows the name of a table or view in place of the parentheses after IN. */
+  #noteViewAfterIn(at: number): void {
+    const name = this.#name(this.#word(at + 2) === '.' ? at + 3 : at + 1);
+    if (this.#schema.view(name) !== undefined) this.#schema.onUncheckedView();
   }
 
   #aliasAt(at: number): number | undefined {
@@ -305,14 +325,15 @@ const sampled = (column: string, number = 'random()'): string =>
   `CASE WHEN ${number} % ${rowsPerCheck} IS NOT 1 THEN 1 ELSE ${check(column)} END`;
 
 /**
- * Sampling by row id is nearly free, but may miss a small table entirely, which matters in a product of many.
+ * Sampling by row id is nearly free, but may miss a table entirely, such as a small one or one with negative
+ * ids. That matters in a product of scans, or of many loops.
  * The rows that an outer join rejects never reach the WHERE clause, so if it scans, no row is skipped.
  * `likelihood` keeps the planner's estimates.
  */
 function checksOf({ sources, hasOuterJoin }: Query, { scans, searches }: Loops): string {
   const termOf = ({ column, kind }: Source): string => {
     if (hasOuterJoin && scans > 1) return check(column);
-    return kind === 'table' && scans + searches <= rowIdSampledLoopsMax
+    return kind === 'table' && scans <= 1 && scans + searches <= rowIdSampledLoopsMax
       ? sampled(column, column)
       : sampled(column);
   };

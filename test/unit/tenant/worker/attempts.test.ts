@@ -35,3 +35,21 @@ test('one that takes longer or fails is left to a process, and so is any recursi
   const recursion = 'WITH RECURSIVE n(i) AS (SELECT 1 UNION SELECT 2 FROM n) SELECT max(i) FROM n';
   expect(read(recursion, 0).kind).toBe('runs-long');
 });
+
+test.each([
+  ['negative', '-id - 1'],
+  ['stepped', 'id * 61'],
+])('the deadline ends a product of a table with %s ids', (table, id) => {
+  tenant.write(`CREATE TABLE ${table} (id INTEGER PRIMARY KEY)`, []);
+  tenant.write(`INSERT INTO ${table} SELECT ${id} FROM t`, []);
+  const sql = `SELECT sum(a.id + b.id) FROM ${table} AS a, ${table} AS b`;
+  expect([read(sql, 0).kind, read(sql, 1).kind]).toEqual(['rows', 'runs-long']);
+});
+
+test('a product in a view that gets no checks is not tried', () => {
+  tenant.write('CREATE VIEW pairs AS SELECT sum(a.id + b.id) AS total FROM t AS a, t AS b', []);
+  expect(read('SELECT * FROM pairs', 0).kind).toBe('rows');
+  expect(read('WITH total AS (SELECT 1) SELECT * FROM pairs', 0).kind).toBe('runs-long');
+  expect(read('SELECT id IN pairs FROM t WHERE id = 1', 0).kind).toBe('runs-long');
+  expect(read('SELECT id IN main.pairs FROM t WHERE id = 1', 0).kind).toBe('runs-long');
+});
