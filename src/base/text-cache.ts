@@ -6,10 +6,15 @@ const textLengthMax = 8_192;
 
 export class TextCache<Value> {
   readonly #values = new Map<string, Value>();
+  readonly #isShort: (text: string) => boolean;
+
+  constructor(isShort = (text: string): boolean => text.length <= textLengthMax) {
+    this.#isShort = isShort;
+  }
 
   /** `derive` gets a copy of a text that is kept, so that its value holds no larger text in memory. */
   of(text: string, derive: (text: string) => Value): Value {
-    if (text.length > textLengthMax) return derive(text);
+    if (!this.#isShort(text)) return derive(text);
     const known = this.#values.get(text);
     if (known !== undefined) return known;
     const own = ownCopy(text);

@@ -11,6 +11,7 @@ import { assert } from '../../base/assert.ts';
 import type { Cell, Column } from '../../base/cell.ts';
 import { ObError } from '../../base/errors.ts';
 import { sqliteTokens } from '../../base/sqlite-script.ts';
+import { TextCache } from '../../base/text-cache.ts';
 import { errorMessage } from '../worker-messages.ts';
 import { exact, mayHaveLostDigits, rowBytes, shrinkIntegers } from './cells.ts';
 import { InsertTargets } from './insert-targets.ts';
@@ -467,19 +468,11 @@ export class StatementCache {
   }
 }
 
-/** Guard verdicts by text, so that a repeated statement is read once. Shared by a tenant's connections. */
-export class GuardCache {
-  readonly #clients = new Map<string, StatementKind>();
-
-  kind(sql: string, internal: boolean): StatementKind {
-    if (internal || !isCacheable(sql)) return guardStatement(sql, { internal });
-    const known = this.#clients.get(sql);
-    if (known !== undefined) return known;
-    const kind = guardStatement(sql, { internal });
-    this.#clients.set(sql, kind);
-    if (this.#clients.size > statementsCachedMax) this.#clients.delete(oldest(this.#clients.keys()));
-    return kind;
-  }
+/** `guardStatement`, but it reads a client's repeated text once. Shared by a tenant's connections. */
+export function cachingGuard(): (sql: string, internal: boolean) => StatementKind {
+  const kinds = new TextCache<StatementKind>(isCacheable);
+  const guardClientText = (sql: string): StatementKind => guardStatement(sql, { internal: false });
+  return (sql, internal) => (internal ? guardStatement(sql, { internal }) : kinds.of(sql, guardClientText));
 }
 
 const oldest = (keys: Iterable<string>): string => {

@@ -34,7 +34,7 @@ import { conflict, runWhole, ShortTransaction } from './short-transaction.ts';
 import type { SqlConnection } from './sql-connection.ts';
 import { isSqliteError, statementError } from '../sqlite-errors.ts';
 import { storeOutcome } from '../stored-outcomes.ts';
-import { GuardCache } from './statement-cache.ts';
+import { cachingGuard } from './statement-cache.ts';
 import { mayNameTable, type StatementKind } from '../statement-guard.ts';
 import type { ReadAccess, SessionHandle, Statement, WorkerOperations } from '../worker-messages.ts';
 import {
@@ -76,7 +76,7 @@ export class StatementRunner {
   readonly #writer: SqlConnection;
   readonly #traits: SchemaTraits;
   readonly #openReader: () => SqlConnection;
-  readonly #guard = new GuardCache();
+  readonly #kindOf = cachingGuard();
   readonly #reads = new Map<SessionHandle, ReadTransaction>();
   readonly #optimistic = new Map<SessionHandle, Optimistic>();
   readonly #cursors = new Map<SessionHandle, OpenCursor>();
@@ -115,7 +115,7 @@ export class StatementRunner {
 
   /** A statement outside transactions. `isNested`: another statement is running, possibly on the writer. */
   read(statement: Statement, mayLeave: boolean, isNested = false): WorkerOperations['read']['answer'] {
-    const kind = this.#guard.kind(statement.sql, statement.internal);
+    const kind = this.#kindOf(statement.sql, statement.internal);
     if (kind === 'savepoint') throw this.#noTransaction();
     if (kind !== 'read' && kind !== 'with' && kind !== 'unknown') return { kind: 'needs-writer' };
     return this.#outside(
@@ -135,7 +135,7 @@ export class StatementRunner {
 
   /** Classifies a statement for `write`. Throws the guard's errors. */
   guard(sql: string, internal: boolean): StatementKind {
-    const kind = this.#guard.kind(sql, internal);
+    const kind = this.#kindOf(sql, internal);
     if (kind === 'savepoint') throw this.#noTransaction();
     if (kind === 'unknown') {
       translated(sql, () => this.#writer.statement(sql, kind));
@@ -162,7 +162,7 @@ export class StatementRunner {
 
   /** Uses the schema that the session's transaction sees. */
   describe({ session, sql, internal }: WorkerOperations['describe']['request']): StatementDescription {
-    const kind = this.#guard.kind(sql, internal);
+    const kind = this.#kindOf(sql, internal);
     const describeOn = (connection: SqlConnection): StatementDescription =>
       translated(sql, () => {
         const prepared = connection.statement(sql, kind);
@@ -341,7 +341,7 @@ export class StatementRunner {
     sequence?: number,
     hidesRowid?: boolean,
   ): StatementResult | null {
-    const kind = this.#guard.kind(statement.sql, statement.internal);
+    const kind = this.#kindOf(statement.sql, statement.internal);
     return translated(statement.sql, () => {
       const optimistic = this.#optimistic.get(session);
       if (optimistic !== undefined)
@@ -380,7 +380,7 @@ export class StatementRunner {
     this.#reads.get(session)?.readSet?.giveUp();
     try {
       return translated(sql, () => {
-        const columns = connection.statement(sql, this.#guard.kind(sql, internal), plannedFor).columns();
+        const columns = connection.statement(sql, this.#kindOf(sql, internal), plannedFor).columns();
         const bound = bindable(parameters);
         const cursor = connection.openCursor(sql, bound, rowsMax);
         this.#cursors.set(session, { connection, cursor, ownsTransaction });
