@@ -3,6 +3,7 @@
  * Only single-byte sets are converted: they contain ASCII unchanged, so a statement can be split and scanned
  * before it is decoded.
  */
+import { listedCollations } from '../base/collations.ts';
 import { ObError } from '../base/errors.ts';
 
 /** These need no conversion. */
@@ -38,6 +39,23 @@ const otherCollations = new Map([
 export const characterSetName = (collation: number | undefined): string | undefined =>
   [...singleByteSets].find(([, [, number]]) => number === collation)?.[0] ??
   otherCollations.get(collation ?? 0);
+
+/** MySQL numbers these from 192 for utf8mb3, and from 224 for utf8mb4. */
+const unicodeVariants = `unicode icelandic latvian romanian slovenian polish estonian spanish swedish turkish
+  czech danish lithuanian slovak spanish2 roman persian esperanto hungarian sinhala german2 croatian
+  unicode_520 vietnamese`.split(/\s+/);
+
+/** The collations that a login may name for a character set that needs no conversion. */
+export const loginCollations: ReadonlyMap<number | undefined, string> = new Map([
+  ...listedCollations.map(([name, id]) => [id, name] as const),
+  ...unicodeVariants.map((name, at) => [192 + at, `utf8mb3_${name}_ci`] as const),
+  ...unicodeVariants.map((name, at) => [224 + at, `utf8mb4_${name}_ci`] as const),
+  [33, 'utf8mb3_general_ci'],
+  [63, 'binary'],
+  [76, 'utf8mb3_tolower_ci'],
+  [83, 'utf8mb3_bin'],
+  [223, 'utf8mb3_general_mysql500_ci'],
+]);
 
 const questionMark = 0x3f;
 export const beyondAscii = /[\u0080-\uffff]/;

@@ -5,7 +5,7 @@
 import { ObError } from '../base/errors.ts';
 import { ByteReader } from './byte-reader.ts';
 import type { PacketWriter } from './packet-writer.ts';
-import { capability, charset, status } from './wire-constants.ts';
+import { capability, greetingCollation, status } from './wire-constants.ts';
 
 export type AuthenticationPlugin = 'mysql_native_password' | 'caching_sha2_password';
 
@@ -33,7 +33,7 @@ export function encodeGreeting(writer: PacketWriter, greeting: Greeting): void {
     .bytes(greeting.challenge.subarray(0, 8))
     .u8(0)
     .u16(greeting.capabilities & 0xffff)
-    .u8(charset.utf8mb4)
+    .u8(greetingCollation)
     .u16(status.autocommit)
     .u16(greeting.capabilities >>> 16)
     .u8(challengeBytes + 1)

@@ -12,7 +12,7 @@ import { z } from 'zod';
 import { ObError } from '../base/errors.ts';
 import { ByteReader } from './byte-reader.ts';
 import type { PacketWriter } from './packet-writer.ts';
-import { capability, charset } from './wire-constants.ts';
+import { capability, greetingCollation } from './wire-constants.ts';
 
 /** The authentication method that a proxy names. Its number is the version of `proxy-frames.ts` too. */
 export const proxyPlugin = 'obstandby_proxy_1';
@@ -152,14 +152,14 @@ const loginCapabilities =
 const beginLogin = (
   writer: PacketWriter,
   capabilities: number,
-  collation: number = charset.utf8mb4,
+  collation: number = greetingCollation,
 ): PacketWriter =>
   writer
     .begin()
     .u32(capabilities | loginCapabilities)
     .u32(0)
-    // COM_CHANGE_USER has two bytes for it. Collations beyond one byte are UTF-8.
-    .u8(collation > 0xff ? charset.utf8mb4 : collation)
+    // COM_CHANGE_USER has two bytes for it. Those beyond one byte are of utf8mb4, and mostly of 0900.
+    .u8(collation > 0xff ? greetingCollation : collation)
     .zeros(23);
 
 export function encodeSslRequest(writer: PacketWriter): void {

@@ -100,6 +100,9 @@ export const columnFlag = {
 /** Character set ids: utf8mb4_general_ci, and binary. */
 export const charset = { utf8mb4: 45, binary: 63 } as const;
 
+/** utf8mb4_0900_ai_ci, as in MySQL 8. Some clients repeat it in their login, which then chooses it. */
+export const greetingCollation = 255;
+
 /** A packet of exactly this many bytes is continued by the next one. */
 export const packetPartBytes = 0xff_ff_ff;
 

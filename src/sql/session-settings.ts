@@ -5,10 +5,13 @@
  */
 import type { Cell } from '../base/cell.ts';
 import { ObError } from '../base/errors.ts';
-import { listedCollations } from '../base/collations.ts';
 import { ownCopy } from '../base/own-copy.ts';
-import { type CharacterSet, characterSet, characterSetName } from '../mysql/character-sets.ts';
-import { charset } from '../mysql/wire-constants.ts';
+import {
+  type CharacterSet,
+  characterSet,
+  characterSetName,
+  loginCollations,
+} from '../mysql/character-sets.ts';
 import { isTimeZone } from '../builtins/values/time-zones.ts';
 import { deferForeignKeysBit, writePragmas } from '../tenant/write-pragmas.ts';
 import {
@@ -148,11 +151,10 @@ export class SessionSettings {
       this.assign({ scope: 'session', name: `character_set_${part}`, value });
   }
 
-  /** Undefined after SET NAMES, and for the collation of the greeting, which many clients only repeat. */
+  /** Undefined after SET NAMES. */
   get collationOfLogin(): string | undefined {
-    if (this.#loginCollation === charset.utf8mb4 || this.variable('character_set_connection') !== undefined)
-      return undefined;
-    return listedCollations.find(([, id]) => id === this.#loginCollation)?.[0];
+    if (this.variable('character_set_connection') !== undefined) return undefined;
+    return loginCollations.get(this.#loginCollation);
   }
 
   /** False while a setting applies that the plan of a prepared statement has not been made for. */

@@ -17,7 +17,7 @@ import { type CommandRunner, plainRunner } from './identified-command.ts';
 import { warningsMax } from './limits.ts';
 import { type DialectName, dialectVariable } from './native/tenant-dialect.ts';
 import { localZoneVariable } from './native/local-zone.ts';
-import { libsqlClient, obeysLate } from './native/client-escapes.ts';
+import { libsqlClient, obeysLate, ownClient } from './native/client-escapes.ts';
 import type { DialectContext, EnginePlan, IdSource, RowsAnswer, TableShape } from './plan.ts';
 import type { PrivilegeSet } from './privileges.ts';
 import type { SessionHost } from './session-host.ts';
@@ -230,8 +230,10 @@ export class SessionState implements DialectContext {
     const set = String(this.settings.variable('character_set_connection') ?? 'utf8mb4').toLowerCase();
     if (set === 'binary') return set;
     if (set !== 'utf8mb4') return 'utf8mb3_general_ci';
+    // A login must name a collation, but the users of our own clients have chosen none.
+    const isOwnClient = this.owner.clientName === ownClient || this.owner.clientName === libsqlClient;
     return (
-      this.settings.collationOfLogin ??
+      (isOwnClient ? undefined : this.settings.collationOfLogin) ??
       (this.tenantCollation.endsWith('_ci') ? this.tenantCollation : usualCollation)
     );
   }

@@ -65,8 +65,6 @@ async function connect(name: string, options: SqlOptions): Promise<Connection> {
   const { tls, ...address } = await endpointOf(name, options);
   const logIn = (password: string): Promise<Connection> =>
     createConnection({
-      // The server's own offer, so that literals compare by the tenant's collation.
-      charset: 'UTF8MB4_GENERAL_CI',
       ...withGreetingLimit(openMysqlSocket(address, tls ? {} : undefined)),
       user: `${options.user}@${name}`,
       password,

@@ -9,6 +9,9 @@
  */
 import { sqliteTokens } from '../../base/sqlite-script.ts';
 
+/** The `_client_name` of `obstandby sql` and the client library. */
+export const ownClient = 'obstandby';
+
 /** The `_client_name` of drivers that stop using backslash escapes when the server announces it. */
 const obedientClients: ReadonlySet<string> = new Set([
   'Go-MySQL-Driver',
@@ -16,7 +19,7 @@ const obedientClients: ReadonlySet<string> = new Set([
   'libmariadb',
   'libmysql',
   'mysqlnd',
-  'obstandby',
+  ownClient,
   'pymysql',
 ]);
 
@@ -39,7 +42,7 @@ export function misreadValue(text: string, clientName = ''): string | undefined 
   if (text.includes('\\') && hasEscapedValue(text, clientName))
     return "a backslash escape, such as \\' or \\n, in the SQLite dialect; bind the value in a prepared statement, or write a quote as '' and a backslash as char(92)";
   // The client library and the shell put no values into the text.
-  if (clientName !== 'obstandby' && /--[.\dI]/.test(text) && hasNegatedNegative(text))
+  if (clientName !== ownClient && /--[.\dI]/.test(text) && hasNegatedNegative(text))
     return '-- before a number in the SQLite dialect, where it starts a comment; bind the value, or add a space: "- -1" subtracts, and "-- 1" is a comment';
   return undefined;
 }

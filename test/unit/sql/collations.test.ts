@@ -78,6 +78,11 @@ test.each([
   [undefined, 'utf8mb4_unicode_ci', 1, 1],
   ['UTF8MB4_0900_AI_CI', 'utf8mb4_0900_ai_ci', 0, 1],
   ['UTF8MB4_BIN', 'utf8mb4_bin', 1, 0],
+  ['UTF8MB4_GENERAL_CI', 'utf8mb4_general_ci', 1, 1],
+  ['UTF8_GENERAL_CI', 'utf8mb3_general_ci', 1, 1],
+  ['UTF8_UNICODE_CI', 'utf8mb3_unicode_ci', 1, 1],
+  ['UTF8_UNICODE_520_CI', 'utf8mb3_unicode_520_ci', 1, 1],
+  ['UTF8_BIN', 'utf8mb3_bin', 1, 0],
 ])('literals have the collation of a login with %s, also after a reset', async (charset, ...expected) => {
   const client = await connect({ charset });
   const compared = async () =>
@@ -87,6 +92,28 @@ test.each([
   expect(await compared()).toEqual([['utf8mb4_0900_ai_ci', 0, 1]]);
   await client.reset();
   expect(await compared()).toEqual([expected]);
+  await client.end();
+});
+
+test("the greeting names MySQL 8's default, which some clients repeat in their login", async () => {
+  const client = await connect({});
+  expect(client.connection._handshakePacket.characterSet).toBe(255);
+  await client.end();
+});
+
+test("the collation of a language at login refuses to compare literals, but not a column's text", async () => {
+  await rows("CREATE TABLE t (v VARCHAR(9)); INSERT INTO t VALUES ('a')");
+  const client = await connect({ charset: 'UTF8MB4_SWEDISH_CI' });
+  await expect(client.query("SELECT 'ä' = 'a'")).rejects.toThrow('utf8mb4_swedish_ci');
+  expect((await client.execute('SELECT v FROM t WHERE v = ?', ['ä']))[0]).toEqual([['a']]);
+  await client.end();
+});
+
+test("obstandby's own clients choose no collation, whatever their driver names", async () => {
+  const client = await connect({ connectAttributes: { _client_name: 'obstandby' } });
+  expect((await client.query("SELECT @@collation_connection, 'a' = 'a '"))[0]).toEqual([
+    ['utf8mb4_0900_ai_ci', 0],
+  ]);
   await client.end();
 });
 
