@@ -9,7 +9,7 @@ import type { LocalSite } from '../../local-site.ts';
 import type { BenchContext } from '../bench.ts';
 import { rootPassword, startSite } from '../primary-site.ts';
 import { runCommand, runTool } from '../tools.ts';
-import { type Contest, type Contestant, measureContest, type Outcome } from './contest.ts';
+import { type Comparison, type Workload, measureComparison, type Outcome } from './comparison.ts';
 import { ordersSummary, range, type Size, smallSize, tables } from './data.ts';
 
 interface Setup {
@@ -22,7 +22,7 @@ interface Setup {
 
 export interface CommandWork {
   readonly name: string;
-  readonly contestants: (setup: Setup) => Pick<Contest, 'ours' | 'peer'>;
+  readonly workloads: (setup: Setup) => Pick<Comparison, 'ours' | 'peer'>;
 }
 
 interface ScriptReport {
@@ -33,7 +33,7 @@ const tenantOf = (index: number): string => `shop${String(index).padStart(2, '0'
 const countOrders = 'SELECT count(*) FROM orders WHERE customer = 7';
 
 /** Each run overwrites the file. */
-const exporter = (file: string, write: (file: string) => Promise<unknown>): Contestant => ({
+const exporter = (file: string, write: (file: string) => Promise<unknown>): Workload => ({
   run: () => write(file),
   effect: () => {
     const copy = new Database(file, { fileMustExist: true });
@@ -47,7 +47,7 @@ const exporter = (file: string, write: (file: string) => Promise<unknown>): Cont
 export const commandWork: readonly CommandWork[] = [
   {
     name: 'sql-all',
-    contestants: ({ site, tenants, fileOf }) => ({
+    workloads: ({ site, tenants, fileOf }) => ({
       ours: {
         run: async () => {
           const printed = await runCommand(site, ['sql', '--all', '--json', '--execute', countOrders]);
@@ -66,7 +66,7 @@ export const commandWork: readonly CommandWork[] = [
   },
   {
     name: 'export',
-    contestants: ({ site, directory, fileOf }) => ({
+    workloads: ({ site, directory, fileOf }) => ({
       ours: exporter(join(directory, 'exported.db'), file =>
         runCommand(site, ['tenant', 'export', tenantOf(1), '--to', file]),
       ),
@@ -75,7 +75,7 @@ export const commandWork: readonly CommandWork[] = [
       ),
     }),
   },
-  { name: 'status', contestants: ({ site }) => ({ ours: { run: () => runCommand(site, ['status']) } }) },
+  { name: 'status', workloads: ({ site }) => ({ ours: { run: () => runCommand(site, ['status']) } }) },
 ];
 
 /** Without the user's own settings, which could change the output. */
@@ -100,9 +100,9 @@ export async function measureCommands(
       .close();
   await using site = await startSite('commands', directory);
   await runCommand(site, ['tenant', 'create', '--from-sqlite', files], { OBSTANDBY_PASSWORD: rootPassword });
-  return await Array.fromAsync(allWork, ({ name, contestants }) => {
-    const { ours, peer } = contestants({ site, directory, tenants, fileOf });
+  return await Array.fromAsync(allWork, ({ name, workloads }) => {
+    const { ours, peer } = workloads({ site, directory, tenants, fileOf });
     const labels = { work: name, through: 'command', variant: size.name, operations: 1 } as const;
-    return measureContest(context, { ...labels, ours, peer: hasSqliteShell ? peer : undefined });
+    return measureComparison(context, { ...labels, ours, peer: hasSqliteShell ? peer : undefined });
   });
 }

@@ -3,7 +3,7 @@ import { ObError } from '../../../base/errors.ts';
 import { type Bench, type BenchContext, type Figures, mustBeZero } from '../bench.ts';
 import { isOnPath } from '../tools.ts';
 import { commandWork, measureCommands } from './commands.ts';
-import { figuresOf, type Outcome, tableOf } from './contest.ts';
+import { figuresOf, type Outcome, tableOf } from './comparison.ts';
 import { largeSize, smallSize } from './data.ts';
 import { measurePorts } from './ports.ts';
 import { type SqlWork, sqlWork } from './sql-work.ts';

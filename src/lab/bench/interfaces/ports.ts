@@ -18,7 +18,7 @@ import type { BenchContext } from '../bench.ts';
 import { credentialsOf, rootPassword } from '../primary-site.ts';
 import { runCommand } from '../tools.ts';
 import { type Endpoint, libsqlEndpoint, mysqlEndpoint } from './clients.ts';
-import { type Contestant, measureContest, type Outcome } from './contest.ts';
+import { type Workload, measureComparison, type Outcome } from './comparison.ts';
 import { range, type Size, tables } from './data.ts';
 import type { Session, SqlWork } from './sql-work.ts';
 
@@ -121,14 +121,14 @@ async function measurePair(
   for (const work of allWork)
     for (const variant of variantsOf(work, size, context.small)) {
       await using clients = new AsyncDisposableStack();
-      const outcome = await measureContest(context, {
+      const outcome = await measureComparison(context, {
         work: work.name,
         through,
         variant: variant.name,
         operations: variant.operations,
         target: size.name === 'large' ? work.targets?.[pair.ours.dialect] : undefined,
-        ours: await enter(ourSide, work, variant, clients),
-        peer: peerSide && (await enter(peerSide, work, variant, clients)),
+        ours: await connectClients(ourSide, work, variant, clients),
+        peer: peerSide && (await connectClients(peerSide, work, variant, clients)),
       });
       outcomes.push(outcome);
     }
@@ -152,24 +152,24 @@ async function loadSide(
   return { endpoint, size, dumpFile, newIds };
 }
 
-function variantsOf({ requests, repeats = 1 }: SqlWork, size: Size, isTrial: boolean): Variant[] {
+function variantsOf({ requests, repeats = 1 }: SqlWork, size: Size, isSmallRun: boolean): Variant[] {
   if (requests === undefined) {
-    const operations = size.name === 'large' || isTrial ? repeats : smallRepeats;
+    const operations = size.name === 'large' || isSmallRun ? repeats : smallRepeats;
     return [{ name: size.name, clients: 1, operations }];
   }
   return [
-    { name: '1-client', clients: 1, operations: isTrial ? 2 : requests },
-    { name: `${manyClients}-clients`, clients: manyClients, operations: isTrial ? manyClients : requests },
+    { name: '1-client', clients: 1, operations: isSmallRun ? 2 : requests },
+    { name: `${manyClients}-clients`, clients: manyClients, operations: isSmallRun ? manyClients : requests },
   ];
 }
 
 /** Connects the side's clients, which share the operations of a run evenly. */
-async function enter(
+async function connectClients(
   side: Side,
   work: SqlWork,
   { clients, operations }: Variant,
   open: AsyncDisposableStack,
-): Promise<Contestant> {
+): Promise<Workload> {
   const connect = async (): Promise<Session> => ({
     ...side,
     client: open.use(await side.endpoint.connect()),
@@ -187,6 +187,6 @@ async function enter(
           return results;
         }),
       ),
-    effect: effect && (() => effect(first)),
+    effect: effect && (results => effect(first, results)),
   };
 }

@@ -42,8 +42,8 @@ export interface SqlWork {
   readonly targets?: Partial<Record<Dialect, number>>;
   /** The preparation is not timed. */
   readonly prepare: (session: Session) => Operation | Promise<Operation>;
-  /** Reads what the work has written. Without it, the results of the operations are compared. */
-  readonly effect?: (session: Session) => Promise<unknown>;
+  /** Reads what the work has written. It is compared in place of the `results` of the operations. */
+  readonly effect?: (session: Session, results: unknown) => Promise<unknown>;
 }
 
 const requestTargets = { mysql: 2, sqlite: 2 };
@@ -139,6 +139,7 @@ const requestWork: readonly SqlWork[] = [
       const request = await client.orm();
       return index => request(someOrder(index, size), newIds(1));
     },
+    effect: async (session, pages) => [pages, await eventsSummary(session)],
   },
   {
     name: 'full-text',

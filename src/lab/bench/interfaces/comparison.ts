@@ -2,14 +2,14 @@
 import { isDeepStrictEqual } from 'node:util';
 import { type BenchContext, collectRounds, type Figures, median, secondsOf } from '../bench.ts';
 
-export interface Contestant {
+export interface Workload {
   /** The timed work. */
   run(): Promise<unknown>;
-  /** Reads what the work has written, after the timing. It then replaces the result of `run`. */
-  readonly effect?: (() => Promise<unknown>) | undefined;
+  /** Reads what the work has written, after the timing. It gets the result of `run`, and replaces it. */
+  readonly effect?: ((result: unknown) => Promise<unknown>) | undefined;
 }
 
-export interface Contest {
+export interface Comparison {
   readonly work: string;
   readonly through: 'mysql' | 'libsql' | 'command';
   /** The size of the input, or the number of clients. */
@@ -18,13 +18,13 @@ export interface Contest {
   readonly operations: number;
   /** The highest ratio that meets the target. */
   readonly target?: number | undefined;
-  readonly ours: Contestant;
-  readonly peer?: Contestant | undefined;
+  readonly ours: Workload;
+  readonly peer?: Workload | undefined;
 }
 
 type Spread = Record<'median' | 'min' | 'max', number>;
 
-export interface Outcome extends Pick<Contest, 'work' | 'through' | 'variant' | 'target'> {
+export interface Outcome extends Pick<Comparison, 'work' | 'through' | 'variant' | 'target'> {
   readonly ms: Spread;
   readonly peerMs?: Spread;
   /** Of each round's own ratio. */
@@ -39,32 +39,32 @@ const spreadOf = (values: readonly number[]): Spread => ({
   max: Math.max(...values),
 });
 
-async function takeTurn(side: Contestant, operations: number): Promise<{ ms: number; result: unknown }> {
+async function timeRun(side: Workload, operations: number): Promise<{ ms: number; result: unknown }> {
   let result: unknown;
   const seconds = await secondsOf(async () => {
     result = await side.run();
   });
-  return { ms: (1_000 * seconds) / operations, result: side.effect ? await side.effect() : result };
+  return { ms: (1_000 * seconds) / operations, result: side.effect ? await side.effect(result) : result };
 }
 
 /** A warm-up precedes the rounds, except with `--small`. The sides take turns going first. */
-export async function measureContest(context: BenchContext, contest: Contest): Promise<Outcome> {
-  const { ours, peer, operations, ...labels } = contest;
+export async function measureComparison(context: BenchContext, comparison: Comparison): Promise<Outcome> {
+  const { ours, peer, operations, ...labels } = comparison;
   const title = `${labels.work}, ${labels.through}, ${labels.variant}`;
   let wrongResults = 0;
-  const playRound = async (round: number): Promise<Figures> => {
-    const before = peer && round % 2 === 0 ? await takeTurn(peer, operations) : undefined;
-    const { ms, result } = await takeTurn(ours, operations);
+  const runRound = async (round: number): Promise<Figures> => {
+    const before = peer && round % 2 === 0 ? await timeRun(peer, operations) : undefined;
+    const { ms, result } = await timeRun(ours, operations);
     if (peer === undefined) return { ms };
-    const theirs = before ?? (await takeTurn(peer, operations));
+    const theirs = before ?? (await timeRun(peer, operations));
     if (!isDeepStrictEqual(result, theirs.result)) {
       wrongResults += 1;
       context.note(`${title}: the result differs from the peer's`);
     }
     return { ms, peerMs: theirs.ms, ratio: ms / theirs.ms };
   };
-  if (!context.small) await playRound(-1);
-  const rounds = await collectRounds(context, title, playRound, context.small ? 1 : context.rounds);
+  if (!context.small) await runRound(-1);
+  const rounds = await collectRounds(context, title, runRound, context.small ? 1 : context.rounds);
   const spreads = (name: string): Spread => spreadOf(rounds.map(round => round[name] ?? Number.NaN));
   const compared = peer && { peerMs: spreads('peerMs'), ratio: spreads('ratio') };
   return { ...labels, ms: spreads('ms'), ...compared, wrongResults };

@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
-import { figuresOf, measureContest, tableOf } from '../../../src/lab/bench/interfaces/contest.ts';
+import { figuresOf, measureComparison, tableOf } from '../../../src/lab/bench/interfaces/comparison.ts';
 
 const context = { note: () => {}, rounds: 3, small: false };
 const labels = { work: 'batch', through: 'mysql', variant: 'large' } as const;
 const measure = (ours: object, peer?: object) =>
-  measureContest(context, { ...labels, operations: 1, ours, peer });
+  measureComparison(context, { ...labels, operations: 1, ours, peer });
 const giving = (...results: unknown[]) => ({ run: async () => results.shift() });
 
 test('after a warm-up, the sides take turns going first', async () => {
@@ -24,6 +24,12 @@ test('a write is judged by its effect', async () => {
   const writer = (reply: string, rows: number) => ({ run: async () => reply, effect: async () => rows });
   expect(await measure(writer('ok', 1), writer('OK', 1))).toMatchObject({ wrongResults: 0 });
   expect(await measure(writer('ok', 1), writer('ok', 2))).toMatchObject({ wrongResults: 4 });
+});
+
+test('work that reads and writes can be judged by both', async () => {
+  const side = (page: string) => ({ run: async () => page, effect: async (read: string) => [read, 1] });
+  expect(await measure(side('a'), side('a'))).toMatchObject({ wrongResults: 0 });
+  expect(await measure(side('a'), side('b'))).toMatchObject({ wrongResults: 4 });
 });
 
 test('work without a peer has only a time', async () => {
