@@ -23,6 +23,7 @@ const afterCommentLines = (text: string): string => text.replace(/^\s*(?:(?:--|#
 const startsWithQuit = (text: string): boolean => /^\.?(quit|exit)[ \t]*[\r\n]/.test(afterCommentLines(text));
 
 export function throwSqlError(error: unknown): never {
+  if (error instanceof ObError) throw error;
   const { errno, message } = error as { errno?: number; message: string };
   throw new ObError('OBS_CLI_SQL', { number: errno, why: message }, error);
 }

@@ -5,6 +5,8 @@ const whole = (min: number, max: number, byDefault: number, description: string)
   z.int().min(min).max(max).default(byDefault).describe(description);
 const name = z.string().min(1).max(300);
 
+export const holdMsMax = 600_000;
+
 export const proxyParametersSchema = z.object({
   drainMs: whole(
     0,
@@ -15,7 +17,7 @@ export const proxyParametersSchema = z.object({
   connectionsMax: whole(1, 1_000_000, 10_000, 'Maximum number of client connections per worker.'),
   holdMs: whole(
     0,
-    600_000,
+    holdMsMax,
     10_000,
     'How long a statement or a login waits for a leader. Unless this is below the default, it waits longer while the tenant wakes or recovers from a restart, and until an automatic failover would have begun.',
   ),

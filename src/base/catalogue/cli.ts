@@ -61,6 +61,11 @@ export const cliErrors = {
     message: '{tool} failed: {what}',
     hint: 'Run the tool manually against the same server for details.',
   },
+  OBS_CLI_LOGIN_TIMEOUT: {
+    kind: 'unavailable',
+    message: 'the SQL port at {address} did not {what} within {seconds} s',
+    hint: 'No statement was sent. Check the address, and run obstandby status to see which servers are down or overloaded.',
+  },
   OBS_CLI_SQL: {
     message: 'error {number}: {why}',
     hint: 'Correct the statement or the login, and try again.',

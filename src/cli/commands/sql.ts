@@ -1,10 +1,8 @@
 /** `obstandby sql`: a small SQL shell, so that the first steps need no MySQL client. */
-import type { Socket } from 'node:net';
 import { Option } from 'commander';
-import type { Connection, ConnectionOptions } from 'mysql2/promise';
+import type { Connection } from 'mysql2/promise';
 import { isWildcardHost, type NetAddress, netAddress, parseAddress } from '../../base/address.ts';
 import { messageOf, ObError } from '../../base/errors.ts';
-import { openMysqlSocket } from '../../client/mysql-socket.ts';
 import { awakeTenant } from '../awake-tenant.ts';
 import { type SelectionOptions, selectionOf, withSelection } from '../batch/batch.ts';
 import type { CliCommand } from '../cli-command.ts';
@@ -13,6 +11,7 @@ import { exitCodes, usageError } from '../exit-codes.ts';
 import { amendRecords, runOnTenants, type ScriptOptions } from '../batch/sql-batch.ts';
 import { connectTarget, trustAuthorities } from '../options/target.ts';
 import { scriptInput } from '../script-input.ts';
+import { logInWithinLimits } from '../sql-login.ts';
 import { SqlShell, throwSqlError } from '../sql-shell.ts';
 
 interface SqlOptions extends CommonOptions, SelectionOptions, ScriptOptions {
@@ -50,30 +49,10 @@ const accessDenied = 1045;
 const loginUndecided = 4038;
 
 /** Without a password, root logs in by the API token. A wrong password stays an error. */
-const greetingMs = 10_000;
-
-/** mysql2's own limit covers the whole login, which a proxy holds for as long as a failover takes. */
-function withGreetingLimit(socket: ReturnType<typeof openMysqlSocket>): ConnectionOptions {
-  const stream = socket.stream as Socket;
-  stream.setTimeout(greetingMs, () => stream.destroy(new Error('connect ETIMEDOUT')));
-  stream.once('data', () => stream.setTimeout(0));
-  return { ...socket, connectTimeout: 0 };
-}
-
 async function connect(name: string, options: SqlOptions): Promise<Connection> {
-  const { createConnection } = await import('mysql2/promise');
-  const { tls, ...address } = await endpointOf(name, options);
+  const endpoint = await endpointOf(name, options);
   const logIn = (password: string): Promise<Connection> =>
-    createConnection({
-      ...withGreetingLimit(openMysqlSocket(address, tls ? {} : undefined)),
-      user: `${options.user}@${name}`,
-      password,
-      // Tells the server that no driver has escaped anything in the text.
-      connectAttributes: { _client_name: 'obstandby' },
-      dateStrings: true,
-      jsonStrings: true,
-      supportBigNumbers: true,
-    });
+    logInWithinLimits(endpoint, `${options.user}@${name}`, password);
   const password = passwordFrom(options) ?? '';
   try {
     return await logIn(password);
