@@ -418,18 +418,15 @@ export class StandbyPull implements TenantPull {
         this.followMove().catch(this.#options.host.onFatal);
         this.#awaitsSource = true;
         const login = ++this.#logins;
-        const noteOutcome = this.#rank.beginLogin();
         try {
           const connection = await source.connect(address, knownEpoch);
           // The puller has given up on an earlier login, and closes its connection however late that comes.
           if (login === this.#logins) this.#beginSession(connection);
-          noteOutcome('connected');
+          this.#rank.noteConnected();
           this.#endWait();
           return connection;
         } catch (error) {
-          const isDormant = isObError(error) && isWaking(error);
-          noteOutcome(isDormant ? 'waking' : 'failed');
-          if (!isDormant) this.#endWait();
+          if (!isObError(error) || !isWaking(error)) this.#endWait();
           throw error;
         }
       },
