@@ -30,7 +30,7 @@ import { allowPlaintext } from './plaintext.ts';
 const isRedisUrl = (text: string): boolean =>
   URL.canParse(text) && /^rediss?:\/\/([^\s/?#%]|%[0-7][0-9a-fA-F])+(\/\d*)?$/.test(text);
 
-/** Each warm tenant makes a failover slower. `src/lab/bench/README.md` has the measurement. */
+/** Each warm tenant makes a failover slower. */
 export const warmMaxDefault = 200;
 export const retentionMsDefault = 14 * 86_400_000;
 
