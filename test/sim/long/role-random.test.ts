@@ -49,7 +49,7 @@ function caught(mutant: Mutant): string | null {
   const attempts = [
     ...crashScenarios(mutant),
     // The first two seeds are rare runs: one uses a lost cancellation, and one fails over on another site's seal.
-    ...[544, 2047, ...seeds(1, 400)].flatMap(seed => [
+    ...[544, 3157, ...seeds(1, 400)].flatMap(seed => [
       () => runSeed(seed, false, mutant),
       () => runSeed(seed, true, mutant),
       // The third site is promoted in every fourth run.
