@@ -9,7 +9,8 @@ import type { LogStreamId, Lsn, NodeId, ProposalId, Scn } from './scalars.ts';
 
 /**
  * The access modes of PALF, which control who may append. In PREPARE_FLASHBACK, replicas may still catch up
- * but nothing new is accepted. In FLASHBACK, nothing is accepted and the log may be truncated.
+ * but nothing new is accepted. In FLASHBACK, nothing is accepted and the log may be truncated. A
+ * failover enters FLASHBACK directly, but a stored log can be in either mode.
  */
 export type AccessMode = 'APPEND' | 'RAW_WRITE' | 'PREPARE_FLASHBACK' | 'FLASHBACK';
 
