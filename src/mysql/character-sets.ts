@@ -45,6 +45,26 @@ const unicodeVariants = `unicode icelandic latvian romanian slovenian polish est
   czech danish lithuanian slovak spanish2 roman persian esperanto hungarian sinhala german2 croatian
   unicode_520 vietnamese`.split(/\s+/);
 
+/**
+ * MySQL numbers its collations of these languages from 256 if they ignore case, and from 279 if they heed it.
+ * A dash is a number that it does not use.
+ */
+const languages900 = 'de_pb is lv ro sl pl et es sv tr cs da lt sk es_trad la - eo hu hr - vi'.split(' ');
+/** From 310, each of these has both kinds in turn. */
+const laterLanguages900 = ['nb', 'nn', 'sr_latn', 'bs', 'bg', 'gl', 'mn_cyrl'];
+
+const languageCollations = (
+  language: string,
+  ignoringCase: number,
+  heedingCase: number,
+): [number, string][] =>
+  language === '-'
+    ? []
+    : [
+        [ignoringCase, `utf8mb4_${language}_0900_ai_ci`],
+        [heedingCase, `utf8mb4_${language}_0900_as_cs`],
+      ];
+
 /** The collations that a login may name for a character set that needs no conversion. */
 export const loginCollations: ReadonlyMap<number | undefined, string> = new Map([
   ...listedCollations.map(([name, id]) => [id, name] as const),
@@ -55,6 +75,15 @@ export const loginCollations: ReadonlyMap<number | undefined, string> = new Map(
   [76, 'utf8mb3_tolower_ci'],
   [83, 'utf8mb3_bin'],
   [223, 'utf8mb3_general_mysql500_ci'],
+  // Only COM_CHANGE_USER has room for these numbers.
+  ...languages900.flatMap((name, at) => languageCollations(name, 256 + at, 279 + at)),
+  ...languageCollations('ru', 306, 307),
+  ...laterLanguages900.flatMap((name, at) => languageCollations(name, 310 + 2 * at, 311 + 2 * at)),
+  [278, 'utf8mb4_0900_as_cs'],
+  [303, 'utf8mb4_ja_0900_as_cs'],
+  [304, 'utf8mb4_ja_0900_as_cs_ks'],
+  [308, 'utf8mb4_zh_0900_as_cs'],
+  [309, 'utf8mb4_0900_bin'],
 ]);
 
 const questionMark = 0x3f;

@@ -44,6 +44,8 @@ const sessionClaim = anyClaim.extend({
   firstChallenge: z.base64().optional(),
   /** The `_client_name` of the client's driver, if it sent one. */
   clientName: z.string().max(64).optional(),
+  /** The client's collation, whose number may not fit the one byte of a login packet. */
+  collation: z.int().min(0).max(0xffff).optional(),
   /** The name by which the client asked for the tenant; a standby may have another. */
   tenantName: z.string().optional(),
   /** Whether a logged-in session is moving or adding a link. */
@@ -158,7 +160,7 @@ const beginLogin = (
     .begin()
     .u32(capabilities | loginCapabilities)
     .u32(0)
-    // COM_CHANGE_USER has two bytes for it. Those beyond one byte are of utf8mb4, and mostly of 0900.
+    // COM_CHANGE_USER has two bytes for it. Those beyond one byte are of utf8mb4, and the claim names them.
     .u8(collation > 0xff ? greetingCollation : collation)
     .zeros(23);
 

@@ -148,6 +148,9 @@ export class ClientConnection {
     this.session = new RoutedSession(this.#host.options, this.#channel, watch, session.login);
     this.session.restore(session);
     this.#hasSetOption = hasSetOption;
+    // A later COM_CHANGE_USER may omit the collation, and never names the driver.
+    this.#collation = session.login.collation;
+    this.#clientName = session.login.client.clientName;
     this.#host.loggedIn(this);
   }
 

@@ -116,6 +116,7 @@ export class ServerLink implements FrameSink {
     const key = options.siteKeys.get(site) ?? options.siteKeys.get(`${site}/${identity}`);
     const claim = {
       ...client,
+      collation: login.collation,
       identity,
       signedWith: options.siteKeys.has(site) ? 'site-key' : 'tenant-key',
     } as const;

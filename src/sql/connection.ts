@@ -323,7 +323,7 @@ export class Connection {
     const session = new Session(this.#host, { ...loggedIn, ...client, ...proxied });
     this.#session = session;
     await session.useTenantDefaults();
-    this.#collation = attempt.collation ?? this.#collation;
+    this.#collation = claim?.collation ?? attempt.collation ?? this.#collation;
     if (claim?.tenantName !== undefined) session.parts.state.databases.reachedAs(claim.tenantName);
     if (attempt.schema !== null) await session.useSchema(attempt.schema);
     session.settings.useLoginCollation(this.#collation);

@@ -325,6 +325,38 @@ test('a proxy marks the logins of a session that is already open, so that a satu
   expect([marks[0], marks.at(-1)]).toEqual(['false', 'true']);
 });
 
+test('a collation above 255 from a change of user holds on a replica, at the next leader and the next worker', async () => {
+  const proxy = await startProxyFor(a, b);
+  const [client, next] = [await proxy.root(), await proxy.startWorker()];
+  const compared = () => rowOf(client, "SELECT name, 'a' = 'A', 'a' = 'a ' FROM server");
+  await client.changeUser({ charset: 'utf8mb4_0900_bin' });
+  await proxy.untilSplit(client);
+  expect(await compared()).toEqual(['b', 0, 0]);
+  await client.query('BEGIN');
+  expect(await compared()).toEqual(['a', 0, 0]);
+  await client.query('COMMIT');
+  await proxy.changeLeader();
+  await client.query('BEGIN');
+  expect(await compared()).toEqual(['b', 0, 0]);
+  await client.query('COMMIT');
+  await proxy.worker.close(120_000, (snapshot, socket) =>
+    next.worker.resume(passedSocket(socket), structuredClone(snapshot)),
+  );
+  await client.reset();
+  expect((await compared())?.slice(1)).toEqual([0, 0]);
+});
+
+test('a change of user at the next worker keeps the name of the driver', async () => {
+  const proxy = await startProxyFor(a, b);
+  const client = await proxy.root({ connectAttributes: { _client_name: 'obstandby' } });
+  const next = await proxy.startWorker();
+  await proxy.worker.close(120_000, (snapshot, socket) =>
+    next.worker.resume(passedSocket(socket), structuredClone(snapshot)),
+  );
+  await client.changeUser({});
+  expect(await rowOf(client, 'SELECT @@collation_connection')).toEqual(['utf8mb4_0900_ai_ci']);
+});
+
 test('a whole transaction is answered in its place among other statements', async () => {
   const client = await (await startProxyFor(a, b)).root({ multipleStatements: true, rowsAsArray: true });
   await client.query(insert('loads the table'));

@@ -2,6 +2,7 @@
  * Columns, tables and tenants with a case-insensitive collation. The expected values are those of MySQL 8.4.
  */
 import { createHash } from 'node:crypto';
+import mysql from 'mysql2';
 import { expect, test } from 'vitest';
 import { weightTables } from '../../../src/builtins/values/weight-tables.ts';
 import { useSqlClient } from '../../support/sql-client.ts';
@@ -92,6 +93,34 @@ test.each([
   expect(await compared()).toEqual([['utf8mb4_0900_ai_ci', 0, 1]]);
   await client.reset();
   expect(await compared()).toEqual([expected]);
+  await client.end();
+});
+
+test.each([
+  ['utf8mb4_0900_bin', 0, 0, 0],
+  ['utf8mb4_0900_as_ci', 1, 0, 0],
+  ['utf8mb4_0900_as_cs', 0, 0, 0],
+])('literals have %s after a change of user, also after a reset', async (...expected) => {
+  const client = await connect({});
+  const compared = async () =>
+    (await client.query("SELECT @@collation_connection, 'a' = 'A', 'é' = 'e', 'a' = 'a '"))[0];
+  await client.changeUser({ charset: expected[0] });
+  expect(await compared()).toEqual([expected]);
+  await client.reset();
+  expect(await compared()).toEqual([expected]);
+  await client.end();
+});
+
+test("every collation above 255 that mysql2 knows is the connection's, and a language's refuses to sort", async () => {
+  const client = await connect({});
+  const names = Object.entries(mysql.Charsets).flatMap(([name, id]) => (id > 255 ? name.toLowerCase() : []));
+  expect(names).toContain('utf8mb4_tr_0900_ai_ci');
+  for (const charset of names) {
+    await client.changeUser({ charset });
+    expect((await client.query('SELECT @@collation_connection'))[0]).toEqual([[charset]]);
+    if (!charset.startsWith('utf8mb4_0900_'))
+      await expect(client.query("SELECT 'a' < 'B'")).rejects.toThrow(charset);
+  }
   await client.end();
 });
 
