@@ -120,7 +120,11 @@ export class ColdArchiveAudit {
 
 const hadBackup = ({ archived }: ColdEntry): boolean => typeof archived?.lastBackupTime === 'number';
 
-/** Whether the tenant's directory has each kind of object that its record implies. */
+/**
+ * Whether the tenant's directory has each kind of object that its record implies. This misses lost
+ * segments: small ones have no object of their own, so only the manifests tell a gap from a loss, and an
+ * untouched tenant must cost no read of those (Z8).
+ */
 async function looksWhole({ store, tenant, entry }: Audited): Promise<boolean> {
   const layout = new TenantLayout(tenant.incarnation);
   const keys = await listAll(store, layout.directory);
