@@ -199,6 +199,22 @@ export const logMutants: readonly Mutant[] = [
     seed: 11,
   },
   {
+    mistake: 'a flashback that must truncate searches only the last group',
+    patches: [
+      wrap(
+        BlockReader.prototype,
+        it => it.cutPosition,
+        async function (real, to, from, end, kept) {
+          if (end <= from.lsn) return real(to, from, end, kept);
+          const last = await this.read(lsn(end - 1), 1, end);
+          return isProblem(last) ? last : real(to, last.start, end, kept);
+        },
+      ),
+    ],
+    caughtBy: /^(M3|L2):/,
+    seed: 1,
+  },
+  {
     mistake: 'recovery forgets a truncation that a crash interrupted',
     patches: [
       wrap(
