@@ -46,7 +46,6 @@ async function deploy(name: string): Promise<Deployment> {
   return { port: proxy.port, user, password, database: name, directory, switchOver };
 }
 
-/** Checked inside a test, because CI installs only the packages of its shard. */
 const hasPackages = (...names: string[]): boolean =>
   isPresent('this application', names, name => existsSync(`/usr/share/doc/${name}`));
 
