@@ -2,8 +2,9 @@
  * Looks for lost objects in the archives of the cold primaries at one location, and wakes the tenants that
  * have lost some. Their archivers then repair the archive, or report that they cannot.
  *
- * The routine is one listing a minute, of each tenant in turn. Once any tenant has lost objects, every one
- * gets a full inspection. Must never delay the watermark.
+ * The routine is one listing a minute, of each tenant in turn. A listing alone cannot tell a loss, because a
+ * small segment has no object of its own, so a tenant is inspected whenever its listing is new. Once any
+ * tenant has lost objects, every one is inspected. Must never delay the watermark.
  */
 import { Integrity } from '../../archive/archiver/integrity-core.ts';
 import { loadChain } from '../../archive/backup/catalog.ts';
@@ -11,6 +12,7 @@ import type { Destination } from '../../archive/destination-pool.ts';
 import { type InspectedArchive, inspectArchive } from '../../archive/inspection.ts';
 import { TenantLayout } from '../../archive/layout.ts';
 import { piecesInFlightMax, quietAuditMs } from '../../archive/limits.ts';
+import { sha256 } from '../../archive/segment-file.ts';
 import { isCold } from '../../archive/store/cold-storage.ts';
 import { listAll } from '../../archive/store/listing.ts';
 import { pipelined } from '../../archive/store/pipeline.ts';
@@ -37,6 +39,8 @@ interface Audited extends InspectedArchive {
 export class ColdArchiveAudit {
   readonly #options: ColdArchiveAuditOptions;
   readonly #failures: FailureLog;
+  /** The hash of the listing with which a record's archive last passed an inspection. */
+  readonly #wholeListings = new WeakMap<ColdEntry, string>();
   /** The tenant that was listed last. */
   #lastId = 0;
   #listAt: number;
@@ -77,13 +81,22 @@ export class ColdArchiveAudit {
     const next = all.find(({ entry }) => entry.id > this.#lastId) ?? all[0];
     if (next !== undefined && clock.now() >= this.#listAt) {
       [this.#lastId, this.#listAt] = [next.entry.id, clock.now() + quietAuditMs];
-      if (!(await looksWhole(next)) && (await hasLoss(next))) this.#ownLosses += 1;
+      await this.#audit(next);
     }
     if (!isSearchDue()) return;
     const losses = lossCount();
     this.#searched.nextAt = clock.now() + quietAuditMs;
     await this.#wakeDamaged(destination, all);
     this.#searched = { losses, nextAt: clock.now() + quietAuditMs };
+  }
+
+  async #audit(audited: Audited): Promise<void> {
+    const { store, tenant, entry } = audited;
+    const keys = await listAll(store, new TenantLayout(tenant.incarnation).directory);
+    const listing = sha256(Buffer.from(keys.join('\n')));
+    if (listing === this.#wholeListings.get(entry)) return;
+    if (await hasLoss(audited)) this.#ownLosses += 1;
+    else this.#wholeListings.set(entry, listing);
   }
 
   /** The primaries whose whole log should be in the archive, ordered by id. */
@@ -118,26 +131,6 @@ export class ColdArchiveAudit {
   }
 }
 
-const hadBackup = ({ archived }: ColdEntry): boolean => typeof archived?.lastBackupTime === 'number';
-
-/**
- * Whether the tenant's directory has each kind of object that its record implies. This misses lost
- * segments: small ones have no object of their own, so only the manifests tell a gap from a loss, and an
- * untouched tenant must cost no read of those (Z8).
- */
-async function looksWhole({ store, tenant, entry }: Audited): Promise<boolean> {
-  const layout = new TenantLayout(tenant.incarnation);
-  const keys = await listAll(store, layout.directory);
-  const backups = keys.filter(key => key.startsWith(layout.backups));
-  const hasBackup =
-    backups.some(key => key.endsWith('/record')) && backups.some(key => key.includes('/piece-'));
-  return (
-    keys.includes(layout.format) &&
-    keys.some(key => key.startsWith(layout.manifests)) &&
-    (hasBackup || !hadBackup(entry))
-  );
-}
-
 /** Judges the archive as the tenant's own archiver would when it starts. */
 async function hasLoss(audited: Audited): Promise<boolean> {
   const { store, tenant, entry } = audited;
@@ -149,7 +142,8 @@ async function hasLoss(audited: Audited): Promise<boolean> {
     if (found === 'stale') return false;
     const integrity = new Integrity();
     integrity.inspected({ ...found, history: 'unknown' }, head.state, monoMs(0));
-    return integrity.unrestorable !== '' || (hadBackup(entry) && integrity.backupTime === null);
+    const hadBackup = typeof entry.archived?.lastBackupTime === 'number';
+    return integrity.unrestorable !== '' || (hadBackup && integrity.backupTime === null);
   } catch (error) {
     if (showsDamage(error) || isCold(error)) return true;
     throw error;

@@ -15,10 +15,14 @@ export interface Cost {
   readonly what: string;
 }
 
+/** The time that the reads of an audit may take. */
+const inspectionMs = 1_000;
+
 export class Costs {
   readonly #now: () => number;
   readonly #open = new Set<Cost[]>();
-  readonly #nextAudits = new Map<string, number>();
+  /** Each server's last audit. */
+  readonly #audits = new Map<string, { readonly at: number; readonly directory: string }>();
 
   constructor(now: () => number) {
     this.#now = now;
@@ -30,13 +34,17 @@ export class Costs {
   }
 
   /**
-   * A site lists one cold tenant's directory a minute, however many it has. That request counts as the site's
-   * own. Any further listing counts as its tenant's.
+   * A site lists one cold tenant's directory a minute, however many it has, and may then read in it. Those
+   * requests count as the site's own. Any others count as their tenant's.
    */
   #isAudit(server: string, what: string): boolean {
-    const isDue = this.#now() >= (this.#nextAudits.get(server) ?? 0);
-    if (!isDue || !/^list tenant-[^/]+\/$/.test(what)) return false;
-    this.#nextAudits.set(server, this.#now() + 0.9 * quietAuditMs);
+    const [now, last] = [this.#now(), this.#audits.get(server)];
+    const [, directory, rest] = /^(?:list|get|getRange) (tenant-[^/]+\/)(.*)$/.exec(what) ?? [];
+    if (directory === undefined) return false;
+    if (last !== undefined && now < last.at + 0.9 * quietAuditMs)
+      return directory === last.directory && now <= last.at + inspectionMs;
+    if (rest !== '') return false;
+    this.#audits.set(server, { at: now, directory });
     return true;
   }
 

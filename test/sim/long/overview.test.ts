@@ -4,8 +4,10 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import type { ClusterEvent } from '../../../src/api/cluster/event-types.ts';
 import { operations as rows, runOperation } from '../../../src/api/operations.ts';
+import { inlineBytesMax, quietAuditMs } from '../../../src/archive/limits.ts';
 import { eventText } from '../../../src/client/event-text.ts';
 import { audited } from '../../../src/ops/events/audit.ts';
+import { SimRandom } from '../../support/sim/random.ts';
 import { executeAt } from '../clusters/clients.ts';
 import { servingAt } from '../clusters/cold-sites.ts';
 import { overviewAt, untilCalm } from '../clusters/overview.ts';
@@ -71,25 +73,55 @@ function removeArchived(world: SiteRoles, pattern: RegExp): void {
     if (pattern.test(name)) rmSync(join(path, name), { recursive: true, force: true });
 }
 
-for (const [what, pattern] of Object.entries({
-  directories: /^tenant-/,
-  'backups and log': /^tenant-[^/]+\/(backup|round-)/,
-}))
+const segments = /^tenant-[^/]+\/round-/;
+
+// An archiver stores lost log again, but cannot continue a chain that has a hole.
+for (const [what, pattern, verdict, coldMs] of [
+  ['directories', /^tenant-/, 'yes', 15_000],
+  ['backups and log', /^tenant-[^/]+\/(backup|round-)/, 'yes', 15_000],
+  ['log segments', segments, 'yes', 15_000],
+  ['log segments that had passed an audit', segments, 'yes', 150_000],
+  ['newest manifests', /^tenant-[^/]+\/manifest\/(?!0+[12]$)/, 'yes', 15_000],
+  ['second manifests', /^tenant-[^/]+\/manifest\/0+2$/, 'no', 150_000],
+] as const)
   story(
-    `a site with only cold tenants notices that their ${what} are gone`,
+    `a site with only cold tenants notices the loss of their ${what}`,
     { tenants: 2, isLone: true, cools: true },
     async world => {
-      const { a, archive, scheduler } = world;
-      await world.untilAll(a, 'are cold', ({ cold }) => cold === true);
+      const { a, b, archive, scheduler } = world;
       await scheduler.sleep(15_000);
+      // Only a large segment has an object of its own.
+      const bytes = new SimRandom(1).bytes(2 * inlineBytesMax);
+      for (const name of world.names) {
+        await world.mustWrite(a, name);
+        await executeAt(servingAt(a)[0], name, 'CREATE TABLE large AS SELECT ? AS bytes', bytes);
+      }
+      await world.untilAll(a, 'are cold', ({ cold }) => cold === true);
+      await scheduler.sleep(coldMs);
       removeArchived(world, pattern);
       await scheduler.sleep(90_000);
       for (const { name, survival } of (await overviewAt(a)).tenants) {
-        expect(survival.mistake.verdict, survival.mistake.reason).toBe('yes');
-        await succeed(world.b, `restore ${name} --from ${archive.location}?tenant=${name}`);
+        expect(survival.mistake.verdict, survival.mistake.reason).toBe(verdict);
+        if (verdict === 'no') continue;
+        await succeed(b, `restore ${name} --from ${archive.location}?tenant=${name}`);
+        expect(await world.missing(b, name)).toEqual([]);
       }
     },
   );
+
+story(
+  'an unchanged cold tenant is inspected once, and then only listed',
+  { tenants: 2, isLone: true, cools: true },
+  async world => {
+    const { a, scheduler } = world;
+    await world.untilAll(a, 'are cold', ({ cold }) => cold === true);
+    await scheduler.sleep(3 * quietAuditMs);
+    const costs = await scheduler.costs.during(() => scheduler.sleep(10 * quietAuditMs));
+    const audits = costs.filter(({ what }) => /^audit$|tenant-/.test(what));
+    expect(audits.length).toBeGreaterThanOrEqual(8);
+    expect(audits.length).toBeLessThanOrEqual(10);
+  },
+);
 
 for (const isLone of [false, true])
   story(
