@@ -5,6 +5,7 @@
  */
 import { brotliCompressSync } from 'node:zlib';
 import { createConnection } from 'mysql2/promise';
+import { singleByteCollations } from '../src/base/collations.ts';
 
 const collations = {
   general: 'utf8mb4_general_ci',
@@ -45,6 +46,22 @@ for (const [name, collation] of Object.entries(collations)) {
   process.stdout.write(
     `  ${name}:\n    '${brotliCompressSync(new Uint16Array(numbers)).toString('base64')}',\n`,
   );
+}
+process.stdout.write(`};
+
+/** Base64 of Brotli of a character set's characters in a collation's order. U+FFFF separates unequal ones. */
+export const singleByteOrders = {\n`);
+for (const collation of Object.keys(singleByteCollations)) {
+  const [set] = collation.split('_');
+  const [rows] = await connection.query(
+    `WITH RECURSIVE byte (n) AS (SELECT 0 UNION ALL SELECT n + 1 FROM byte WHERE n < 255)
+     SELECT GROUP_CONCAT(CONVERT(c USING utf8mb4) ORDER BY n SEPARATOR '')
+     FROM (SELECT n, CHAR(n USING ${set}) COLLATE ${collation} AS c FROM byte) AS characters
+     WHERE n = 63 OR HEX(CONVERT(c USING utf8mb4)) <> '3F'
+     GROUP BY c ORDER BY c`,
+  );
+  const order = /** @type {string[][]} */ (rows).flat().join('\uffff');
+  process.stdout.write(`  ${collation}:\n    '${brotliCompressSync(order).toString('base64')}',\n`);
 }
 process.stdout.write('};\n');
 await connection.end();

@@ -8,6 +8,44 @@ export const allWeights = ['general', 'uca400', 'uca520', 'uca900', 'uca900as'] 
 /** The table of character weights that a collation uses. */
 export type Weights = (typeof allWeights)[number];
 
+/**
+ * The collations of single-byte character sets that give each character one weight, with MySQL's ids. Only a
+ * connection has these weights, so no schema stores them.
+ */
+export const singleByteCollations = {
+  cp1250_bin: 66,
+  cp1250_croatian_ci: 44,
+  cp1250_general_ci: 26,
+  cp1250_polish_ci: 99,
+  cp1251_bin: 50,
+  cp1251_bulgarian_ci: 14,
+  cp1251_general_ci: 51,
+  cp1251_general_cs: 52,
+  cp1251_ukrainian_ci: 23,
+  cp1257_bin: 58,
+  cp1257_general_ci: 59,
+  cp1257_lithuanian_ci: 29,
+  cp866_bin: 68,
+  cp866_general_ci: 36,
+  koi8r_bin: 74,
+  koi8r_general_ci: 7,
+  latin1_bin: 47,
+  latin1_danish_ci: 15,
+  latin1_general_ci: 48,
+  latin1_general_cs: 49,
+  latin1_german1_ci: 5,
+  latin1_spanish_ci: 94,
+  latin1_swedish_ci: 8,
+  latin2_bin: 77,
+  latin2_croatian_ci: 27,
+  latin2_general_ci: 9,
+  latin2_hungarian_ci: 21,
+} as const;
+export type SingleByteWeights = keyof typeof singleByteCollations;
+
+export const isSingleByte = (name: string): name is SingleByteWeights =>
+  Object.hasOwn(singleByteCollations, name);
+
 /** The collations that SHOW COLLATION lists, with MySQL's ids. */
 export const listedCollations: readonly (readonly [name: string, id: number, pads: boolean])[] = [
   ['utf8mb4_bin', 46, true],
@@ -55,7 +93,8 @@ export const padsBytes = (collation: string): boolean => /(?<!_0900)_bin$/i.test
  */
 export type CollatedOperation = 'key' | 'tag' | 'untag' | 'like' | 'from' | 'below';
 
-export const collated = (operation: CollatedOperation, weights: Weights): string =>
+/** The `single_byte` functions take the name of the collation before their other arguments. */
+export const collated = (operation: CollatedOperation, weights: Weights | 'single_byte'): string =>
   `obs_mysql_${operation}_${weights}`;
 
 const functionName = `obs_mysql_(?:key|tag|untag|like)_(?:${allWeights.join('|')})`;

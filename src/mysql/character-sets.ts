@@ -3,7 +3,8 @@
  * Only single-byte sets are converted: they contain ASCII unchanged, so a statement can be split and scanned
  * before it is decoded.
  */
-import { listedCollations } from '../base/collations.ts';
+import type { Cell } from '../base/cell.ts';
+import { listedCollations, singleByteCollations } from '../base/collations.ts';
 import { ObError } from '../base/errors.ts';
 
 /** These need no conversion. */
@@ -21,24 +22,42 @@ const singleByteSets = new Map<string, readonly [label: string | null, collation
   ['latin2', ['iso-8859-2', 9]],
 ]);
 
-/** Collations that a login may name, besides the default ones above. */
-const otherCollations = new Map([
-  [1, 'big5'],
-  [12, 'ujis'],
-  [13, 'sjis'],
-  [19, 'euckr'],
-  [24, 'gb2312'],
-  [28, 'gbk'],
-  [47, 'latin1'],
-  [48, 'latin1'],
-  [95, 'cp932'],
-  [248, 'gb18030'],
-]);
+const range = (first: number, last: number): number[] =>
+  Array.from({ length: last - first + 1 }, (_, at) => first + at);
 
-/** The character set of a login's collation. Undefined means UTF-8, whose collations overflow that byte. */
-export const characterSetName = (collation: number | undefined): string | undefined =>
-  [...singleByteSets].find(([, [, number]]) => number === collation)?.[0] ??
-  otherCollations.get(collation ?? 0);
+/** The numbers of the collations of MySQL's other character sets. */
+const refusedSets: Readonly<Record<string, readonly number[]>> = {
+  armscii8: [32, 64],
+  big5: [1, 84],
+  cp1256: [57, 67],
+  cp850: [4, 80],
+  cp852: [40, 81],
+  cp932: [95, 96],
+  dec8: [3, 69],
+  eucjpms: [97, 98],
+  euckr: [19, 85],
+  gb18030: [248, 249, 250],
+  gb2312: [24, 86],
+  gbk: [28, 87],
+  geostd8: [92, 93],
+  greek: [25, 70],
+  hebrew: [16, 71],
+  hp8: [6, 72],
+  keybcs2: [37, 73],
+  koi8u: [22, 75],
+  latin5: [30, 78],
+  latin7: [20, 41, 42, 79],
+  macce: [38, 43],
+  macroman: [39, 53],
+  sjis: [13, 88],
+  swe7: [10, 82],
+  tis620: [18, 89],
+  ucs2: [35, 90, ...range(128, 151), 159],
+  ujis: [12, 91],
+  utf16: [54, 55, ...range(101, 124)],
+  utf16le: [56, 62],
+  utf32: [60, 61, ...range(160, 183)],
+};
 
 /** MySQL numbers these from 192 for utf8mb3, and from 224 for utf8mb4. */
 const unicodeVariants = `unicode icelandic latvian romanian slovenian polish estonian spanish swedish turkish
@@ -65,8 +84,14 @@ const languageCollations = (
         [heedingCase, `utf8mb4_${language}_0900_as_cs`],
       ];
 
-/** The collations that a login may name for a character set that needs no conversion. */
-export const loginCollations: ReadonlyMap<number | undefined, string> = new Map([
+/** The collations of the character sets that a client may choose. */
+const collations: ReadonlyMap<number, string> = new Map([
+  ...Object.entries(singleByteCollations).map(([name, id]) => [id, name] as const),
+  [2, 'latin2_czech_cs'],
+  [11, 'ascii_general_ci'],
+  [31, 'latin1_german2_ci'],
+  [34, 'cp1250_czech_cs'],
+  [65, 'ascii_bin'],
   ...listedCollations.map(([name, id]) => [id, name] as const),
   ...unicodeVariants.map((name, at) => [192 + at, `utf8mb3_${name}_ci`] as const),
   ...unicodeVariants.map((name, at) => [224 + at, `utf8mb4_${name}_ci`] as const),
@@ -85,6 +110,30 @@ export const loginCollations: ReadonlyMap<number | undefined, string> = new Map(
   [308, 'utf8mb4_zh_0900_as_cs'],
   [309, 'utf8mb4_0900_bin'],
 ]);
+
+/** Undefined for a number that MySQL does not use. Throws OBS_SQL_CHARACTER_SET. */
+export function numberedCollation(id: number): string | undefined {
+  const name = Object.keys(refusedSets).find(set => refusedSets[set]?.includes(id));
+  if (name !== undefined) throw new ObError('OBS_SQL_CHARACTER_SET', { name });
+  return collations.get(id);
+}
+
+/** The name of a collation begins with that of its character set. */
+export const characterSetOf = (collation: string): string => collation.replace(/_.*/s, '');
+
+/** Undefined for `utf8mb4`, whose default depends on the tenant. */
+export function defaultCollationOf(set: string): string | undefined {
+  if (set === 'utf8mb4') return undefined;
+  return set === 'binary' ? set : (collations.get(singleByteSets.get(set)?.[1] ?? 0) ?? `${set}_general_ci`);
+}
+
+/** MySQL's name for a character set, a collation or a collation's number. Throws OBS_SQL_CHARACTER_SET. */
+export function supportedName(given: Exclude<Cell, null>): string {
+  const written = (typeof given === 'number' ? numberedCollation(given) : undefined) ?? String(given);
+  const name = written.toLowerCase().replace(/^utf8(?=_|$)/, 'utf8mb3');
+  characterSet(characterSetOf(name));
+  return name;
+}
 
 const questionMark = 0x3f;
 export const beyondAscii = /[\u0080-\uffff]/;

@@ -9,8 +9,10 @@ import { ownCopy } from '../base/own-copy.ts';
 import {
   type CharacterSet,
   characterSet,
-  characterSetName,
-  loginCollations,
+  characterSetOf,
+  defaultCollationOf,
+  numberedCollation,
+  supportedName,
 } from '../mysql/character-sets.ts';
 import { isTimeZone } from '../builtins/values/time-zones.ts';
 import { deferForeignKeysBit, writePragmas } from '../tenant/write-pragmas.ts';
@@ -82,6 +84,12 @@ export class SessionSettings {
   resultsCharacterSet: CharacterSet | undefined;
   /** The number of the collation that the client named at login. */
   #loginCollation: number | undefined;
+  /** Its name. Undefined if MySQL has no such number, and so would use its default. */
+  #loginName: string | undefined;
+  /** Set by `character_set_connection`. */
+  #connectionSet: string | undefined;
+  /** Set by `collation_connection`, until the next `character_set_connection`. */
+  #connectionCollation: string | undefined;
   /** Set by `innodb_lock_wait_timeout` or `PRAGMA busy_timeout`. If undefined, the server's limit applies. */
   lockWaitMs: number | undefined;
   /** Set by `wait_timeout`. If undefined, the server's limit applies. */
@@ -112,6 +120,10 @@ export class SessionSettings {
       return isIsolationVariable(name.slice('global.'.length)) ? this.tenantDefaults.isolation : undefined;
     if (name === 'transaction_read_only' || name === 'tx_read_only')
       return Number(this.#readOnlyTransactions);
+    if (name === 'collation_connection') return this.#connectionCollation;
+    if (name === 'character_set_connection')
+      return characterSetOf(this.#connectionCollation ?? this.#connectionSet ?? this.#loginSet);
+    if (/^character_set_(client|results)$/.test(name) && !this.#variables.has(name)) return this.#loginSet;
     return isIsolationVariable(name) ? this.#isolation : this.#variables.get(name);
   }
 
@@ -142,19 +154,24 @@ export class SessionSettings {
     return settings;
   }
 
-  /** As SET NAMES, and again after every reset. Throws OBS_SQL_CHARACTER_SET. */
+  /**
+   * Applies again after every reset. It is no assignment, since a session that moves logs in again. Throws
+   * OBS_SQL_CHARACTER_SET.
+   */
   useLoginCollation(collation: number | undefined): void {
+    this.#loginName = collation === undefined ? undefined : numberedCollation(collation);
     this.#loginCollation = collation;
-    const value = characterSetName(collation);
-    if (value === undefined) return;
-    for (const part of ['client', 'connection', 'results'])
-      this.assign({ scope: 'session', name: `character_set_${part}`, value });
+    this.clientCharacterSet = this.resultsCharacterSet = characterSet(this.#loginSet);
   }
 
-  /** Undefined after SET NAMES. */
-  get collationOfLogin(): string | undefined {
-    if (this.variable('character_set_connection') !== undefined) return undefined;
-    return loginCollations.get(this.#loginCollation);
+  get #loginSet(): string {
+    return characterSetOf(this.#loginName ?? 'utf8mb4');
+  }
+
+  /** The collation that comes with the connection's character set, or undefined if that is the tenant's. */
+  impliedCollation(heedsLogin: boolean): string | undefined {
+    if (this.#connectionSet !== undefined) return defaultCollationOf(this.#connectionSet);
+    return heedsLogin || this.#loginSet !== 'utf8mb4' ? this.#loginName : undefined;
   }
 
   /** False while a setting applies that the plan of a prepared statement has not been made for. */
@@ -323,6 +340,15 @@ export class SessionSettings {
         return { kind: 'none' };
       case 'character_set_results':
         this.resultsCharacterSet = characterSet(String(value ?? 'binary'));
+        return { kind: 'none' };
+      case 'character_set_connection': {
+        const chosen = ownCopy(supportedName(value ?? 'utf8mb4'));
+        this.#connectionSet = characterSetOf(chosen);
+        this.#connectionCollation = chosen === this.#connectionSet ? undefined : chosen;
+        return { kind: 'none' };
+      }
+      case 'collation_connection':
+        this.#connectionCollation = value === null ? undefined : ownCopy(supportedName(value));
         return { kind: 'none' };
       case 'innodb_lock_wait_timeout':
         this.lockWaitMs = Math.min(Math.max(1, wholeNumber(name, value, 0)), lockWaitSecondsMax) * 1_000;

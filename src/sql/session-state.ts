@@ -227,13 +227,10 @@ export class SessionState implements DialectContext {
   /** As in MySQL, literals ignore case even if new tables do not. */
   #usualCollation(): string | undefined {
     if (this.tenantCollation === null) return undefined;
-    const set = String(this.settings.variable('character_set_connection') ?? 'utf8mb4').toLowerCase();
-    if (set === 'binary') return set;
-    if (set !== 'utf8mb4') return 'utf8mb3_general_ci';
     // A login must name a collation, but the users of our own clients have chosen none.
     const isOwnClient = this.owner.clientName === ownClient || this.owner.clientName === libsqlClient;
     return (
-      (isOwnClient ? undefined : this.settings.collationOfLogin) ??
+      this.settings.impliedCollation(!isOwnClient) ??
       (this.tenantCollation.endsWith('_ci') ? this.tenantCollation : usualCollation)
     );
   }

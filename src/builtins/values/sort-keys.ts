@@ -4,14 +4,23 @@
  */
 import { brotliDecompressSync } from 'node:zlib';
 import type { Cell } from '../../base/cell.ts';
-import { allWeights, collated, type CollatedOperation, type Weights } from '../../base/collations.ts';
+import {
+  allWeights,
+  collated,
+  type CollatedOperation,
+  isSingleByte,
+  singleByteCollations,
+  type SingleByteWeights,
+  type Weights,
+} from '../../base/collations.ts';
 import { ObError } from '../../base/errors.ts';
 import { asBytes, asText, type Value } from '../functions/arguments.ts';
 import { type FunctionTable, functionPrefix } from '../functions/definition.ts';
 import { likeStepsMax, reusedKeyWeightsMax } from '../limits.ts';
-import { weightTables } from './weight-tables.ts';
+import { singleByteOrders, weightTables } from './weight-tables.ts';
 
 type Level = keyof typeof weightTables;
+type AnyWeights = Weights | SingleByteWeights;
 
 const slots = 0x30200;
 const slotOf = (code: number): number =>
@@ -46,7 +55,30 @@ function unlistedWeights(level: Level, code: number): readonly number[] {
 
 const tableOf = (level: Level): Table => (tables[level] ??= decode(level));
 
-function appendWeights(text: string, level: Level, into: number[]): number[] {
+const ranks: Partial<Record<SingleByteWeights, ReadonlyMap<string, number>>> = {};
+
+const ranksOf = (collation: SingleByteWeights): ReadonlyMap<string, number> =>
+  (ranks[collation] ??= new Map(
+    brotliDecompressSync(Buffer.from(singleByteOrders[collation], 'base64'))
+      .toString()
+      .split('\uffff')
+      .flatMap((equals, rank) => Array.from(equals, character => [character, rank] as const)),
+  ));
+
+/** A character that the set lacks sorts last. A variable may hold one, and keeps it in MySQL too. */
+function appendRanks(text: string, collation: SingleByteWeights, into: number[]): number[] {
+  const known = ranksOf(collation);
+  for (const character of text) {
+    const rank = known.get(character);
+    if (rank !== undefined) into.push(rank);
+    else if (collation.endsWith('_ci')) into.push(0x100, ...appendWeights(character, 'general', []));
+    else into.push(...unlistedWeights('uca900', character.codePointAt(0) ?? 0));
+  }
+  return into;
+}
+
+function appendWeights(text: string, level: Level | SingleByteWeights, into: number[]): number[] {
+  if (isSingleByte(level)) return appendRanks(text, level, into);
   const { starts, weights } = tableOf(level);
   for (let at = 0; at < text.length; at++) {
     const code = text.codePointAt(at) ?? 0;
@@ -58,17 +90,18 @@ function appendWeights(text: string, level: Level, into: number[]): number[] {
   return into;
 }
 
+const spaces: Partial<Record<AnyWeights, number>> = {};
+
 /** The weights of the letters, excluding accents. Collations before 9.0.0 ignore trailing spaces. */
-function letterWeights(text: string, weights: Weights): number[] {
+function letterWeights(text: string, weights: AnyWeights): number[] {
   if (weights === 'uca900' || weights === 'uca900as') return appendWeights(text, 'uca900', []);
   const all = appendWeights(text, weights, []);
-  const table = tableOf(weights);
-  const space = table.weights[table.starts[0x20] ?? 0];
+  const space = (spaces[weights] ??= appendWeights(' ', weights, [])[0] ?? 0);
   while (all.at(-1) === space) all.pop();
   return all;
 }
 
-export function weightsOfText(text: string, weights: Weights): number[] {
+export function weightsOfText(text: string, weights: AnyWeights): number[] {
   const all = letterWeights(text, weights);
   if (weights !== 'uca900as') return all;
   all.push(0);
@@ -79,9 +112,10 @@ export function weightsOfText(text: string, weights: Weights): number[] {
  * Returns the position of `wanted` in characters from 1, or 0. MySQL compares it with each stretch that has
  * as many bytes, so it finds 'ss' in 'ß', but not 'e' in 'é'.
  */
-export function positionIn(text: string, wanted: string, weights: Exclude<Weights, 'uca900as'>): number {
-  const size = Buffer.byteLength(wanted);
-  if (size === 0 || (size === wanted.length && Buffer.byteLength(text) === text.length))
+export function positionIn(text: string, wanted: string, weights: Exclude<AnyWeights, 'uca900as'>): number {
+  const sizeOf = (part: string): number => (isSingleByte(weights) ? part.length : Buffer.byteLength(part));
+  const size = sizeOf(wanted);
+  if (size === 0 || (!isSingleByte(weights) && size === wanted.length && sizeOf(text) === text.length))
     return text.toLowerCase().indexOf(wanted.toLowerCase()) + 1;
   const key = appendWeights(wanted, weights, []);
   let steps = likeStepsMax + 4 * text.length;
@@ -91,7 +125,7 @@ export function positionIn(text: string, wanted: string, weights: Exclude<Weight
       if (--steps < 0) throw new ObError('OBS_SQL_PATTERN_LIMIT');
       const character = String.fromCodePoint(text.codePointAt(at) ?? 0);
       for (const weight of appendWeights(character, weights, [])) if (weight !== key[equal++]) return false;
-      bytes += Buffer.byteLength(character);
+      bytes += sizeOf(character);
       at += character.length;
     }
     return bytes === size && equal === key.length;
@@ -137,7 +171,7 @@ export function parsePattern(pattern: string, escape: Cell | undefined): number[
 }
 
 /** LIKE compares character by character, so 'ß' is not like 'ss'. */
-function likeFunction(weights: Weights): (pattern: Value, text: Value, escape?: Cell) => Cell {
+function likeFunction(weights: AnyWeights): (pattern: Value, text: Value, escape?: Cell) => Cell {
   const classes = new Map<string, number>();
   let classOfSlot: Uint32Array | undefined;
   /** The same number for characters that are equal. */
@@ -183,7 +217,7 @@ function likeFunction(weights: Weights): (pattern: Value, text: Value, escape?: 
   };
 }
 
-function prefixWeights(pattern: Value, escape: Cell | undefined, weights: Weights): number[] {
+function prefixWeights(pattern: Value, escape: Cell | undefined, weights: AnyWeights): number[] {
   const parts = parsePattern(asText(pattern), escape);
   const end = parts.findIndex(part => part < 0);
   const prefix = (end < 0 ? parts : parts.slice(0, end)).map(code => String.fromCodePoint(code));
@@ -196,7 +230,9 @@ function successor(prefix: readonly number[]): Buffer {
   return bytesOf(at < 0 ? Array<number>(1024).fill(0xffff) : [...prefix.slice(0, at), (prefix[at] ?? 0) + 1]);
 }
 
-function functionsOf(weights: Weights): Record<CollatedOperation, (first: Value, ...rest: Cell[]) => Cell> {
+function functionsOf(
+  weights: AnyWeights,
+): Record<CollatedOperation, (first: Value, ...rest: Cell[]) => Cell> {
   const like = likeFunction(weights);
   return {
     key: text => transientKey(weightsOfText(asText(text), weights)),
@@ -220,11 +256,32 @@ function functionsOf(weights: Weights): Record<CollatedOperation, (first: Value,
   };
 }
 
-export const collationFunctions: FunctionTable = Object.fromEntries(
-  allWeights.flatMap(weights =>
-    Object.entries(functionsOf(weights)).map(([operation, body]) => [
-      collated(operation as CollatedOperation, weights).slice(functionPrefix.length),
-      { scalar: (first: Cell = null, ...rest: Cell[]) => (first === null ? null : body(first, ...rest)) },
-    ]),
-  ),
+const singleByteFunctions = new Map<Cell, ReturnType<typeof functionsOf>>(
+  Object.keys(singleByteCollations)
+    .filter(isSingleByte)
+    .map(name => [name, functionsOf(name)]),
 );
+
+const operations: readonly CollatedOperation[] = ['key', 'tag', 'untag', 'like', 'from', 'below'];
+
+export const collationFunctions: FunctionTable = Object.fromEntries([
+  ...allWeights.flatMap(weights =>
+    Object.entries(functionsOf(weights)).map(
+      ([operation, body]) =>
+        [
+          collated(operation as CollatedOperation, weights).slice(functionPrefix.length),
+          { scalar: (first: Cell = null, ...rest: Cell[]) => (first === null ? null : body(first, ...rest)) },
+        ] as const,
+    ),
+  ),
+  ...operations.map(
+    operation =>
+      [
+        collated(operation, 'single_byte').slice(functionPrefix.length),
+        {
+          scalar: (name: Cell = null, first: Cell = null, ...rest: Cell[]): Cell =>
+            first === null ? null : (singleByteFunctions.get(name)?.[operation](first, ...rest) ?? null),
+        },
+      ] as const,
+  ),
+]);

@@ -1,4 +1,5 @@
 /** Translates a query, a write or an expression: parses it, loads its tables, binds it and prints it. */
+import { isSingleByte } from '../../base/collations.ts';
 import { isSystemDatabase } from '../database-names.ts';
 import type { DialectContext, IdSource, Privilege, ResultType, StatementClass } from '../plan.ts';
 import { Binder, type BindOptions } from './bind/binder.ts';
@@ -47,7 +48,11 @@ export interface Translation {
 /** The collation of literals and parameters; undefined in `sys`, where they compare as bytes. */
 export function connectionCollation(context: DialectContext): Collation | undefined {
   const chosen = context.variable('collation_connection');
-  return typeof chosen === 'string' ? { ...chosenCollation(chosen), origin: 'connection' } : undefined;
+  if (typeof chosen !== 'string') return undefined;
+  return {
+    ...(isSingleByte(chosen) ? { name: chosen, declared: chosen } : chosenCollation(chosen)),
+    origin: 'connection',
+  };
 }
 
 /** The client has chosen a sql_mode that is not strict, as WordPress does. */

@@ -94,4 +94,38 @@ export const computedCases: Cases = {
     'ALTER DATABASE COLLATE utf8mb4_bin; SET NAMES utf8mb4',
     ["SELECT 'a' = 'A', 'a' = 'a '", '1,0'],
   ],
+  "the connection's character set and collation follow each other": (
+    [
+      ['NAMES latin1', 'latin1,latin1_swedish_ci,1'],
+      ['NAMES utf8 COLLATE UTF8_BIN', 'utf8mb3,utf8mb3_bin,0'],
+      ['character_set_connection = cp1251', 'cp1251,cp1251_general_ci,1'],
+      ['collation_connection = latin1_bin', 'latin1,latin1_bin,0'],
+      ['character_set_connection = utf8mb4', 'utf8mb4,utf8mb4_0900_ai_ci,1'],
+      ['collation_connection = 8', 'latin1,latin1_swedish_ci,1'],
+      ['character_set_connection = 65', 'ascii,ascii_bin,0'],
+      ['CHARACTER SET latin1', 'utf8mb4,utf8mb4_0900_ai_ci,1'],
+      ['CHARACTER SET binary, character_set_results = utf8mb4', 'utf8mb4,utf8mb4_0900_ai_ci,1'],
+    ] as const
+  ).flatMap(([setting, answer]) => [
+    `SET ${setting}`,
+    ["SELECT @@character_set_connection, @@collation_connection, 'a' = 'A'", answer] as const,
+  ]),
+  'literals have the order of a single-byte character set': [
+    "CREATE TABLE t (v VARCHAR(9)); INSERT INTO t VALUES ('ä'), ('z'), ('ü'), ('å')",
+    'SET character_set_connection = latin1',
+    ["SELECT 'ä' = 'a', 'ü' = 'Y ', 'é' = 'E', 'ä' > 'z', 'Müller' = '', 'a' < 'B'", '0,1,1,1,0,1'],
+    ["SELECT 'ä' LIKE 'a', 'üb' LIKE 'Y%', INSTR('aäé', 'E'), FIND_IN_SET('y', 'u,ü')", '0,1,3,2'],
+    ["SELECT GREATEST('ä', 'z'), 'Ä' REGEXP 'ä', COUNT(*) FROM t WHERE v = 'a'", 'ä,1,2'],
+    ['SELECT v FROM t ORDER BY CAST(v AS CHAR)', 'ü|z|å|ä'],
+    ["SELECT COUNT(*) FROM (SELECT 'ä' AS v UNION SELECT 'a' UNION SELECT 'Ä') AS u", '2'],
+    ["SELECT COUNT(*) FROM (SELECT 'ü' AS v) AS a JOIN (SELECT 'y' AS v) AS b USING (v)", '1'],
+    ["SELECT v FROM (SELECT 'üb' AS v) AS a WHERE v LIKE 'y%'", 'üb'],
+    'SET collation_connection = cp1251_general_ci',
+    ["SELECT 'я' = 'Я', 'е' = 'ё', 'ё' < 'ж'", '1,0,1'],
+    'SET collation_connection = koi8r_bin',
+    ["SELECT 'ю' < 'а', 'a' = 'a ', 'я' LIKE 'Я', 'a' REGEXP 'A', INSTR('aA', 'A')", '1,1,0,0,2'],
+    ["SELECT LOWER(v) = v, LOWER(v) = 'a' FROM (SELECT 'A' AS v) AS a", '0,1'],
+    'SET collation_connection = latin1_general_cs',
+    ["SELECT 'a' = 'A', 'a' = 'a ', 'a' < 'B'", '0,1,1'],
+  ],
 };

@@ -346,6 +346,21 @@ test('a collation above 255 from a change of user holds on a replica, at the nex
   expect((await compared())?.slice(1)).toEqual([0, 0]);
 });
 
+test("a login's single-byte collation holds at the next worker, until the client chooses another", async () => {
+  const proxy = await startProxyFor(a, b);
+  await expect(proxy.root({ charset: 'gbk_bin' })).rejects.toMatchObject({ errno: 1115 });
+  const client = await proxy.root({ charset: 'latin1_bin' });
+  await client.query('SET @a = 1');
+  const next = await proxy.startWorker();
+  await proxy.worker.close(120_000, (snapshot, socket) =>
+    next.worker.resume(passedSocket(socket), structuredClone(snapshot)),
+  );
+  const compared = "SELECT @@collation_connection, 'a' = 'A'";
+  expect(await rowOf(client, compared)).toEqual(['latin1_bin', 0]);
+  await client.query('SET NAMES latin1');
+  expect(await rowOf(client, compared)).toEqual(['latin1_swedish_ci', 1]);
+});
+
 test('a change of user at the next worker keeps the name of the driver', async () => {
   const proxy = await startProxyFor(a, b);
   const client = await proxy.root({ connectAttributes: { _client_name: 'obstandby' } });

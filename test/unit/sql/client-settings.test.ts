@@ -23,8 +23,42 @@ test('latin1 is Windows-1252, and binary data is never converted', () => {
 });
 
 test('a character set that cannot be converted is refused', async () => {
-  await expect((await connect()).query('SET NAMES gbk')).rejects.toMatchObject({ errno: 1115 });
-  await expect(connect({ charset: 'gbk' })).rejects.toMatchObject({ errno: 1115 });
+  for (const setting of ['NAMES gbk', 'character_set_connection = utf16', 'collation_connection = gbk_bin'])
+    await expect((await connect()).query(`SET ${setting}`)).rejects.toMatchObject({ errno: 1115 });
+  for (const charset of ['gbk', 'gbk_bin', 'greek_general_ci']) {
+    await expect(connect({ charset })).rejects.toMatchObject({ errno: 1115 });
+    await expect((await connect()).changeUser({ charset })).rejects.toMatchObject({ errno: 1115 });
+  }
+});
+
+test.each([
+  ['latin1_german1_ci', 'latin1', 'é', 'C3A9'],
+  ['cp1251_bin', 'cp1251', 'я', 'D18F'],
+  ['utf8_bin', 'utf8mb3', 'я', 'D18F'],
+])('a login with %s has the character set %s', async (charset, set, text, stored) => {
+  const client = await connect({ charset });
+  await client.query(`CREATE TABLE ${charset}_text (s VARCHAR(9))`);
+  await client.query(`INSERT INTO ${charset}_text VALUES ('${text}')`);
+  const sets = '@@character_set_client, @@character_set_connection, @@character_set_results';
+  expect(await rowsOf(client, `SELECT s, HEX(s), ${sets} FROM ${charset}_text`)).toEqual([
+    [text, stored, set, set, set],
+  ]);
+});
+
+test('a single-byte collation without weights refuses to compare literals', async () => {
+  const client = await connect({ charset: 'latin1_german2_ci' });
+  await expect(client.query("SELECT 'ä' = 'ae'")).rejects.toThrow('latin1_german2_ci');
+});
+
+test('a latin1 client reads the schema, compares parameters and copies literals into a table', async () => {
+  const client = await connect({ charset: 'latin1' });
+  await client.query("CREATE TABLE labels AS SELECT 'é' AS s UNION SELECT 'é'");
+  expect((await client.execute("SELECT s FROM labels WHERE ? = '' OR s = ?", ['É', 'É']))[0]).toEqual([
+    ['é'],
+  ]);
+  expect(await rowsOf(client, "SHOW TABLES LIKE 'labels'")).toEqual([['labels']]);
+  const listed = "SELECT table_name FROM information_schema.tables WHERE 'ü' = 'y' AND table_name = 'labels'";
+  expect(await rowsOf(client, listed)).toEqual([['labels']]);
 });
 
 test('bytes that are not UTF-8 are refused for a text column', async () => {

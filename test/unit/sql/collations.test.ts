@@ -84,6 +84,12 @@ test.each([
   ['UTF8_UNICODE_CI', 'utf8mb3_unicode_ci', 1, 1],
   ['UTF8_UNICODE_520_CI', 'utf8mb3_unicode_520_ci', 1, 1],
   ['UTF8_BIN', 'utf8mb3_bin', 1, 0],
+  ['LATIN1_SWEDISH_CI', 'latin1_swedish_ci', 1, 1],
+  ['LATIN1_GERMAN1_CI', 'latin1_german1_ci', 1, 1],
+  ['LATIN1_GENERAL_CS', 'latin1_general_cs', 1, 0],
+  ['LATIN1_BIN', 'latin1_bin', 1, 0],
+  ['CP1251_BIN', 'cp1251_bin', 1, 0],
+  ['ASCII_BIN', 'ascii_bin', 1, 0],
 ])('literals have the collation of a login with %s, also after a reset', async (charset, ...expected) => {
   const client = await connect({ charset });
   const compared = async () =>
@@ -100,6 +106,7 @@ test.each([
   ['utf8mb4_0900_bin', 0, 0, 0],
   ['utf8mb4_0900_as_ci', 1, 0, 0],
   ['utf8mb4_0900_as_cs', 0, 0, 0],
+  ['latin1_bin', 0, 0, 1],
 ])('literals have %s after a change of user, also after a reset', async (...expected) => {
   const client = await connect({});
   const compared = async () =>

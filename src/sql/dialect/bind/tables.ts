@@ -1,5 +1,5 @@
 /** Binds table references: stored, system and derived tables, common table expressions and joins. */
-import { allWeights } from '../../../base/collations.ts';
+import { allWeights, isSingleByte } from '../../../base/collations.ts';
 import { ObError } from '../../../base/errors.ts';
 import { joinedTablesMax, viewsReadMax } from '../../limits.ts';
 import { pastLimit, statementLimits } from '../../statement-size.ts';
@@ -188,6 +188,7 @@ function bindJoin(binder: Binder, join: Extract<syntax.From, { kind: 'join' }>, 
   const common = [...kept, ...other].filter(isCommon);
   const needsConversion = (field: Field): boolean =>
     allWeights.some(weights => weights === field.output.type.collation?.name) ||
+    isSingleByte(field.output.type.collation?.name ?? '') ||
     common.some(each => nameOf(each) === nameOf(field) && each.output.type.kind !== field.output.type.kind);
   const isSpelledOut =
     common.some(needsConversion) &&

@@ -1,5 +1,5 @@
 /** The MySQL type of an expression, and the rules by which types combine. Pure. */
-import { padsBytes, type Weights, weightsOf } from '../../../base/collations.ts';
+import { padsBytes, type SingleByteWeights, type Weights, weightsOf } from '../../../base/collations.ts';
 import { isSingle, longestMember, type ValueType } from '../../../builtins/values/value-type.ts';
 import type { TypedColumn } from '../print/column-values.ts';
 
@@ -26,7 +26,7 @@ type Kind =
 
 export interface Collation {
   /** `default` compares bytes too, but LIKE ignores the case of ASCII letters. `nocase` is SQLite's. */
-  readonly name: 'default' | 'binary' | 'nocase' | Weights;
+  readonly name: 'default' | 'binary' | 'nocase' | Weights | SingleByteWeights;
   /** The collation's origin, strongest first. That of text in JSON is as weak as the connection's. */
   readonly origin: 'clause' | 'column' | 'connection';
   /** MySQL's name, if it is the collation of a text column, a COLLATE clause or the connection. */
@@ -149,7 +149,7 @@ export function asNumeric(type: SqlType): SqlType {
 }
 
 export const ignoresCase = (collation: Collation | undefined): boolean =>
-  collation !== undefined && collation.name !== 'binary' && collation.name !== 'default';
+  collation !== undefined && !/^binary$|^default$|_bin$|_cs$/.test(collation.name);
 
 const origins = ['clause', 'column', 'connection'];
 const strengthOf = ({ name, origin }: Collation): number =>

@@ -1,9 +1,8 @@
 /** LIKE, regular expressions and full-text search. */
-import { collated } from '../../../base/collations.ts';
 import { ObError } from '../../../base/errors.ts';
 import { type Call, type Value, wordOf } from '../bind/typed-tree.ts';
 import { boolean, commonCollation, double, orNull, text, unknown } from '../bind/types.ts';
-import { chosenCollation, weightsIn } from '../print/collations.ts';
+import { chosenCollation, weighed, weightsIn } from '../print/collations.ts';
 import { asText } from '../print/conversions.ts';
 import {
   bare,
@@ -34,7 +33,8 @@ import { notSupported } from '../lex/statement-text.ts';
 
 /** A match is case-sensitive only for a binary string, BINARY, or a binary collation. */
 const heedsCase = (values: readonly Value[]): boolean =>
-  values.some(({ type }) => type.kind === 'binary') || commonCollation(typesOf(values))?.name === 'binary';
+  values.some(({ type }) => type.kind === 'binary') ||
+  /^binary$|_bin$|_cs$/.test(commonCollation(typesOf(values))?.name ?? '');
 
 /** SQLite's LIKE ignores case, and its GLOB has other wildcards. */
 function globOf(pattern: string, escape: string): string {
@@ -113,15 +113,15 @@ function like({ args: [value, pattern, escape], isCondition }: Call, printer: Pr
   }
   const weights = weightsIn(printer, commonCollation([value.type, pattern.type]));
   if (weights !== undefined) {
-    const exact = called(collated('like', weights), given, subject, mark);
+    const exact = weighed('like', weights, given, subject, mark);
     const match = withLikeShortcut(printer, exact, value, pattern, escape);
     const hasPrefix =
       pattern.kind === 'parameter' || (pattern.kind === 'string' && /^[^%_]/.test(pattern.text));
     if (isCondition !== true || !hasPrefix || value.kind !== 'column' || printer.isPortable) return match;
     // The range of the pattern's prefix lets SQLite use the index of the column's keys.
     const [key, bound] = [
-      called(collated('key', weights), subject),
-      (side: 'from' | 'below') => called(collated(side, weights), given, mark),
+      weighed('key', weights, subject),
+      (side: 'from' | 'below') => weighed(side, weights, given, mark),
     ];
     return grouped(rank.and, sql`${match} AND ${key} >= ${bound('from')} AND ${key} < ${bound('below')}`);
   }

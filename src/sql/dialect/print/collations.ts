@@ -3,7 +3,16 @@
  * collation with weights is the server's: its texts are compared by their keys, of which the column's keys
  * have indexes.
  */
-import { collated, padsBytes, tenantCollations, type Weights, weightsOf } from '../../../base/collations.ts';
+import {
+  collated,
+  type CollatedOperation,
+  isSingleByte,
+  padsBytes,
+  type SingleByteWeights,
+  tenantCollations,
+  type Weights,
+  weightsOf,
+} from '../../../base/collations.ts';
 import { paddedRangesMax } from '../../limits.ts';
 import { keyPositions, type Value } from '../bind/typed-tree.ts';
 import {
@@ -14,7 +23,7 @@ import {
   type SqlType,
   unquotedCollation,
 } from '../bind/types.ts';
-import { bare, called, type Fragment, grouped, infix, joined, rank, sql } from './fragment.ts';
+import { bare, called, type Fragment, grouped, infix, joined, quoteText, rank, sql } from './fragment.ts';
 import type { Printer } from './printer.ts';
 import { remedies } from '../differences/refusal.ts';
 import { differenceOf } from '../schema/collation-warnings.ts';
@@ -35,29 +44,42 @@ export const chosenCollation = (name: string): Collation => ({
   pads: padsBytes(name),
 });
 
-/** MySQL's name of the collation that really compares values of the type. */
+/** MySQL's name of the collation that compares values of the type, or the nearest that a column can have. */
 export function nameOfCollation({ kind, collation }: SqlType): string {
   if (!/^(text|enum|set|json|unknown)$/.test(kind)) return 'binary';
-  const weights = collation?.name === 'nocase' ? 'general' : collation?.name;
-  return tenantCollations.find(name => weightsOf(name) === weights) ?? 'utf8mb4_bin';
+  const name = collation?.name ?? '';
+  const weights = name === 'nocase' || name.endsWith('_ci') ? 'general' : collation?.name;
+  return tenantCollations.find(each => weightsOf(each) === weights) ?? 'utf8mb4_bin';
 }
 
 /** Refuses a collation that the server lacks. A column may have one from a dump, which must load. */
 export function checkOrder({ binder }: Printer, collation: Collation | undefined): void {
   const what = differenceOf(collation?.declared ?? '');
-  if (what === undefined) return;
+  if (what === undefined || isSingleByte(collation?.name ?? '')) return;
   if (collation?.origin !== 'column') binder.statement.differs(what, remedies.collation);
   else if (!isOff(binder, 'unique_checks')) binder.statement.differs(what, remedies.convert);
 }
 
 /** Undefined where SQLite's own collations apply. A check, a generated column or an index has no others. */
-export function weightsIn(printer: Printer, collation: Collation | undefined): Weights | undefined {
+export function weightsIn(
+  printer: Printer,
+  collation: Collation | undefined,
+): Weights | SingleByteWeights | undefined {
   // Bytes are equal where the texts of a `_cs` collation are.
   if (ignoresCase(collation)) checkOrder(printer, collation);
   const name = collation?.name;
   const isSqlites = name === undefined || name === 'binary' || name === 'default' || name === 'nocase';
   return isSqlites || printer.binder.options.shapeOf === undefined ? undefined : name;
 }
+
+export const weighed = (
+  operation: CollatedOperation,
+  weights: Weights | SingleByteWeights,
+  ...args: readonly Fragment[]
+): Fragment =>
+  isSingleByte(weights)
+    ? called(collated(operation, 'single_byte'), quoteText(weights), ...args)
+    : called(collated(operation, weights), ...args);
 
 export const collating = (value: Fragment, name: SqliteCollation): Fragment =>
   grouped(rank.collation, sql`${bare(value, rank.collation - 1)} COLLATE ${name}`);
@@ -79,10 +101,10 @@ export function withCollation(sql: Fragment, value: Value): Fragment {
 /** What the text of `value` is sorted and grouped by. */
 export function collationKey(printer: Printer, sql: Fragment, value: Value): Fragment {
   const weights = value.type.kind === 'text' ? weightsIn(printer, value.type.collation) : undefined;
-  return weights === undefined ? withCollation(sql, value) : called(collated('key', weights), sql);
+  return weights === undefined ? withCollation(sql, value) : weighed('key', weights, sql);
 }
 
-/** Weights ignore case, so `LOWER(column)` compares as the column does, whose keys have indexes. */
+/** If case is ignored, `LOWER(column)` compares as the column does, whose keys have indexes. */
 function withoutCaseChange(printer: Printer, value: Value | undefined): Fragment | undefined {
   const column = value?.kind === 'call' && changesCase(value.syntax.name) ? value.args.at(0) : undefined;
   return column?.kind === 'column' && column.type.kind === 'text' ? printer.value(column) : undefined;
@@ -129,7 +151,11 @@ export function comparableTexts(
   const weights = weightsIn(printer, collation);
   if (weights !== undefined)
     return texts.map((text, at) =>
-      called(collated('key', weights), withoutCaseChange(printer, values[at]) ?? text),
+      weighed(
+        'key',
+        weights,
+        (ignoresCase(collation) ? withoutCaseChange(printer, values[at]) : undefined) ?? text,
+      ),
     );
   const [first] = values;
   if (first === undefined || collation === undefined || collation.origin === 'clause') return texts;
@@ -160,8 +186,5 @@ export function extremeText(
   const weights = weightsIn(printer, collation);
   if (weights === undefined)
     return choose(ignoresCase(collation) ? texts.map(text => collating(text, 'NOCASE')) : texts);
-  return called(
-    collated('untag', weights),
-    choose(texts.map(text => called(collated('tag', weights), text))),
-  );
+  return weighed('untag', weights, choose(texts.map(text => weighed('tag', weights, text))));
 }

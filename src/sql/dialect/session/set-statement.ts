@@ -88,13 +88,9 @@ function parseSet(statement: StatementText, context: DialectContext, expressions
   for (const part of cursor.parts()) {
     const named = part.takeOne('session', 'local', 'global', 'persist', 'persist_only');
     if (named !== undefined) scope = named === 'session' || named === 'local' ? 'session' : 'global';
-    if (
-      part.take('names') ||
-      part.take('character', 'set') ||
-      part.take('char', 'set') ||
-      part.take('charset')
-    )
-      assignments.push(...names(part));
+    if (part.take('names')) assignments.push(...names(part));
+    else if (part.take('character', 'set') || part.take('char', 'set') || part.take('charset'))
+      assignments.push(...names(part, context.variable('collation_database') ?? null));
     else
       assignments.push(
         assignment(part, scope, context, () => valueOrColumn(part, context, room, expressions)),
@@ -105,16 +101,17 @@ function parseSet(statement: StatementText, context: DialectContext, expressions
   return { kind: 'set', assignments };
 }
 
-function names(cursor: TokenCursor): readonly Assignment[] {
+/** SET CHARACTER SET gives the connection the collation `ofDatabase`, and not the client's character set. */
+function names(cursor: TokenCursor, ofDatabase?: Cell): readonly Assignment[] {
   const given = cursor.take('default') ? 'utf8mb4' : cursor.nameOrString();
-  // NULL stands for the tenant's default.
+  // NULL stands for the default of the character set.
   const collation = cursor.take('collate') && !cursor.take('default') ? cursor.nameOrString() : null;
   const session = (name: string, value: Cell): Assignment => ({ scope: 'session', name, value });
   return [
     session('character_set_client', given),
-    session('character_set_connection', given),
+    session('character_set_connection', ofDatabase === undefined ? given : 'utf8mb4'),
     session('character_set_results', given),
-    session('collation_connection', collation),
+    session('collation_connection', collation ?? ofDatabase ?? null),
   ];
 }
 
