@@ -21,7 +21,7 @@ import {
 } from './archiver/integrity-core.ts';
 import { TenantLayout } from './layout.ts';
 import { listedKeysMaxDefault } from './limits.ts';
-import { isCold, objectExists, orCold, unlessCold } from './store/cold-storage.ts';
+import { isCold, objectExists, orCold } from './store/cold-storage.ts';
 import { listPages } from './store/listing.ts';
 import { ManifestChain } from './chain/manifest-chain.ts';
 import { ArchiveReader } from './restore-reader.ts';
@@ -152,10 +152,13 @@ async function restoreBase(
           cold.at(-1)?.message ??
           `the archive lacks log before LSN ${archived.begin.lsn} and has no base backup after it`,
       };
-    if (isCold(error) || (isObError(error) && error.kind === 'corrupt')) return { why: error.message };
+    if (isUnreadable(error)) return { why: error.message };
     throw error;
   }
 }
+
+const isUnreadable = (error: unknown): error is ObError =>
+  isCold(error) || (isObError(error) && error.kind === 'corrupt');
 
 /** A purge retires the backups and the log before the newest backup that predates its window. */
 function purgeScnOf({ state }: ChainHead, backups: readonly BackupRecord[]): Scn | undefined {
@@ -178,7 +181,11 @@ async function earliestRestorable(
     if (minimum.scn >= newest.minimum.scn) break;
     if (begin === null || start.lsn < begin.lsn) continue;
     const mayBeCut = epochs.some(({ cut }) => cut !== null && cut.lsn < minimum.lsn);
-    if (!mayBeCut || (await unlessCold(isArchived(reader, minimum), false))) return minimum.scn;
+    try {
+      if (!mayBeCut || (await isArchived(reader, minimum))) return minimum.scn;
+    } catch (error) {
+      if (!isUnreadable(error)) throw error;
+    }
   }
   return newest.minimum.scn;
 }

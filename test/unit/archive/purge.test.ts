@@ -2,7 +2,9 @@
 import { readFileSync } from 'node:fs';
 import { expect, test, vi } from 'vitest';
 import { chooseBackup, readBackupFile } from '../../../src/archive/backup/base-backup.ts';
+import { loadChain } from '../../../src/archive/backup/catalog.ts';
 import { ManifestChain } from '../../../src/archive/chain/manifest-chain.ts';
+import { inspectArchive } from '../../../src/archive/inspection.ts';
 import { isManifestKey, TenantLayout } from '../../../src/archive/layout.ts';
 import { retiredKeepMs } from '../../../src/archive/limits.ts';
 import { restoreBase } from '../../../src/archive/backup/restore-base.ts';
@@ -232,6 +234,25 @@ test('the archiver reports from when the archive can be restored, before and aft
   await write();
   await world.time.run(10_000);
   expect(archiver.status().restorableFromScn).toBe(second.minimum.scn);
+});
+
+test('after a failover and a purge, log that is lost at an older backup only shortens the range', async () => {
+  const { world, archiver, purge, first, second, third } = await archived(1);
+  await purge(scn(second.minimum.scn + 1));
+  archiver.close();
+  const store = world.store('auditor');
+  const head = await world.time.until(loadChain(store, tenant));
+  const epochs = head.state.epochs.map(each => ({ ...each, cut: first.start }));
+  const lost = head.state.segments.find(({ end }) => end.lsn > second.minimum.lsn);
+  world.medium.objects.delete(must(lost, 'a segment').key);
+  const inspection = inspectArchive(
+    { store, tenant, clock: world.time },
+    { ...head, state: { ...head.state, epochs } },
+    { scope: 'full', from: lsn(0) },
+  );
+  expect(await world.time.until(inspection)).toMatchObject({
+    base: { from: third.start.lsn, earliestScn: third.minimum.scn },
+  });
 });
 
 test('the archiver reports when retention next has work, until the retired objects are deleted', async () => {
