@@ -15,7 +15,7 @@ export interface Cost {
   readonly what: string;
 }
 
-/** The time that the reads of an audit may take. */
+/** The time after an audit's listing in which its inspection must end. */
 const inspectionMs = 1_000;
 
 export class Costs {
@@ -29,23 +29,22 @@ export class Costs {
   }
 
   add(kind: CostKind, server: string, what: string): void {
-    const cost = { kind, at: this.#now(), server, what: this.#isAudit(server, what) ? 'audit' : what };
+    const cost = { kind, at: this.#now(), server, what: this.#partOfAudit(server, what) ?? what };
     for (const costs of this.#open) costs.push(cost);
   }
 
   /**
-   * A site lists one cold tenant's directory a minute, however many it has, and may then read in it. Those
+   * A site lists one cold tenant's directory a minute, however many it has, and may then inspect it. Those
    * requests count as the site's own. Any others count as their tenant's.
    */
-  #isAudit(server: string, what: string): boolean {
+  #partOfAudit(server: string, what: string): 'audit' | 'inspection' | null {
     const [now, last] = [this.#now(), this.#audits.get(server)];
     const [, directory, rest] = /^(?:list|get|getRange) (tenant-[^/]+\/)(.*)$/.exec(what) ?? [];
-    if (directory === undefined) return false;
     if (last !== undefined && now < last.at + 0.9 * quietAuditMs)
-      return directory === last.directory && now <= last.at + inspectionMs;
-    if (rest !== '') return false;
+      return directory === last.directory && now <= last.at + inspectionMs ? 'inspection' : null;
+    if (directory === undefined || rest !== '') return null;
     this.#audits.set(server, { at: now, directory });
-    return true;
+    return 'audit';
   }
 
   /** Records until the returned function is called. */

@@ -141,9 +141,10 @@ export class OrdinaryDay extends ColdSites {
     for (const undo of undos) undo();
     const names = [
       ...this.#seen,
-      ...costs.map(
-        ({ kind, what }) => `${writerRequest.test(what) ? 'watermark' : kind} ${what.split(' ')[0]}`,
-      ),
+      // A tenant is inspected once in each cold period. The overview's tests have the budget for that.
+      ...costs
+        .filter(({ what }) => what !== 'inspection')
+        .map(({ kind, what }) => `${writerRequest.test(what) ? 'watermark' : kind} ${what.split(' ')[0]}`),
     ];
     return new Map([...Map.groupBy(names, name => name)].map(([name, { length }]) => [name, length]));
   }

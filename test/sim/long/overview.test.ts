@@ -115,11 +115,18 @@ story(
   async world => {
     const { a, scheduler } = world;
     await world.untilAll(a, 'are cold', ({ cold }) => cold === true);
-    await scheduler.sleep(3 * quietAuditMs);
-    const costs = await scheduler.costs.during(() => scheduler.sleep(10 * quietAuditMs));
-    const audits = costs.filter(({ what }) => /^audit$|tenant-/.test(what));
-    expect(audits.length).toBeGreaterThanOrEqual(8);
-    expect(audits.length).toBeLessThanOrEqual(10);
+    const requestsIn = async (minutes: number) => {
+      const costs = await scheduler.costs.during(() => scheduler.sleep(minutes * quietAuditMs));
+      const count = (pattern: RegExp) => costs.filter(({ what }) => pattern.test(what)).length;
+      return { listings: count(/^audit$/), inspections: count(/^inspection$/), others: count(/ tenant-/) };
+    };
+    await scheduler.sleep(15_000);
+    const { inspections } = await requestsIn(3);
+    expect(inspections).toBeGreaterThan(0);
+    expect(inspections / world.names.length).toBeLessThanOrEqual(15);
+    const later = await requestsIn(10);
+    expect(later).toMatchObject({ inspections: 0, others: 0 });
+    expect(later.listings).toBeOneOf([9, 10]);
   },
 );
 
