@@ -135,6 +135,16 @@ export function supportedName(given: Exclude<Cell, null>): string {
   return name;
 }
 
+/**
+ * A dump may name a collation that only MariaDB has, so this accepts any name that says how it treats case.
+ * Throws OBS_SQL_CHARACTER_SET and OBS_SQL_UNKNOWN_COLLATION.
+ */
+export function supportedCollation(given: Exclude<Cell, null>): string {
+  const name = supportedName(given);
+  if (/^binary$|_(bin|ci|cs|cs_ks)$/.test(name)) return name;
+  throw new ObError('OBS_SQL_UNKNOWN_COLLATION', { name: name.slice(0, 64) });
+}
+
 const questionMark = 0x3f;
 export const beyondAscii = /[\u0080-\uffff]/;
 

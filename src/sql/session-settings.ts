@@ -12,6 +12,7 @@ import {
   characterSetOf,
   defaultCollationOf,
   numberedCollation,
+  supportedCollation,
   supportedName,
 } from '../mysql/character-sets.ts';
 import { isTimeZone } from '../builtins/values/time-zones.ts';
@@ -348,7 +349,7 @@ export class SessionSettings {
         return { kind: 'none' };
       }
       case 'collation_connection':
-        this.#connectionCollation = value === null ? undefined : ownCopy(supportedName(value));
+        this.#connectionCollation = value === null ? undefined : ownCopy(supportedCollation(value));
         return { kind: 'none' };
       case 'innodb_lock_wait_timeout':
         this.lockWaitMs = Math.min(Math.max(1, wholeNumber(name, value, 0)), lockWaitSecondsMax) * 1_000;

@@ -11,6 +11,11 @@ export const queryErrors = {
     hint: 'Convert the text to UTF-8 and use SET NAMES utf8mb4.',
     mysql: { number: 1115, sqlState: '42000' },
   },
+  OBS_SQL_UNKNOWN_COLLATION: {
+    message: "Unknown collation: '{name}'",
+    hint: 'Choose one that SHOW COLLATION lists.',
+    mysql: { number: 1273, sqlState: 'HY000' },
+  },
   OBS_SQL_INVALID_TEXT: {
     message: 'Invalid {charset} character string; send binary data as a hexadecimal literal',
     hint: 'Write a dump with --hex-blob, or use SET NAMES utf8mb4.',

@@ -45,6 +45,13 @@ test.each([
   ]);
 });
 
+test('a mistyped collation is refused, and leaves the connection as it was', async () => {
+  const client = await connect();
+  for (const setting of ['NAMES latin1 COLLATE latin1_swedish', 'collation_connection = utf8mb4'])
+    await expect(client.query(`SET ${setting}`)).rejects.toMatchObject({ errno: 1273 });
+  expect(await rowsOf(client, "SELECT @@character_set_client, 'a' = 'A'")).toEqual([['utf8mb4', 1]]);
+});
+
 test('a single-byte collation without weights refuses to compare literals', async () => {
   const client = await connect({ charset: 'latin1_german2_ci' });
   await expect(client.query("SELECT 'ä' = 'ae'")).rejects.toThrow('latin1_german2_ci');

@@ -5,6 +5,7 @@
  */
 import type { Cell } from '../../../base/cell.ts';
 import { isObError, ObError } from '../../../base/errors.ts';
+import { supportedCollation } from '../../../mysql/character-sets.ts';
 import { replacedPieceBytes, searchStepsPerByte } from '../../limits.ts';
 import type { Assignment, DialectContext, Plan, UserStatement } from '../../plan.ts';
 import { bytesOf } from '../../session-settings.ts';
@@ -105,7 +106,9 @@ function parseSet(statement: StatementText, context: DialectContext, expressions
 function names(cursor: TokenCursor, ofDatabase?: Cell): readonly Assignment[] {
   const given = cursor.take('default') ? 'utf8mb4' : cursor.nameOrString();
   // NULL stands for the default of the character set.
-  const collation = cursor.take('collate') && !cursor.take('default') ? cursor.nameOrString() : null;
+  const hasCollation = cursor.take('collate') && !cursor.take('default');
+  // A wrong name is refused here, before the character set changes.
+  const collation = hasCollation ? supportedCollation(cursor.nameOrString()) : null;
   const session = (name: string, value: Cell): Assignment => ({ scope: 'session', name, value });
   return [
     session('character_set_client', given),
