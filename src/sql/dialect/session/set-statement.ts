@@ -105,9 +105,8 @@ function parseSet(statement: StatementText, context: DialectContext, expressions
 /** SET CHARACTER SET gives the connection the collation `ofDatabase`, and not the client's character set. */
 function names(cursor: TokenCursor, ofDatabase?: Cell): readonly Assignment[] {
   const given = cursor.take('default') ? 'utf8mb4' : cursor.nameOrString();
-  // NULL stands for the default of the character set.
   const hasCollation = cursor.take('collate') && !cursor.take('default');
-  // A wrong name is refused here, before the character set changes.
+  // NULL stands for the default of the character set. A wrong name is refused before that set changes.
   const collation = hasCollation ? supportedCollation(cursor.nameOrString()) : null;
   const session = (name: string, value: Cell): Assignment => ({ scope: 'session', name, value });
   return [
