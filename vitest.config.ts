@@ -6,7 +6,6 @@ import { globSync, readFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { defineConfig } from 'vitest/config';
-import { shardOptions } from './test/support/shards.ts';
 import { deadlineMs } from './test/support/wait.ts';
 
 // Without keys, the AWS SDK would ask the instance metadata service. No test may leave this machine.
@@ -110,7 +109,6 @@ export default defineConfig({
     projects: projects.map(project => ({
       test: {
         pool: 'forks',
-        ...shardOptions,
         ...timeouts,
         ...(project.name.startsWith('quick:') && quick),
         ...project,

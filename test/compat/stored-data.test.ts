@@ -2,7 +2,6 @@
  * This checkout opens what each release stored, and continues from it. `write-fixtures.ts` describes the
  * data.
  */
-// @module-tag sharded
 import { execFileSync } from 'node:child_process';
 import { globSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -11,7 +10,6 @@ import Database from 'better-sqlite3';
 import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { ApiClient } from '../../src/client/api-client.ts';
 import { resolveOutcome } from '../../src/tenant/stored-outcomes.ts';
-import { inShards } from '../support/shards.ts';
 import {
   allServers,
   bucketLocation,
@@ -83,9 +81,7 @@ async function expectSiteRecords(sites: Deployment, { token, records: { events, 
   });
 }
 
-const selected = inShards('releases', releases());
-
-describe.each(selected)('release %s', release => {
+describe.each(releases())('release %s', release => {
   test('a site without a retention window gets none', async () => {
     const { sites } = await open(release, 'sites', ['single']);
     const { defaults } = await until(() => sites.api('single').call('jobs', {}));
@@ -147,7 +143,7 @@ describe.each(selected)('release %s', release => {
   });
 });
 
-describe.each(selected.filter(hasOperations))('release %s', release => {
+describe.each(releases().filter(hasOperations))('release %s', release => {
   test('an encrypted archive is restored to an SCN that only its watermark covers', async () => {
     const { sites, expected } = await open(release, 'encrypted', ['single']);
     const from = `file://${join(sites.directory, 'archive')}`;
@@ -193,7 +189,7 @@ async function expectTextIndexes(sites: Deployment, server: string): Promise<voi
   expect(await ids("MATCH (body) AGAINST ('replication')")).toEqual([3]);
 }
 
-describe.each(selected.filter(hasObserver))('release %s', release => {
+describe.each(releases().filter(hasObserver))('release %s', release => {
   test("a group's automatic failover stays in force, and the old primary is reinstated", async () => {
     const { sites, expected } = await open(release, 'pair', ['observer']);
     // No site is running yet, so the observer knows this from its journal alone.
@@ -229,7 +225,7 @@ describe.each(selected.filter(hasObserver))('release %s', release => {
   });
 });
 
-describe.each(selected.filter(hasColdTenants))('release %s', release => {
+describe.each(releases().filter(hasColdTenants))('release %s', release => {
   test('cold tenants finish their stored role changes, and keep their migrations and limits', async () => {
     const { sites, expected } = await openWithBucket(release, 'cold');
     await sites.start('remote');
@@ -258,7 +254,7 @@ describe.each(selected.filter(hasColdTenants))('release %s', release => {
   });
 });
 
-describe.each(selected.filter(hasColdDebts))('release %s', release => {
+describe.each(releases().filter(hasColdDebts))('release %s', release => {
   test('a cold tenant pays its debts, and a pruned chain is continued and restored', async () => {
     const { sites, expected } = await openWithBucket(release, 'outage');
     await Promise.all([sites.start('remote'), sites.start('single')]);
@@ -307,7 +303,7 @@ describe.each(selected.filter(hasColdDebts))('release %s', release => {
   });
 });
 
-describe.each(selected.filter(hasLevels))('release %s', release => {
+describe.each(releases().filter(hasLevels))('release %s', release => {
   test('a primary restarts on the word of the promised archive', async () => {
     const { sites, expected } = await openWithBucket(release, 'level');
     await sites.start('single');
@@ -348,7 +344,7 @@ describe.each(selected.filter(hasLevels))('release %s', release => {
   });
 });
 
-describe.each(selected.filter(hasOutcomes))('release %s', release => {
+describe.each(releases().filter(hasOutcomes))('release %s', release => {
   test("a standby's report is read from the archive, and the standby goes on following", async () => {
     const { sites, expected } = await openWithBucket(release, 'reports');
     await sites.start('single');

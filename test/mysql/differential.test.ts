@@ -2,14 +2,12 @@
  * 20,000 generated statements give the results and the metadata of a real MySQL server, except as the manual
  * lists.
  */
-// @module-tag sharded
 import type { Connection } from 'mysql2/promise';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { asText, type Difference, differencesOf, prepareTables } from '../support/differential/comparison.ts';
 import { listedAs } from '../support/differential/listed.ts';
 import { setup, statementOf } from '../support/differential/statements.ts';
 import { MysqlServer } from '../support/mysql-server.ts';
-import { inShards } from '../support/shards.ts';
 import { useSqlClients } from '../support/sql-clients.ts';
 import { DialectSession } from '../support/dialect-session.ts';
 import { differencesBetweenPaths } from '../support/differential/paths.ts';
@@ -22,15 +20,12 @@ const firstSeeds = Array.from({ length: 20 }, (_, batch) => batch * batchSize);
 /** A refusal is no silent difference, but the generated statements are ordinary ones. */
 const refusedMax = batchSize / 100;
 
-test.each(inShards('paths', firstSeeds))(
-  'the statements from seed %i have one result on every path',
-  async first => {
-    const session = new DialectSession();
-    for (const statement of setup) await session.run(statement);
-    for (let seed = first; seed < first + batchSize; seed++)
-      expect(await differencesBetweenPaths(session, seed)).toEqual([]);
-  },
-);
+test.each(firstSeeds)('the statements from seed %i have one result on every path', async first => {
+  const session = new DialectSession();
+  for (const statement of setup) await session.run(statement);
+  for (let seed = first; seed < first + batchSize; seed++)
+    expect(await differencesBetweenPaths(session, seed)).toEqual([]);
+});
 
 describe.runIf(runs)('beside MySQL', () => {
   const { connect } = useSqlClients();
@@ -50,7 +45,7 @@ describe.runIf(runs)('beside MySQL', () => {
     await server?.stop();
   });
 
-  test.each(inShards('differential', firstSeeds))('the statements of the seeds from %i', async first => {
+  test.each(firstSeeds)('the statements of the seeds from %i', async first => {
     const ours = await connect(asText);
     await prepareTables(ours);
     const unlisted: Difference[] = [];

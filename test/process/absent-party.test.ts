@@ -12,7 +12,7 @@ async function startThird(directory: string): Promise<LocalSite> {
   return site;
 }
 
-test('a standby that was down during a switchover finds the new primary', { tags: 'shard1' }, () =>
+test('a standby that was down during a switchover finds the new primary', () =>
   withTwoSites({}, async ({ a, b, directory, sourceTo }) => {
     const c = await startThird(directory);
     await c.api.call('standby-create', { name: tenant, source: sourceTo(a) });
@@ -31,10 +31,9 @@ test('a standby that was down during a switchover finds the new primary', { tags
     await c.api.call('failover', { name: tenant, overrides: ['primary'] });
     expect(await isWritable(c)).toBe(true);
     await c.kill();
-  }),
-);
+  }));
 
-test('a standby of an archive that the new primary does not use needs an override', { tags: 'shard2' }, () =>
+test('a standby of an archive that the new primary does not use needs an override', () =>
   withTwoSites({ transport: 'archive', withoutStandby: true }, async ({ a, b, directory, sourceTo }) => {
     const source = `SERVICE=${a.addresses.peerAddress} USER=root@${tenant} PASSWORD=${password}`;
     await b.api.call('standby-create', { name: tenant, source });
@@ -54,14 +53,10 @@ test('a standby of an archive that the new primary does not use needs an overrid
     await c.api.call('failover', { name: tenant, overrides: ['primary'] });
     expect(await isWritable(c)).toBe(true);
     await c.kill();
-  }),
-);
+  }));
 
-for (const [transport, tags] of [
-  ['tcp', 'shard3'],
-  ['archive', 'shard4'],
-] as const) {
-  test(`a member that a forced failover over ${transport} left out is closed`, { tags }, () =>
+for (const transport of ['tcp', 'archive'] as const) {
+  test(`a member that a forced failover over ${transport} left out is closed`, () =>
     withTwoSites({ transport }, async ({ a, b, directory }) => {
       const name = 'kept';
       const group = { name: 'pair', members: [name, tenant] };
@@ -96,6 +91,5 @@ for (const [transport, tags] of [
       await expect(query(a, 'CREATE TABLE late (n INTEGER)')).rejects.toThrow(/without it/);
       await (transport === 'archive' ? a : b).api.call('group-drop', { name: 'pair', force: true });
       await until('a write', () => isWritable(a), Boolean);
-    }),
-  );
+    }));
 }

@@ -49,17 +49,17 @@ async function deploy(name: string): Promise<Deployment> {
 const hasPackages = (...names: string[]): boolean =>
   isPresent('this application', names, name => existsSync(`/usr/share/doc/${name}`));
 
-test('WordPress', { tags: ['shard1'] }, async ({ skip }) => {
+test('WordPress', async ({ skip }) => {
   skip(!hasPackages('wordpress', 'php-cli', 'php-mysql'));
   await useWordPress(await deploy('wordpress'));
 });
 
-test('MediaWiki', { tags: ['shard2'] }, async ({ skip }) => {
+test('MediaWiki', async ({ skip }) => {
   skip(!hasPackages('mediawiki', 'php-cli', 'php-mysql'));
   await useMediaWiki(await deploy('wiki'), await deploy('wiki_cache'));
 });
 
-test('Django', { tags: ['shard3'] }, async ({ skip }) => {
+test('Django', async ({ skip }) => {
   skip(!hasPackages('python3-django', 'python3-mysqldb'));
   expect(await runAcrossSwitchover('/usr/bin/python3', 'django_site.py', await deploy('django'))).toEqual([
     'switch over',
@@ -67,7 +67,7 @@ test('Django', { tags: ['shard3'] }, async ({ skip }) => {
   ]);
 });
 
-test('ActiveRecord', { tags: ['shard4'] }, async ({ skip }) => {
+test('ActiveRecord', async ({ skip }) => {
   skip(!hasPackages('ruby-activerecord', 'ruby-mysql2'));
   expect(await runAcrossSwitchover('/usr/bin/ruby', 'active_record.rb', await deploy('rails'))).toEqual([
     'switch over',

@@ -105,9 +105,7 @@ test('it tells operators what it does, for its token alone', async () => {
   await arbiter.stop();
 });
 
-test('commands: three full replicas, a second arbiter, one in use, one that is away, one of another cluster', {
-  tags: 'shard3',
-}, async () => {
+test('commands: three full replicas, a second arbiter, one in use, one that is away, one of another cluster', async () => {
   const directory = temporaryDirectory();
   const cluster = await LocalCluster.make('rome', directory, { servers: 3 });
   atEnd(() => cluster.kill());

@@ -63,9 +63,7 @@ test('2F1A: the follower is killed and comes back, then the leader; what is left
   });
 });
 
-test('2F1A: a follower that hangs is degraded as one that is dead, and is told so when it goes on', {
-  tags: 'shard1',
-}, async () => {
+test('2F1A: a follower that hangs is degraded as one that is dead, and is told so when it goes on', async () => {
   await withCluster({ shape: '2F1A' }, async found => {
     const { cluster, ledger } = found;
     const follower = must(othersThan(cluster, await cluster.leaderOf(tenant))[0], 'a follower');
@@ -78,9 +76,7 @@ test('2F1A: a follower that hangs is degraded as one that is dead, and is told s
   });
 });
 
-test('2F1A: the replicas lose each other and not the arbiter: one of them goes on, and the other comes back', {
-  tags: 'shard2',
-}, async () => {
+test('2F1A: the replicas lose each other and not the arbiter: one of them goes on, and the other comes back', async () => {
   await withCluster({ shape: '2F1A' }, async found => {
     const { cluster, ledger, relays } = found;
     const [one, other] = cluster.servers;
@@ -95,9 +91,7 @@ test('2F1A: the replicas lose each other and not the arbiter: one of them goes o
   });
 });
 
-test('2F1A: a server that is stopped for maintenance is degraded, and counts again when it is started', {
-  tags: 'shard3',
-}, async () => {
+test('2F1A: a server that is stopped for maintenance is degraded, and counts again when it is started', async () => {
   await withCluster({ shape: '2F1A' }, async found => {
     const { cluster, ledger } = found;
     const server = await cluster.leaderOf(tenant);
@@ -113,9 +107,7 @@ test('2F1A: a server that is stopped for maintenance is degraded, and counts aga
   });
 });
 
-test('2F1A: a server does not come back from its maintenance: the long timeout can be taken back without it', {
-  tags: 'shard4',
-}, async () => {
+test('2F1A: a server does not come back from its maintenance: the long timeout can be taken back without it', async () => {
   await withCluster({ shape: '2F1A' }, async found => {
     const { cluster, ledger } = found;
     const set = (value: string): Promise<unknown> =>
@@ -154,9 +146,7 @@ test('2F1A: a server does not come back from its maintenance: the long timeout c
   });
 });
 
-test('2F1A: the arbiter may die and come back with its promises; without it the cluster goes on', {
-  tags: 'shard4',
-}, async () => {
+test('2F1A: the arbiter may die and come back with its promises; without it the cluster goes on', async () => {
   await withCluster({ shape: '2F1A' }, async found => {
     const { cluster, ledger } = found;
     const { arbiter } = arbitratedOf(found);
@@ -179,9 +169,7 @@ test('2F1A: the arbiter may die and come back with its promises; without it the 
   });
 });
 
-test('2F1A: an arbiter that lost its directory counts for nothing until it is put in its own place', {
-  tags: 'shard1',
-}, async () => {
+test('2F1A: an arbiter that lost its directory counts for nothing until it is put in its own place', async () => {
   await withCluster({ shape: '2F1A' }, async found => {
     const { cluster } = found;
     const made = arbitratedOf(found);
@@ -206,9 +194,7 @@ test('2F1A: an arbiter that lost its directory counts for nothing until it is pu
   });
 });
 
-test('2F1A: the arbiter is replaced while a replica is degraded: the old one votes until that is back', {
-  tags: 'shard3',
-}, async () => {
+test('2F1A: the arbiter is replaced while a replica is degraded: the old one votes until that is back', async () => {
   await withCluster({ shape: '2F1A' }, async found => {
     const { cluster, ledger } = found;
     const made = arbitratedOf(found);
@@ -254,9 +240,7 @@ test('2F1A: the arbiter is replaced while a replica is degraded: the old one vot
   });
 });
 
-test('4F1A: one of four dies and nothing is degraded; a data centre of two dies and the other goes on', {
-  tags: 'shard2',
-}, async () => {
+test('4F1A: one of four dies and nothing is degraded; a data centre of two dies and the other goes on', async () => {
   await withCluster({ shape: '4F1A' }, async found => {
     const { cluster, ledger } = found;
     const made = arbitratedOf(found);
@@ -282,7 +266,7 @@ test('4F1A: one of four dies and nothing is degraded; a data centre of two dies 
   });
 });
 
-test('2F1A: statements show it, and turn it on and off', { tags: 'shard4' }, async () => {
+test('2F1A: statements show it, and turn it on and off', async () => {
   await withCluster({ shape: '2F1A' }, async found => {
     const { cluster } = found;
     const { arbiter } = arbitratedOf(found);

@@ -16,9 +16,7 @@ import { deadlineMs, until } from '../support/wait.ts';
 
 afterEach(endAll);
 
-test('servers and their arbiter speak TLS with each other; without it nobody reaches the arbiter', {
-  tags: 'shard1',
-}, async () => {
+test('servers and their arbiter speak TLS with each other; without it nobody reaches the arbiter', async () => {
   const directory = temporaryDirectory();
   const { certificate, key } = makeCertificate();
   const put = (name: string, text: string): string => {
@@ -58,9 +56,7 @@ test('servers and their arbiter speak TLS with each other; without it nobody rea
   expect(isObError(refused) && refused.code).toBe('OBS_ARBITRATION_UNREACHABLE');
 });
 
-test('under CLUSTER_POLICY the side that has the root service goes on, whoever led before', {
-  tags: 'shard2',
-}, async () => {
+test('under CLUSTER_POLICY the side that has the root service goes on, whoever led before', async () => {
   await withCluster({ shape: '2F1A' }, async found => {
     const { cluster, ledger, relays, arbitrated } = found;
     const made = must(arbitrated, 'an arbitrated cluster');

@@ -2,7 +2,6 @@
  * Automatic failover under every partition of its three parties, and with a primary site that is paused or
  * killed.
  */
-// @module-tag sharded
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -10,14 +9,13 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { isPresent } from '../support/requirement.ts';
-import { inShards } from '../support/shards.ts';
 
 /** The primary and the standby site call each other, and both call the observer. */
 const links = ['P>S', 'S>P', 'P>O', 'S>O'];
 const partitions = Array.from({ length: 2 ** links.length - 1 }, (_, index) =>
   links.filter((_link, bit) => (index + 1) & (1 << bit)).join(','),
 );
-const faults = inShards('automatic failover', ['kill', 'pause', ...partitions]);
+const faults = ['kill', 'pause', ...partitions];
 
 const isolated = ['--net', '--map-root-user', 'bash', '-c'];
 const canIsolate = () =>

@@ -2,7 +2,6 @@
  * Damaged, foreign and forked sources before a real standby: its status names what is wrong, it shows no byte
  * of it, and goes on when the source is repaired.
  */
-// @module-tag shard1
 import { cpSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';

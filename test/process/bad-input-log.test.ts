@@ -5,7 +5,6 @@
  *
  * One server for all: each tenant has its own damage, done while the power was off.
  */
-// @module-tag shard4
 import { cpSync, readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';

@@ -2,7 +2,6 @@
  * S3 stores that are down, slow, wrong or unreliable, before a real server: what cannot be trusted is refused
  * by name; what fails for a while is told, holds no client up, and loses nothing.
  */
-// @module-tag shard1
 import { afterEach, expect, onTestFinished, test } from 'vitest';
 import type { LocalSite } from '../../src/lab/local-site.ts';
 import { obstandby, runProgram } from '../support/command.ts';

@@ -1,5 +1,4 @@
 /** `bench interfaces` runs every kind of work, and obstandby's results are those of its peers. */
-// @module-tag shard4
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { expect, test } from 'vitest';

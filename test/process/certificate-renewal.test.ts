@@ -75,9 +75,7 @@ test('every door shows the renewed certificate without a restart', async () => {
   );
 });
 
-test('a primary is not taken for dead when its certificate expires, nor when that of the standby does', {
-  tags: 'shard1',
-}, async () => {
+test('a primary is not taken for dead when its certificate expires, nor when that of the standby does', async () => {
   const directory = temporaryDirectory();
   const [valid, expired] = [makeCertificate(), makeCertificate({ expired: true })];
   const authorities = join(directory, 'authorities.pem');

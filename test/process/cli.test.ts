@@ -1,5 +1,4 @@
 /** The command line and the operators' API against two real servers, as a script would use them. */
-// @module-tag shard1
 import { execFile } from 'node:child_process';
 import { copyFileSync, cpSync, existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';

@@ -3,7 +3,6 @@
  * and sites exchange roles. `OBSTANDBY_CLIENT_FAULTS=50,10` sets the numbers of kills and switchovers. The
  * tests share the sites and run in order.
  */
-// @module-tag shard1
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

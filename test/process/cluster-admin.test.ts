@@ -1,5 +1,4 @@
 /** A cluster as operators run it, by SQL and by the command line, asked of any of its servers. */
-// @module-tag shard2
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

@@ -37,7 +37,7 @@ async function startWriter(port: number, tenant: string): Promise<() => Promise<
   };
 }
 
-test('a balance gives new servers their share, and no client notices', { tags: 'shard3' }, async () => {
+test('a balance gives new servers their share, and no client notices', async () => {
   const directory = temporaryDirectory();
   const cluster = await LocalCluster.make('rome', directory);
   const proxy = new LocalProxy(directory, { workers: 1 });

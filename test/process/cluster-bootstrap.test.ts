@@ -97,9 +97,7 @@ test('servers wait, say so, become one cluster by one command, and refuse it the
   });
 });
 
-test('a bootstrap whose server was killed in the middle is ended by the same command', {
-  tags: 'shard1',
-}, async () => {
+test('a bootstrap whose server was killed in the middle is ended by the same command', async () => {
   const members = await waiting(3);
   const list = addressesOf(members);
   const [coordinator, other] = [at(members, 0).site, at(members, 1).site];
@@ -115,9 +113,7 @@ test('a bootstrap whose server was killed in the middle is ended by the same com
   expect(new Set(ids).size).toBe(1);
 });
 
-test('a server with another secret, of another cluster, or that does not answer is named', {
-  tags: 'shard2',
-}, async () => {
+test('a server with another secret, of another cluster, or that does not answer is named', async () => {
   const parent = temporaryDirectory();
   const members = await waiting(2, parent);
   const [first, second] = [at(members, 0), at(members, 1)];
@@ -146,9 +142,7 @@ test('a server with another secret, of another cluster, or that does not answer 
   expect(joining).toMatchObject({ code: 'OBS_CLUSTER_SERVER_OTHER_CLUSTER' });
 });
 
-test('a data directory of another server, and cluster files that cannot be read, keep a server from starting', {
-  tags: 'shard3',
-}, async () => {
+test('a data directory of another server, and cluster files that cannot be read, keep a server from starting', async () => {
   const parent = temporaryDirectory();
   const members = await waiting(2, parent);
   const [one, two] = [at(members, 0).site, at(members, 1).site];
@@ -186,7 +180,7 @@ test('a data directory of another server, and cluster files that cannot be read,
   });
 });
 
-test('a server of its own takes a secret and then other servers', { tags: 'shard4' }, async () => {
+test('a server of its own takes a secret and then other servers', async () => {
   const alone = await startSite({ name: 'alone', tenants: ['shop'] });
   const refusal = await failureOf(alone.api.call('cluster-add-server', { server: '127.0.0.1:1' }));
   expect(refusal).toMatchObject({ code: 'OBS_CLUSTER_OF_ONE' });

@@ -38,7 +38,6 @@ const mysql = async (server: LocalSite, text: string): Promise<string> => {
 
 test.skipIf(!isPresent('mysql command line', ['mysql']))(
   'the mysql command line at a follower is told where the leader is, and may read what is a little old',
-  { tags: 'shard4' },
   async () => {
     await withCluster({}, async found => {
       const { cluster } = found;
@@ -67,9 +66,7 @@ test.skipIf(!isPresent('mysql command line', ['mysql']))(
   },
 );
 
-test('two operators who move the leader to two servers at once leave one leader, and nothing is lost', {
-  tags: 'shard1',
-}, async () => {
+test('two operators who move the leader to two servers at once leave one leader, and nothing is lost', async () => {
   await withCluster({}, async found => {
     const { cluster, ledger } = found;
     for (let round = 0; round < 2; round += 1) {
@@ -99,7 +96,7 @@ test('two operators who move the leader to two servers at once leave one leader,
   });
 });
 
-test('servers whose clocks are an hour apart agree all the same', { tags: 'shard2' }, async () => {
+test('servers whose clocks are an hour apart agree all the same', async () => {
   await withCluster(
     {
       prepare: servers => {
@@ -174,9 +171,7 @@ const shiftedClock = (...offsetsMs: number[]): string => {
   return `${process.env['NODE_OPTIONS'] ?? ''} --import=data:text/javascript,${encodeURIComponent(code)}`;
 };
 
-test('a cluster that is a standby follows one that is a primary, whichever of their servers is killed, and they change roles', {
-  tags: 'shard3',
-}, async () => {
+test('a cluster that is a standby follows one that is a primary, whichever of their servers is killed, and they change roles', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'obstandby-clusters-'));
   const a = await LocalCluster.make('rome', directory);
   const b = await LocalCluster.make('oslo', directory);
@@ -225,9 +220,7 @@ const standbyIsWhole = async (cluster: LocalCluster): Promise<void> => {
   );
 };
 
-test('a connection to the leader outlives a leader moved away: it is told who leads now', {
-  tags: 'shard4',
-}, async () => {
+test('a connection to the leader outlives a leader moved away: it is told who leads now', async () => {
   await withCluster({}, async found => {
     const { cluster } = found;
     const leader = await cluster.leaderOf(tenant);

@@ -7,7 +7,6 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { must } from '../../src/base/assert.ts';
 import type { LocalSite } from '../../src/lab/local-site.ts';
-import { inShards } from '../support/shards.ts';
 import {
   canMount,
   canMountFailing,
@@ -51,16 +50,13 @@ function expectOrderly(server: LocalSite): void {
 }
 
 const roles = ['leader', 'follower'] as const;
-const cases = ['full', 'failing'].flatMap(disk => roles.map(role => ({ disk, role })));
-const casesOf = (disk: string) =>
-  inShards('cluster-disk', cases).flatMap(each => (each.disk === disk ? [each.role] : []));
 
 async function serverOf(found: TestCluster, role: (typeof roles)[number]): Promise<LocalSite> {
   const leader = await found.cluster.leaderOf(tenant);
   return role === 'leader' ? leader : must(othersThan(found.cluster, leader)[0], 'a follower');
 }
 
-test.runIf(mounts).each(casesOf('full'))('the disk of the %s fills up', { tags: 'sharded' }, async role => {
+test.runIf(mounts).each(roles)('the disk of the %s fills up', async role => {
   await withCluster(
     {
       settings,
@@ -79,40 +75,34 @@ test.runIf(mounts).each(casesOf('full'))('the disk of the %s fills up', { tags: 
   );
 });
 
-test.runIf(fails).each(casesOf('failing'))(
-  'the disk of the %s fails to flush',
-  { tags: 'sharded' },
-  async role => {
-    const disks = new Map<string, ReturnType<typeof mountFailingDisk>>();
-    await withCluster(
-      {
-        settings,
-        prepare: servers => {
-          for (const { name, dataDirectory } of servers)
-            disks.set(name, mountFailingDisk(dataDirectory, diskBytes));
-        },
+test.runIf(fails).each(roles)('the disk of the %s fails to flush', async role => {
+  const disks = new Map<string, ReturnType<typeof mountFailingDisk>>();
+  await withCluster(
+    {
+      settings,
+      prepare: servers => {
+        for (const { name, dataDirectory } of servers)
+          disks.set(name, mountFailingDisk(dataDirectory, diskBytes));
       },
-      async found => {
-        const server = await serverOf(found, role);
-        disks.get(server.name)?.fail();
-        await writeUntilEnded(found, server, 4000);
-        // Once a flush failed nothing is known of what the disk holds: the server is gone.
-        expect(server.isRunning).toBe(false);
-        expectOrderly(server);
-        await writeMore(found, 200);
-        disks.get(server.name)?.replace();
-        await server.start();
-        await server.serving();
-        await wholeAgain(found);
-        await expectNothingLost(found);
-      },
-    );
-  },
-);
+    },
+    async found => {
+      const server = await serverOf(found, role);
+      disks.get(server.name)?.fail();
+      await writeUntilEnded(found, server, 4000);
+      // Once a flush failed nothing is known of what the disk holds: the server is gone.
+      expect(server.isRunning).toBe(false);
+      expectOrderly(server);
+      await writeMore(found, 200);
+      disks.get(server.name)?.replace();
+      await server.start();
+      await server.serving();
+      await wholeAgain(found);
+      await expectNothingLost(found);
+    },
+  );
+});
 
-test('a server that lost its data directory under load comes back as a new one, and votes when it has everything', {
-  tags: 'shard1',
-}, async () => {
+test('a server that lost its data directory under load comes back as a new one, and votes when it has everything', async () => {
   await withCluster({}, async found => {
     for (const role of roles) {
       const server = await serverOf(found, role);

@@ -38,9 +38,7 @@ test('servers killed whatever they are, each at a random moment, lose nothing', 
   });
 });
 
-test('without a majority nothing is acknowledged, and clients are told; with it again the cluster goes on', {
-  tags: 'shard4',
-}, async () => {
+test('without a majority nothing is acknowledged, and clients are told; with it again the cluster goes on', async () => {
   await withCluster({}, async found => {
     const { cluster, ledger } = found;
     const last = await cluster.leaderOf(tenant);
@@ -68,7 +66,7 @@ test('without a majority nothing is acknowledged, and clients are told; with it 
   });
 });
 
-test('a whole cluster killed at once comes back with everything', { tags: 'shard2' }, async () => {
+test('a whole cluster killed at once comes back with everything', async () => {
   await withCluster({}, async found => {
     const { cluster, ledger } = found;
     await ledger.nextAcknowledgement(deadlineMs);
@@ -100,9 +98,7 @@ test('a leader that was stopped is replaced, and says nothing of the past when i
   });
 });
 
-test('a cluster with many tenants listens before it opens them, and opens each for its first request', {
-  tags: 'shard2',
-}, async () => {
+test('a cluster with many tenants listens before it opens them, and opens each for its first request', async () => {
   await withCluster({}, async found => {
     const { cluster, ledger } = found;
     const names = Array.from({ length: eagerReplicasMax }, (_, n) => `idle${n}`);

@@ -22,7 +22,7 @@ const localities = [
 /** Every server has a replica in the end. */
 const last = 'F@zone1, F@zone2, F@zone3, R@zone4';
 
-test('replicas and leaders move under load, and nothing is lost', { tags: 'shard1' }, async () => {
+test('replicas and leaders move under load, and nothing is lost', async () => {
   await withCluster({ servers: 4 }, async found => {
     const { cluster, ledger } = found;
     for (const locality of [...localities, last]) {
@@ -38,7 +38,7 @@ test('replicas and leaders move under load, and nothing is lost', { tags: 'shard
   });
 });
 
-test('replicas move while servers are killed in the middle of it', { tags: 'shard4' }, async () => {
+test('replicas move while servers are killed in the middle of it', async () => {
   await withCluster({ servers: 4 }, async found => {
     const { cluster, ledger } = found;
     const faults = seededFaults();

@@ -6,7 +6,6 @@ import { expect, test } from 'vitest';
 import { must } from '../../src/base/assert.ts';
 import type { LocalSite } from '../../src/lab/local-site.ts';
 import type { NodeRelays } from '../support/node-relays.ts';
-import { inShards } from '../support/shards.ts';
 import {
   anotherLeader,
   expectNothingLost,
@@ -37,26 +36,20 @@ const fromLeader: Cut = (relays, { name }, leader) => {
   relays.block(leader.name, name);
 };
 
-test.each(inShards('cuts', cuts))(
-  'a leader %s is replaced, and nothing is lost',
-  { tags: 'sharded' },
-  async (_, cut) => {
-    await withCluster({}, async found => {
-      const { cluster, relays } = found;
-      const leader = await cluster.leaderOf(tenant);
-      cut(relays, leader, leader);
-      await anotherLeader(cluster, leader);
-      await writeMore(found);
-      relays.heal();
-      await writeMore(found);
-      await expectNothingLost(found);
-    });
-  },
-);
+test.each(cuts)('a leader %s is replaced, and nothing is lost', async (_, cut) => {
+  await withCluster({}, async found => {
+    const { cluster, relays } = found;
+    const leader = await cluster.leaderOf(tenant);
+    cut(relays, leader, leader);
+    await anotherLeader(cluster, leader);
+    await writeMore(found);
+    relays.heal();
+    await writeMore(found);
+    await expectNothingLost(found);
+  });
+});
 
-test('a follower cut off, one way or both, from all or from the leader alone, does not stop the others, and catches up', {
-  tags: 'shard2',
-}, async () => {
+test('a follower cut off, one way or both, from all or from the leader alone, does not stop the others, and catches up', async () => {
   await withCluster({}, async found => {
     const { cluster, relays } = found;
     for (const cut of [...cuts.map(([, each]) => each), fromLeader]) {

@@ -2,7 +2,6 @@
  * Columnstore replicas at a primary and a standby site of real servers. The tests share the sites and run in
  * order.
  */
-// @module-tag shard2
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

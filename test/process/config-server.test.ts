@@ -2,7 +2,6 @@
  * Config servers and a watcher on real servers: a cluster of three and a standby site. The tests run in
  * order.
  */
-// @module-tag shard4
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

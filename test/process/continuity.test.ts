@@ -2,7 +2,6 @@
  * Unmodified drivers that never retry write through a real proxy, while leaders are killed or frozen and the
  * sites exchange roles. `OBSTANDBY_CONTINUITY_FAULTS=50` sets the number of these events.
  */
-// @module-tag shard3
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';

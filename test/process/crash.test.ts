@@ -2,16 +2,14 @@
  * SIGKILL of real servers at random moments under load. What was acknowledged is there, what was refused is
  * not, and both sites hold the same database, page by page.
  */
-// @module-tag sharded
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, expect, test } from 'vitest';
 import type { LocalSite } from '../../src/lab/local-site.ts';
-import { shareOf } from '../support/shards.ts';
 import { expectEqualDatabases, infoOf, startTwoSites, type TwoSites } from '../support/two-sites.ts';
 import { deadlineMs, until } from '../support/wait.ts';
 import { seededFaults } from '../support/fault-seed.ts';
 
-const kills = Number(process.env['OBSTANDBY_TEST_KILLS'] ?? shareOf(30));
+const kills = Number(process.env['OBSTANDBY_TEST_KILLS'] ?? 30);
 const writers = 8;
 let sites: TwoSites | undefined;
 

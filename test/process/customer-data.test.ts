@@ -26,8 +26,8 @@ async function expectStates(words: string[], states: string[], exitCode = 0): Pr
   expect(await obstandby(site, ...words), words.join(' ')).toMatchObject({ exitCode, body });
 }
 
-describe('one server with two warm tenants', { tags: 'shard2' }, () => describeCommands('warm'));
-describe('one server with two cold tenants', { tags: 'shard4' }, () => describeCommands('cold'));
+describe('one server with two warm tenants', () => describeCommands('warm'));
+describe('one server with two cold tenants', () => describeCommands('cold'));
 
 function describeCommands(temperature: Temperature): void {
   const cool = () => coolDown(temperature, [site]);

@@ -1,5 +1,4 @@
 /** The dashboard in a real browser, on a site whose responses the tests decide. */
-// @module-tag shard1
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { needsPrimaryDown } from '../../src/base/catalogue/failover.ts';
 import { ApiClient } from '../../src/client/api-client.ts';

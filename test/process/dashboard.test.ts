@@ -2,7 +2,6 @@
  * The dashboard in a real browser, on two real sites. The tests run in order, on one page at the standby's
  * site.
  */
-// @module-tag shard1
 import { spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';

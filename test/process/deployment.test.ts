@@ -67,7 +67,7 @@ test('restart.sh replaces all pods when none is ready, and none becomes ready wi
 
 test.runIf(has('docker-compose', 'minio'))(
   'compose: the second site and the proxy join, and a session outlasts a switchover',
-  { tags: 'shard3', timeout: 600_000 },
+  { timeout: 600_000 },
   async () => {
     const given = { SYS_PASSWORD: 'sys-secret', MINIO_PASSWORD: 'minio-secret' };
     const { services, secrets } = JSON.parse(
@@ -151,7 +151,6 @@ test.runIf(has('docker-compose', 'minio'))(
 
 test.runIf(has('kustomize', 'openssl'))(
   'Kubernetes: three pods become ready after the documented bootstrap',
-  { tags: 'shard3' },
   async () => {
     const built = execFileSync('kustomize', ['build', 'deploy/kubernetes'], { cwd: root, encoding: 'utf8' });
     const objects = parseAllDocuments(built).map(document => document.toJS());

@@ -30,9 +30,7 @@ const signal = (site: LocalSite, name: 'SIGSTOP' | 'SIGCONT'): void => {
   process.kill(site.pid, name);
 };
 
-test('a failover at a site that slept through the last switchover ends with one primary, and an exact certificate', {
-  tags: 'shard1',
-}, async () => {
+test('a failover at a site that slept through the last switchover ends with one primary, and an exact certificate', async () => {
   await withThreeSites(async ({ a, b, c }) => {
     // Both may open under one epoch: then the greater id stays.
     const ids = await Promise.all([b, c].map(async site => (await site.api.about()).siteId));
@@ -72,9 +70,7 @@ test('a failover at a site that slept through the last switchover ends with one 
   });
 });
 
-test('after a switchover the third site follows the new primary, and is not promoted beside it', {
-  tags: 'shard2',
-}, async () => {
+test('after a switchover the third site follows the new primary, and is not promoted beside it', async () => {
   await withThreeSites(async ({ a, b, c }) => {
     const { siteId: retired } = await a.api.about();
     await b.api.call('switchover', { name: tenant });
@@ -103,9 +99,7 @@ test('after a switchover the third site follows the new primary, and is not prom
   });
 });
 
-test('a third site is not promoted beside the successor of a primary that died in the switchover', {
-  tags: 'shard3',
-}, async () => {
+test('a third site is not promoted beside the successor of a primary that died in the switchover', async () => {
   await withThreeSites(async ({ a, b, c }) => {
     await a.kill();
     await restart(a, 'S6');
@@ -125,9 +119,7 @@ test('a third site is not promoted beside the successor of a primary that died i
   });
 });
 
-test('a standby of a standby that has lost the primary lags as much, and is not promoted as if it did not', {
-  tags: 'shard4',
-}, async () => {
+test('a standby of a standby that has lost the primary lags as much, and is not promoted as if it did not', async () => {
   await withThreeSites(async ({ a, b, c }) => {
     const lagOf = async (site: LocalSite): Promise<number> =>
       (await infoOf(site)).standby?.lag.apply.seconds ?? Number.NaN;

@@ -16,7 +16,6 @@ import {
   restart,
   stepsToKillAt,
 } from '../support/role-kill.ts';
-import { inShards } from '../support/shards.ts';
 import {
   expectEqualDatabases,
   infoOf,
@@ -82,9 +81,7 @@ async function expectExactCertificate(
 const ballastAt = async (site: LocalSite): Promise<number> =>
   Number((await query(site, 'SELECT count(*) AS n FROM ballast'))[0]?.['n']);
 
-test.concurrent('failover is refused while the primary answers, and the standby follows on', {
-  tags: 'shard1',
-}, async () => {
+test.concurrent('failover is refused while the primary answers, and the standby follows on', async () => {
   await withTwoSites({}, async sites => {
     const { a, b, ledger } = sites;
     ledger.start(writers);
@@ -98,9 +95,7 @@ test.concurrent('failover is refused while the primary answers, and the standby 
   });
 });
 
-test.concurrent('failover is refused when more may be missing than allowed, and done when the bound allows it', {
-  tags: 'shard2',
-}, async () => {
+test.concurrent('failover is refused when more may be missing than allowed, and done when the bound allows it', async () => {
   await withTwoSites({}, async sites => {
     const { a, b, ledger } = sites;
     ledger.start(writers);
@@ -173,9 +168,7 @@ test.concurrent('a killed primary with commits that its stopped standby never ha
   });
 });
 
-test.concurrent('a restarted primary with an archive waits for a standby that was promoted without it', {
-  tags: 'shard3',
-}, async () => {
+test.concurrent('a restarted primary with an archive waits for a standby that was promoted without it', async () => {
   await withTwoSites({}, async sites => {
     const { a, b, directory, ledger } = sites;
     const dest = `LOCATION=file://${join(directory, 'archive')}?create=true`;
@@ -209,9 +202,7 @@ test.concurrent('a restarted primary with an archive waits for a standby that wa
   });
 });
 
-test.concurrent('after a change of the password, a restarted primary says how its standby learns the new one', {
-  tags: 'shard1',
-}, async () => {
+test.concurrent('after a change of the password, a restarted primary says how its standby learns the new one', async () => {
   await withTwoSites({}, async ({ a, b, sourceTo }) => {
     await until(
       'the standby follows',
@@ -249,9 +240,7 @@ test.concurrent('after a change of the password, a restarted primary says how it
   });
 });
 
-test.concurrent('a primary that comes back as a standby takes the role back, archives again, and hands it on', {
-  tags: 'shard2',
-}, async () => {
+test.concurrent('a primary that comes back as a standby takes the role back, archives again, and hands it on', async () => {
   await withTwoSites({}, async sites => {
     const { a, b, directory, ledger } = sites;
     const dest = `LOCATION=file://${join(directory, 'archive')}?create=true`;
@@ -286,9 +275,7 @@ test.concurrent('a primary that comes back as a standby takes the role back, arc
   });
 });
 
-test.concurrent('a primary that was stopped during a forced failover is fenced when it goes on', {
-  tags: 'shard3',
-}, async () => {
+test.concurrent('a primary that was stopped during a forced failover is fenced when it goes on', async () => {
   await withTwoSites({}, async sites => {
     const { a, b, ledger } = sites;
     ledger.start(writers);
@@ -308,9 +295,8 @@ test.concurrent('a primary that was stopped during a forced failover is fenced w
   });
 });
 
-test.concurrent.each(inShards('failover finished', stepsToKillAt('activate')))(
+test.concurrent.each(stepsToKillAt('activate'))(
   'a failover killed at step %s is finished by the same command',
-  { tags: 'sharded' },
   async step => {
     await withTwoSites(
       { environmentOf: name => (name === 'site-b' ? killVariables(step) : {}) },
@@ -333,14 +319,8 @@ test.concurrent.each(inShards('failover finished', stepsToKillAt('activate')))(
   },
 );
 
-test.concurrent.each(
-  inShards(
-    'failover given up',
-    stepsToKillAt('activate').filter(step => !isDecided(step)),
-  ),
-)(
+test.concurrent.each(stepsToKillAt('activate').filter(step => !isDecided(step)))(
   'a failover killed at step %s is given up when the primary comes back, also when that is killed too',
-  { tags: 'sharded' },
   async step => {
     await withTwoSites(
       { environmentOf: name => (name === 'site-b' ? killVariables(step) : {}) },

@@ -82,9 +82,7 @@ async function run(page: string) {
 }
 
 describe.skipIf(!isPresent('the examples of the manual', ['bash', 'sqlite3']))('the manual', () => {
-  test('the tour undoes a DELETE, and writes to one address through a switchover, a failover and a lost server', {
-    tags: 'shard1',
-  }, async () => {
+  test('the tour undoes a DELETE, and writes to one address through a switchover, a failover and a lost server', async () => {
     const { ports, excerpts, outputs, failures, outputOf } = await run('docs/start/getting-started.md');
     // A status command exits with 4 while work is in progress.
     expect(failures.filter(line => !line.startsWith('4 obstandby status '))).toEqual([]);

@@ -2,7 +2,6 @@
  * Two sites take turns to be killed while orders and their payments are committed in different members of a
  * group.
  */
-// @module-tag shard4
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

@@ -2,7 +2,6 @@
  * A group between a cluster of three and a single server, through an operator's work. The tests share the
  * sites and run in order.
  */
-// @module-tag shard3
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

@@ -1,5 +1,4 @@
 /** Ctrl-C during the demo or a benchmark, whose servers and files are to be gone with it. */
-// @module-tag shard1
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';

@@ -1,5 +1,4 @@
 /** Invitations on real servers, through the command line. The tests share the sites and run in order. */
-// @module-tag shard4
 import { once } from 'node:events';
 import {
   existsSync,

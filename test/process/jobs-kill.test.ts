@@ -3,7 +3,6 @@
  * is restarted with all its keys lost. OBSTANDBY_JOBS_SECONDS sets how long that goes on; there is always one
  * round.
  */
-// @module-tag shard4
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';

@@ -1,5 +1,4 @@
 /** Background jobs as an operator uses them: commands against real servers. */
-// @module-tag shard1
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, expect, test } from 'vitest';

@@ -44,7 +44,7 @@ async function upload(name: string, script: string, foreignKeys?: 'on' | 'off'):
   await site.api.call('tenant-adopt', { name, upload: begun, foreignKeys });
 }
 
-describe('a created tenant, its restored copy and an uploaded file', { tags: 'shard2' }, () => {
+describe('a created tenant, its restored copy and an uploaded file', () => {
   beforeAll(async () => {
     site = await startSite({ tenants: ['created'] });
     const [name, archive] = ['created', `file://${directory}/archive`];

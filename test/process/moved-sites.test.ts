@@ -17,7 +17,7 @@ import { obstandby } from '../support/command.ts';
 import { settled } from '../support/settled.ts';
 import { until } from '../support/wait.ts';
 
-describe('paired sites', { tags: ['shard3'] }, () => {
+describe('paired sites', () => {
   let directory: string, archive: string, a: LocalSite, b: LocalSite;
 
   async function move(...sites: LocalSite[]): Promise<void> {

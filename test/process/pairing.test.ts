@@ -2,7 +2,6 @@
  * Pairing and the default archive on real servers, through the command line. The tests share the sites and
  * run in order.
  */
-// @module-tag shard4
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

@@ -2,7 +2,6 @@
  * What clients see through a real proxy while a cluster of three and a single server exchange roles, change
  * leaders and fail. The tests share the sites and run in order.
  */
-// @module-tag sharded
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { appendFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -17,12 +16,11 @@ import type { LocalSite } from '../../src/lab/local-site.ts';
 import { runProgram } from '../support/command.ts';
 import { ProxyLoad } from '../support/proxy-load.ts';
 import { isPresent } from '../support/requirement.ts';
-import { shareOf } from '../support/shards.ts';
 import { anotherLeader, othersThan } from '../support/test-cluster.ts';
 import { credentials, password, tenant } from '../support/two-sites.ts';
 import { settled } from '../support/settled.ts';
 
-const rounds = shareOf(20);
+const rounds = 20;
 /** An even number, so that the cluster is the primary afterwards. */
 const switchovers = rounds + (rounds % 2);
 const program = join(import.meta.dirname, '../../bin/obstandby.js');

@@ -2,7 +2,6 @@
  * Every fleet operation, on real proxies and two real sites, while clients write through the proxies. The
  * tests run in order.
  */
-// @module-tag shard3
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { appendFileSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';

@@ -2,7 +2,6 @@
  * `proxy init` and `proxy run` as an operator uses them, on two real sites. The proxy is given only site a.
  * The tests run in order.
  */
-// @module-tag shard3
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { appendFileSync, chmodSync, existsSync, readFileSync, statSync, writeFileSync } from 'node:fs';

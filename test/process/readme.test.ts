@@ -76,12 +76,10 @@ inNamespace('the example reaches a write and a failover when it is pasted', asyn
 });
 inNamespace(
   '200 files are adopted, written across a switchover, and exported whole after the loss of their site',
-  { tags: 'shard2', timeout: 900_000 },
+  { timeout: 900_000 },
   () => followExample(200, 'warm'),
 );
-inNamespace('the example also works when its tenants have become cold', { tags: 'shard3' }, () =>
-  followExample(20, 'cold'),
-);
+inNamespace('the example also works when its tenants have become cold', () => followExample(20, 'cold'));
 
 function newDirectory(): string {
   const directory = mkdtempSync(join(tmpdir(), 'obstandby-readme-'));

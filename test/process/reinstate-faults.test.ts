@@ -3,7 +3,6 @@
  * a copy of the same diverged site. OBS_REINSTATE_SEED selects the crash points, and OBS_REINSTATE_STRIDE=1
  * tries all of them.
  */
-// @module-tag shard2
 import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

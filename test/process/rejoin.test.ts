@@ -110,7 +110,6 @@ test('a standby is drilled; after its failover, the old primary and a third stan
 
 test.for([true, false])(
   'a cluster whose old log is gone is reinstated by its job, and keeps three replicas (fork state kept: %s)',
-  { tags: 'shard4' },
   isKept =>
     withTwoSites({ withoutStandby: true }, async ({ a, directory, sourceTo }) => {
       const cluster = await LocalCluster.make('cluster', directory);

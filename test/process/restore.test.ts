@@ -1,7 +1,6 @@
 /**
  * Base backup and restore through a directory archive, on real servers: to the end, and to an SCN in between.
  */
-// @module-tag shard4
 import { join } from 'node:path';
 import { createConnection } from 'mysql2/promise';
 import { afterEach, expect, test } from 'vitest';

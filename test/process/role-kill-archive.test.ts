@@ -2,7 +2,6 @@
  * A switchover whose sites are joined by an archive directory alone: each half is a command on its own site.
  * Killed at every step that a site can stand at, then resumed by the same command, or rolled back.
  */
-// @module-tag sharded
 import { test, vi } from 'vitest';
 import type { LocalSite } from '../../src/lab/local-site.ts';
 import type { StepId } from '../../src/role/steps.ts';
@@ -16,7 +15,6 @@ import {
   restart,
   stepsToKillAt,
 } from '../support/role-kill.ts';
-import { inShards } from '../support/shards.ts';
 import { tenant, type TwoSites, withTwoSites } from '../support/two-sites.ts';
 import { deadlineMs } from '../support/wait.ts';
 
@@ -42,7 +40,7 @@ const both = (steps: readonly StepId[]) =>
     { step, end: 'rollback' as const },
   ]);
 
-test.concurrent.each(inShards('to-standby', both(stepsToKillAt('to-standby'))))(
+test.concurrent.each(both(stepsToKillAt('to-standby')))(
   'the half of the primary killed at step $step, then $end',
   async ({ step, end }) => {
     await withTwoSites(
@@ -72,7 +70,7 @@ test.concurrent.each(inShards('to-standby', both(stepsToKillAt('to-standby'))))(
   },
 );
 
-test.concurrent.each(inShards('to-primary', both(stepsToKillAt('to-primary'))))(
+test.concurrent.each(both(stepsToKillAt('to-primary')))(
   'the half of the standby killed at step $step, then $end',
   async ({ step, end }) => {
     await withTwoSites(

@@ -2,7 +2,6 @@
  * A switchover over TCP, killed at every step of it that a site can stand at, on the site that runs the step,
  * then resumed or rolled back; and rollbacks killed in turn. The steps come from the code.
  */
-// @module-tag sharded
 import { expect, test, vi } from 'vitest';
 import type { LocalSite } from '../../src/lab/local-site.ts';
 import { resumableSteps } from '../../src/role/operation.ts';
@@ -18,7 +17,6 @@ import {
   stepsToKillAt,
   switchover,
 } from '../support/role-kill.ts';
-import { inShards } from '../support/shards.ts';
 import { isWritable, tenant, withTwoSites } from '../support/two-sites.ts';
 import { deadlineMs } from '../support/wait.ts';
 
@@ -65,7 +63,7 @@ test('no row stands at the steps that are not killed at: they are checks, or par
   );
 });
 
-test.concurrent.each(inShards('switchover', cases))(
+test.concurrent.each(cases)(
   'switchover with $site killed at step $step, then $end',
   async ({ site, step, end }) => {
     const environmentOf = (name: string): NodeJS.ProcessEnv => (name === site ? killVariables(step) : {});
@@ -97,7 +95,7 @@ test.concurrent.each(inShards('switchover', cases))(
   },
 );
 
-test.concurrent.each(inShards('undo', stepsToKillAt('undo')))(
+test.concurrent.each(stepsToKillAt('undo'))(
   'a rollback killed at step %s of the standby is continued by the same command',
   async step => {
     await withTwoSites(
@@ -121,7 +119,7 @@ test.concurrent.each(inShards('undo', stepsToKillAt('undo')))(
   },
 );
 
-test.concurrent.each(inShards('reopen', stepsToKillAt('reopen')))(
+test.concurrent.each(stepsToKillAt('reopen'))(
   'a rollback killed at step %s of the primary that opens again is continued by the same command',
   async step => {
     await withTwoSites(
@@ -144,7 +142,7 @@ test.concurrent.each(inShards('reopen', stepsToKillAt('reopen')))(
   },
 );
 
-test.concurrent.each(inShards('bootstrap', stepsToKillAt('bootstrap')))(
+test.concurrent.each(stepsToKillAt('bootstrap'))(
   'a tenant whose creation was killed at step %s is created by the same command',
   async step => {
     await withTwoSites({ withoutStandby: true }, async ({ b }) => {

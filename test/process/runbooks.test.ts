@@ -81,7 +81,7 @@ function rowsIn(file: string): unknown[] {
   return rows;
 }
 
-test('A site is down, with warm tenants', { tags: 'shard3' }, () => siteIsDown('warm'));
+test('A site is down, with warm tenants', () => siteIsDown('warm'));
 test('A site is down, with cold tenants', () => siteIsDown('cold'));
 
 async function siteIsDown(temperature: Temperature): Promise<void> {
@@ -125,8 +125,8 @@ async function siteIsDown(temperature: Temperature): Promise<void> {
     );
 }
 
-test('Most servers are gone, with warm tenants', { tags: 'shard2' }, () => mostServersAreGone('warm'));
-test('Most servers are gone, with cold tenants', { tags: 'shard1' }, () => mostServersAreGone('cold'));
+test('Most servers are gone, with warm tenants', () => mostServersAreGone('warm'));
+test('Most servers are gone, with cold tenants', () => mostServersAreGone('cold'));
 
 async function mostServersAreGone(temperature: Temperature): Promise<void> {
   const { directory, blocks, next } = follow('Most servers are gone');
@@ -172,7 +172,7 @@ async function mostServersAreGone(temperature: Temperature): Promise<void> {
     expect(await until(() => sql(server, 'idle', 'SET ob_read_consistency = WEAK'))).toEqual(['idle']);
 }
 
-test('a stale survivor continues without its arbiter, and takes a new one', { tags: 'shard4' }, async () => {
+test('a stale survivor continues without its arbiter, and takes a new one', async () => {
   const { directory } = follow('Most servers are gone');
   await using both = await ArbitratedCluster.make('server', directory, '2F1A');
   const { cluster, arbiter, locality } = both;
@@ -227,12 +227,8 @@ const untilCatalogued = (archive: string) =>
     return code === 0 && !output.includes('not in the catalogue');
   });
 
-withMinio('Only the bucket is left, with warm tenants', { tags: 'shard3', timeout }, () =>
-  onlyBucketIsLeft('warm'),
-);
-withMinio('Only the bucket is left, with cold tenants', { tags: 'shard4', timeout }, () =>
-  onlyBucketIsLeft('cold'),
-);
+withMinio('Only the bucket is left, with warm tenants', { timeout }, () => onlyBucketIsLeft('warm'));
+withMinio('Only the bucket is left, with cold tenants', { timeout }, () => onlyBucketIsLeft('cold'));
 
 async function onlyBucketIsLeft(temperature: Temperature): Promise<void> {
   const { directory, blocks, next } = follow('Only the bucket is left');
@@ -312,12 +308,8 @@ async function onlyBucketIsLeft(temperature: Temperature): Promise<void> {
   }
 }
 
-withMinio('The archive was deleted or overwritten, with warm tenants', { tags: 'shard1' }, () =>
-  archiveWasDeleted('warm'),
-);
-withMinio('The archive was deleted or overwritten, with cold tenants', { tags: 'shard2' }, () =>
-  archiveWasDeleted('cold'),
-);
+withMinio('The archive was deleted or overwritten, with warm tenants', () => archiveWasDeleted('warm'));
+withMinio('The archive was deleted or overwritten, with cold tenants', () => archiveWasDeleted('cold'));
 
 async function archiveWasDeleted(temperature: Temperature): Promise<void> {
   const { directory, blocks, next } = follow('The archive was deleted or overwritten');

@@ -34,7 +34,7 @@ function installPackages(directory: string) {
 
 test.runIf(isPresent('the example of a sign-up', ['a network namespace'], canIsolate))(
   'an application signs a customer up, is migrated, and continues after a failover',
-  { tags: 'shard4', timeout: 600_000 },
+  { timeout: 600_000 },
   async () => {
     const directory = mkdtempSync(join(tmpdir(), 'obstandby-sign-up-'));
     const [setUp, application, migrate, failOver] = blocks;

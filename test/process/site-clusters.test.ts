@@ -2,7 +2,6 @@
  * A cluster of three paired with another site, in both directions. The tests share the sites and run in
  * order.
  */
-// @module-tag shard3
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

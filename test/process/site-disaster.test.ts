@@ -3,7 +3,6 @@
  * the primary site, a failover, its return, and a switchover back. One cycle runs; OBS_SITE_MINUTES repeats
  * it for that long.
  */
-// @module-tag shard4
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

@@ -104,9 +104,7 @@ test('schema changes in the MySQL dialect copy bytes as UTF-8 in a UTF-16 databa
   expect(rows).toEqual([{ w: Buffer.from('é'), n: 2, 'TRIM(w)': 'é' }]);
 });
 
-test('a cluster adopts a file, which survives a switchover and comes out of the archive at any time', {
-  tags: 'shard2',
-}, async () => {
+test('a cluster adopts a file, which survives a switchover and comes out of the archive at any time', async () => {
   const cluster = await LocalCluster.make('cluster', directory, { servers: 3 });
   atEnd(() => cluster.kill());
   await cluster.start();

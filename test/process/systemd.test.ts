@@ -141,7 +141,6 @@ describe.runIf(isPresent('the systemd test', programs))('under systemd', () => {
   });
 
   test('join --systemd returns when the machine has joined', {
-    tags: 'shard1',
     timeout: 600_000,
   }, async () => {
     const machine = machineWithStandIns();

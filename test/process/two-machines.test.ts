@@ -1,5 +1,4 @@
 /** Two single servers whose shared archive is the observer, as one invitation sets them up, with a proxy. */
-// @module-tag shard2
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

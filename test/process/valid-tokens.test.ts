@@ -1,5 +1,4 @@
 /** Clients keep calling a new machine while a site is restored to it. None is told that its token is wrong. */
-// @module-tag shard4
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

@@ -2,7 +2,6 @@
  * A nightly job asks for all cold tenants at once, through the proxy, with the default settings of real
  * clients. `OBS_CROWD_TENANTS` sets their number.
  */
-// @module-tag shard2
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

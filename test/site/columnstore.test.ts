@@ -1,5 +1,4 @@
 /** A columnstore on a real replica, through what replaces the replica's database or closes it. */
-// @module-tag shard3
 import { join } from 'node:path';
 import { deserialize } from 'node:v8';
 import { afterEach, expect, test } from 'vitest';

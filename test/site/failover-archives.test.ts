@@ -2,7 +2,6 @@
  * Failovers with real logs and archives: the remaining log is read by itself, and an unusable archive is
  * fenced later.
  */
-// @module-tag shard4
 import { mkdirSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest';

@@ -1,5 +1,4 @@
 /** The conformance suite of the job queue, for both back ends, and the failures of Redis. */
-// @module-tag shard1
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';

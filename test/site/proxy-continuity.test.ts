@@ -1,7 +1,5 @@
 /** A second fault at every point of the resolution and the replay that a first fault causes. */
-// @module-tag sharded
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { inShards } from '../support/shards.ts';
 import { faultsAt, firstFaultsOf, operations, run, startWorld, type World } from '../sim/continuity/world.ts';
 
 let world: World;
@@ -10,7 +8,7 @@ beforeAll(async () => {
 });
 afterAll(() => world.stop());
 
-test.each(inShards('continuity', Object.keys(operations)))('%s survives any two faults', async name => {
+test.each(Object.keys(operations))('%s survives any two faults', async name => {
   const { commands, isInteractive } = operations[name];
   // A resolution adds up to two commands.
   for (const first of firstFaultsOf(name))

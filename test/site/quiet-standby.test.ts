@@ -1,5 +1,4 @@
 /** Standbys of a tenant whose log stands still, with real logs, engines, logins and role managers. */
-// @module-tag shard3
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { nodeClock } from '../../src/platform/clock.ts';
 import { TenantHandlers } from '../../src/ops/tenant-handlers.ts';

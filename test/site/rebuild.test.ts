@@ -2,7 +2,6 @@
  * A replica that needs log nobody has any more, or whose own files are damaged: copied from the leader while
  * that works on.
  */
-// @module-tag shard3
 import { existsSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, expect, test } from 'vitest';

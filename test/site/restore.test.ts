@@ -2,7 +2,6 @@
  * Restores from an archive that a failover went on in, where what the old primary alone had is nobody's past,
  * and from one with a gap, or with damage.
  */
-// @module-tag shard1
 import { mkdtempSync, readdirSync, renameSync, rmSync, truncateSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';

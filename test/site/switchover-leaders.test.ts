@@ -1,5 +1,4 @@
 /** A switchover between two sites of three replicas, while their leaders change or would like to. */
-// @module-tag shard4
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { afterEach, expect, test } from 'vitest';
 import { must } from '../../src/base/assert.ts';

@@ -25,7 +25,7 @@ async function pauseChecks(sites: AgeingSites, at: readonly Site[] = sites.sites
       await sites.call(site, 'job-pause', { kind });
 }
 
-test('retention wakes a tenant only to delete, even after a switchover', { tags: 'shard2' }, async () => {
+test('retention wakes a tenant only to delete, even after a switchover', async () => {
   await new AgeingSites(1, async sites => {
     await pauseChecks(sites);
     expect((await sites.live(2)).opened).toEqual([]);
@@ -43,7 +43,6 @@ test('retention wakes a tenant only to delete, even after a switchover', { tags:
 
 test.for(['the standby site', 'the archive'])(
   'tenants stay cold while %s is away, and are backed up when it returns',
-  { tags: 'shard3' },
   async away => {
     await new AgeingSites(2, async sites => {
       const { a, b, archive, scheduler } = sites;
@@ -63,7 +62,7 @@ test.for(['the standby site', 'the archive'])(
   },
 );
 
-test('an audit that is due waits for the standby site', { tags: 'shard4' }, async () => {
+test('an audit that is due waits for the standby site', async () => {
   await new AgeingSites(1, async sites => {
     const { a, b, scheduler } = sites;
     for (const site of sites.sites) await sites.call(site, 'job-pause');
@@ -77,9 +76,7 @@ test('an audit that is due waits for the standby site', { tags: 'shard4' }, asyn
   }).run();
 });
 
-test('an unchanged tenant that is awake after a switchover is not backed up again', {
-  tags: 'shard4',
-}, async () => {
+test('an unchanged tenant that is awake after a switchover is not backed up again', async () => {
   await new AgeingSites(1, async sites => {
     const { b, scheduler } = sites;
     await pauseChecks(sites);

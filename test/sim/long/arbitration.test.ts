@@ -5,7 +5,6 @@
 import { fork } from 'node:child_process';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { inShards } from '../../support/shards.ts';
 import { explorerMutants } from '../explore/mutants.ts';
 import type { GroupResult } from '../group/tally.ts';
 import { GroupWorld } from '../group/world.ts';
@@ -18,16 +17,14 @@ const run = (seed: number): Promise<GroupResult> =>
     throw new Error(`replay: npm run sim -- --swarm arbitration --seed ${seed}`, { cause: error });
   });
 
-test(`${seedCounts.arbitration.long} seeds keep every invariant, and all are upgraded when the faults stop`, {
-  tags: 'shard2',
-}, async () => {
+test(`${seedCounts.arbitration.long} seeds keep every invariant, and all are upgraded when the faults stop`, async () => {
   const runs = await runSeeds('arbitration', longSeeds('arbitration'));
   expect(totalOf('keysGivenUp', runs), 'keys of which K1 says nothing').toBeLessThan(3);
   expect(totalOf('stranded', runs), 'runs without a leader at their end, which must be rare').toBeLessThan(3);
   expect(unreached('arbitration', ...runs)).toEqual([]);
 });
 
-test('a seed decides everything: 5 seeds run twice are the same', { tags: 'shard4' }, async () => {
+test('a seed decides everything: 5 seeds run twice are the same', async () => {
   for (let seed = 1_001; seed <= 1_005; seed++) expect(await run(seed)).toEqual(await run(seed));
 });
 
@@ -56,7 +53,7 @@ async function explore(options: readonly string[]): Promise<Explored & { readonl
   return { ...verdictOf(output), code: code ?? -1 };
 }
 
-test('every state of two replicas and an arbiter with one death is right', { tags: 'shard1' }, async () => {
+test('every state of two replicas and an arbiter with one death is right', async () => {
   const verdict = await explore(['--boot', '--crashes', '1', '--proposals', '3']);
   expect(verdict).toMatchObject({ code: 0, isComplete: true });
   expect(verdict.states).toBeGreaterThan(100_000);
@@ -86,11 +83,8 @@ test('states that were not all are not called so', async () => {
   expect(await explore(['--states', '1000'])).toMatchObject({ code: 1, isComplete: false });
 });
 
-test.for(inShards('explorer mutants', explorerMutants))(
-  'the explorer notices that $mistake',
-  async ({ mistake, options, caughtBy }) => {
-    const { code, problem } = await explore(['--mutant', mistake, ...options]);
-    expect(code).toBe(1);
-    expect(problem).toMatch(caughtBy);
-  },
-);
+test.for(explorerMutants)('the explorer notices that $mistake', async ({ mistake, options, caughtBy }) => {
+  const { code, problem } = await explore(['--mutant', mistake, ...options]);
+  expect(code).toBe(1);
+  expect(problem).toMatch(caughtBy);
+});

@@ -5,7 +5,7 @@ import { reversedSeeds } from '../direction.ts';
 import { runSeeds } from '../simulators.ts';
 import { unreached } from '../situations.ts';
 
-test('an archive has an identity, as a directory and as a bucket', { tags: 'shard2' }, async () => {
+test('an archive has an identity, as a directory and as a bucket', async () => {
   const seeds = Array.from({ length: archiveIdSeeds }, (_, index) => index + 1);
   const runs = await runSeeds('archive-ids', [...seeds, ...reversedSeeds(1, 3, 5, 9)]);
   expect(unreached('archive-ids', ...runs)).toEqual([]);

@@ -17,32 +17,28 @@ const withSites = (play: (world: SiteRoles, story: TransportStory) => Promise<vo
     await play(world, story);
   }).run();
 
-test(
-  'the closed copy of a dropped tenant holds up no switchover, and has no silent primary',
-  { tags: 'shard2' },
-  () =>
-    withSites(async (world, story) => {
-      const { a, b, scheduler } = world;
-      await story.command(a, 'tenant drop t1 --yes');
-      await scheduler.sleep(10_000);
-      await story.command(a, 'switchover --all --to-standby');
-      expect(await story.command(b, 'switchover --all --to-primary')).toMatch(/^t1 +skipped .* dropped/m);
-      expect((await run(b, 'switchover t1 --to-primary')).output).toContain('OBS_SITE_TENANT_DROPPED');
-      await scheduler.sleep(90_000);
-      const { output, exitCode } = await run(b, 'status');
-      expect(exitCode).toBe(4);
-      expect(output.match(/^(CRITICAL|WARNING): .*/gm)).toEqual([
-        expect.stringMatching(/^WARNING: t1: its archive says that it was dropped/),
-      ]);
-      expect(output).not.toMatch(/failover --all|stopped writing/);
-      expect((await run(b, 'status t1')).output).toContain('obstandby tenant drop t1 --force');
-      const closed = await show(world, b, 't1');
-      expect(lagsOf(closed).flush).toBeNull();
-      expect(logPathsOf([closed], null, {}, 0)).toEqual([]);
-    }),
-);
+test('the closed copy of a dropped tenant holds up no switchover, and has no silent primary', () =>
+  withSites(async (world, story) => {
+    const { a, b, scheduler } = world;
+    await story.command(a, 'tenant drop t1 --yes');
+    await scheduler.sleep(10_000);
+    await story.command(a, 'switchover --all --to-standby');
+    expect(await story.command(b, 'switchover --all --to-primary')).toMatch(/^t1 +skipped .* dropped/m);
+    expect((await run(b, 'switchover t1 --to-primary')).output).toContain('OBS_SITE_TENANT_DROPPED');
+    await scheduler.sleep(90_000);
+    const { output, exitCode } = await run(b, 'status');
+    expect(exitCode).toBe(4);
+    expect(output.match(/^(CRITICAL|WARNING): .*/gm)).toEqual([
+      expect.stringMatching(/^WARNING: t1: its archive says that it was dropped/),
+    ]);
+    expect(output).not.toMatch(/failover --all|stopped writing/);
+    expect((await run(b, 'status t1')).output).toContain('obstandby tenant drop t1 --force');
+    const closed = await show(world, b, 't1');
+    expect(lagsOf(closed).flush).toBeNull();
+    expect(logPathsOf([closed], null, {}, 0)).toEqual([]);
+  }));
 
-test('a closed copy whose tenant was undropped is switched over like any other', { tags: 'shard2' }, () =>
+test('a closed copy whose tenant was undropped is switched over like any other', () =>
   withSites(async (world, story) => {
     const { a, b, scheduler } = world;
     await story.command(a, 'tenant drop t1 --yes');
@@ -51,38 +47,34 @@ test('a closed copy whose tenant was undropped is switched over like any other',
     await story.untilProtected();
     await story.command(a, 'switchover --all --to-standby');
     expect(await story.command(b, 'switchover --all --to-primary')).toContain('3 done');
-  }),
-);
+  }));
 
 test.each([
   ['warm', false],
   ['cold', true],
-])(
-  'the losses of %s tenants are counted although nobody asks for a certificate',
-  { tags: 'shard2' },
-  (_, cools) =>
-    withSites(async (world, story) => {
-      const { a, b, scheduler } = world;
-      world.archive.fail('silent', [a]);
-      await world.mustWrite(a, 't0');
-      world.kill(a);
-      world.archive.heal();
-      await scheduler.sleep(40_000);
-      await story.command(b, 'failover --all --primary-down');
-      await scheduler.sleep(60_000);
-      await world.start(a);
-      await scheduler.sleep(30_000);
-      await story.command(a, 'reinstate --all');
-      for (let round = 0; round < 12; round++) {
-        await scheduler.sleep(5_000);
-        await run(b, 'status');
-      }
-      const tenants = await world.call<TenantInfo[]>(b, 'tenant-list', {});
-      expect(tenants.some(({ cold }) => cold)).toBe(cools);
-      expect(failoverSummariesOf(tenants, [], 0).failover).toMatchObject({
-        tenants: 3,
-        uncounted: 0,
-        worst: [{ name: 't0', lostTransactions: 1 }],
-      });
-    }, cools),
+])('the losses of %s tenants are counted although nobody asks for a certificate', (_, cools) =>
+  withSites(async (world, story) => {
+    const { a, b, scheduler } = world;
+    world.archive.fail('silent', [a]);
+    await world.mustWrite(a, 't0');
+    world.kill(a);
+    world.archive.heal();
+    await scheduler.sleep(40_000);
+    await story.command(b, 'failover --all --primary-down');
+    await scheduler.sleep(60_000);
+    await world.start(a);
+    await scheduler.sleep(30_000);
+    await story.command(a, 'reinstate --all');
+    for (let round = 0; round < 12; round++) {
+      await scheduler.sleep(5_000);
+      await run(b, 'status');
+    }
+    const tenants = await world.call<TenantInfo[]>(b, 'tenant-list', {});
+    expect(tenants.some(({ cold }) => cold)).toBe(cools);
+    expect(failoverSummariesOf(tenants, [], 0).failover).toMatchObject({
+      tenants: 3,
+      uncounted: 0,
+      worst: [{ name: 't0', lostTransactions: 1 }],
+    });
+  }, cools),
 );

@@ -54,7 +54,7 @@ const silentSite =
 for (const isCold of [false, true]) {
   const primaries = isCold ? 'cold' : 'warm';
 
-  test(`idle ${primaries} primaries raise no alarm, and their death is one cause`, { tags: 'shard2' }, () =>
+  test(`idle ${primaries} primaries raise no alarm, and their death is one cause`, () =>
     new World(isCold, async world => {
       for (let round = 0; round < 30; round++) {
         if (round % 15 === 0) await world.write(world.a, 't0');
@@ -64,60 +64,49 @@ for (const isCold of [false, true]) {
       await world.expectAfter(35_000, silentSite);
       await world.start(world.a);
       await world.expectAfter(30_000, calm);
-    }).run(),
-  );
+    }).run());
 
-  test(
-    `an archive that one site has lost is one cause, with ${primaries} primaries`,
-    { tags: 'shard2' },
-    () =>
-      new World(isCold, async world => {
-        for (const [site, line] of [
-          [world.a, silentSite],
-          [world.b, /^WARNING: This site cannot read the archive: .* Repair the archive's storage/],
-        ] as const) {
-          world.archive.cutOff = servingAt(site).map(({ process }) => process);
-          await world.expectAfter(120_000, line);
-          world.archive.cutOff = [];
-          await world.expectAfter(120_000, calm);
-        }
-      }).run(),
-  );
+  test(`an archive that one site has lost is one cause, with ${primaries} primaries`, () =>
+    new World(isCold, async world => {
+      for (const [site, line] of [
+        [world.a, silentSite],
+        [world.b, /^WARNING: This site cannot read the archive: .* Repair the archive's storage/],
+      ] as const) {
+        world.archive.cutOff = servingAt(site).map(({ process }) => process);
+        await world.expectAfter(120_000, line);
+        world.archive.cutOff = [];
+        await world.expectAfter(120_000, calm);
+      }
+    }).run());
 }
 
-test(
-  'a refusal for the lag waits for no sign of life, and names a limit that passes',
-  { tags: 'shard2' },
-  () =>
-    new World(false, async world => {
-      const { scheduler } = world;
-      await world.write(world.a, 't0');
-      await scheduler.sleep(60_000);
-      const diedAt = servingAt(world.a)[0].parts.host.clock.wall();
-      world.a.servers[0].kill();
-      await scheduler.sleep(30_000);
-      for (const tenants of ['t0', '--all']) {
-        const startedAt = scheduler.now;
-        const { output, exitCode } = await world.atStandby(`failover ${tenants} --max-lag 5s`);
-        expect(scheduler.now - startedAt).toBeLessThan(2_000);
-        expect(exitCode).not.toBe(0);
-        expect(output).toMatch(
-          /the limit is 5000 ms\. No log is known to be missing, .* is [34]\d\.\d s old/,
-        );
-        expect(output).toContain('--max-lag 2m');
-        expect(output).not.toContain('--force');
-      }
-      expect(await world.atStandby('failover --all --max-lag 2m --primary-down')).toMatchObject({
-        exitCode: 0,
-      });
-      const { failover } = await world.call<TenantInfo>(world.b, 'tenant-show', { name: 't0' });
-      expect(failover).toMatchObject({ epoch: 2, lostTransactions: null });
-      expect(failover?.keptScn).toBeLessThan(diedAt);
-      expect(failover?.keptScn).toBeGreaterThan(diedAt - 12_000_000);
-    }).run(),
-);
+test('a refusal for the lag waits for no sign of life, and names a limit that passes', () =>
+  new World(false, async world => {
+    const { scheduler } = world;
+    await world.write(world.a, 't0');
+    await scheduler.sleep(60_000);
+    const diedAt = servingAt(world.a)[0].parts.host.clock.wall();
+    world.a.servers[0].kill();
+    await scheduler.sleep(30_000);
+    for (const tenants of ['t0', '--all']) {
+      const startedAt = scheduler.now;
+      const { output, exitCode } = await world.atStandby(`failover ${tenants} --max-lag 5s`);
+      expect(scheduler.now - startedAt).toBeLessThan(2_000);
+      expect(exitCode).not.toBe(0);
+      expect(output).toMatch(/the limit is 5000 ms\. No log is known to be missing, .* is [34]\d\.\d s old/);
+      expect(output).toContain('--max-lag 2m');
+      expect(output).not.toContain('--force');
+    }
+    expect(await world.atStandby('failover --all --max-lag 2m --primary-down')).toMatchObject({
+      exitCode: 0,
+    });
+    const { failover } = await world.call<TenantInfo>(world.b, 'tenant-show', { name: 't0' });
+    expect(failover).toMatchObject({ epoch: 2, lostTransactions: null });
+    expect(failover?.keptScn).toBeLessThan(diedAt);
+    expect(failover?.keptScn).toBeGreaterThan(diedAt - 12_000_000);
+  }).run());
 
-test('a paired standby tells a cut link from a dead primary', { tags: 'shard2' }, () =>
+test('a paired standby tells a cut link from a dead primary', () =>
   new SiteRoles({ tenants: 2 }, async world => {
     const { a, b, network, scheduler } = world;
     for (const name of ['t0', 't1']) await untilFollowed(world, a, b, name);
@@ -135,5 +124,4 @@ test('a paired standby tells a cut link from a dead primary', { tags: 'shard2' }
     world.kill(a);
     for (const ms of [35_000, 60_000])
       expect(await causesAfter(ms)).toEqual([expect.stringMatching(/^CRITICAL: a has been unreachable /)]);
-  }).run(),
-);
+  }).run());

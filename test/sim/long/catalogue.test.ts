@@ -1,5 +1,4 @@
 /** The site's catalogue, drop, undrop and erase, on two whole sites under virtual time. */
-// @module-tag shard4
 import { cpSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';

@@ -335,6 +335,5 @@ for (const isCold of [false, true])
     ['background work', 1, ofBackground],
     ['damaged files', 1, ofFiles],
   ] as const)
-    test(`status names the cause with ${isCold ? 'cold' : 'warm'} tenants: ${what}`, { tags: 'shard3' }, () =>
-      new World(servers, isCold, faults).run(),
-    );
+    test(`status names the cause with ${isCold ? 'cold' : 'warm'} tenants: ${what}`, () =>
+      new World(servers, isCold, faults).run());

@@ -43,56 +43,45 @@ test('an erasure or an expiry in the archive alone closes a standby, which can s
     await untilFollowed(world, b, a, 't0');
   }).run());
 
-test(
-  'a standby that the archive has closed is removed once the paired site confirms the record',
-  { tags: 'shard1' },
-  () =>
-    play(async world => {
-      const { a, b, network, scheduler } = world;
-      network.partition(a.hosts, b.hosts);
-      await run(a, 'tenant erase t0 --yes');
-      await succeed(a, 'tenant drop t1 --yes');
-      await run(b, 'failover --all --plan');
-      await scheduler.sleep(5_000);
-      expect(await namesAt(world, b)).toEqual(world.names);
-      network.heal();
-      await world.eventually('both are removed', async () => (await namesAt(world, b)).length === 0);
-    }),
-);
+test('a standby that the archive has closed is removed once the paired site confirms the record', () =>
+  play(async world => {
+    const { a, b, network, scheduler } = world;
+    network.partition(a.hosts, b.hosts);
+    await run(a, 'tenant erase t0 --yes');
+    await succeed(a, 'tenant drop t1 --yes');
+    await run(b, 'failover --all --plan');
+    await scheduler.sleep(5_000);
+    expect(await namesAt(world, b)).toEqual(world.names);
+    network.heal();
+    await world.eventually('both are removed', async () => (await namesAt(world, b)).length === 0);
+  }));
 
-test(
-  'a site that follows only the archive keeps an erased tenant until its operator decides',
-  { tags: 'shard2' },
-  () =>
-    play(async world => {
-      const { a, b, scheduler } = world;
-      await succeed(a, 'standby unfollow b');
-      await succeed(b, 'standby unfollow a');
-      for (const name of world.names) await succeed(b, `tenant drop ${name} --force`);
-      await world.call(b, 'standby-follow', { archive: world.archive.location });
-      for (const name of world.names) await untilFollowed(world, a, b, name);
-      for (const name of world.names) await run(a, `tenant erase ${name} --yes`);
-      await scheduler.sleep(20_000);
-      await takeStep(world, b, 't0', 'failover t0 --force');
-      await takeStep(world, b, 't1', 'tenant drop t1 --force');
-      await scheduler.sleep(10_000);
-      expect([await world.missing(b, 't0'), await findings(world, b)]).toEqual([[], []]);
-    }),
-);
+test('a site that follows only the archive keeps an erased tenant until its operator decides', () =>
+  play(async world => {
+    const { a, b, scheduler } = world;
+    await succeed(a, 'standby unfollow b');
+    await succeed(b, 'standby unfollow a');
+    for (const name of world.names) await succeed(b, `tenant drop ${name} --force`);
+    await world.call(b, 'standby-follow', { archive: world.archive.location });
+    for (const name of world.names) await untilFollowed(world, a, b, name);
+    for (const name of world.names) await run(a, `tenant erase ${name} --yes`);
+    await scheduler.sleep(20_000);
+    await takeStep(world, b, 't0', 'failover t0 --force');
+    await takeStep(world, b, 't1', 'tenant drop t1 --force');
+    await scheduler.sleep(10_000);
+    expect([await world.missing(b, 't0'), await findings(world, b)]).toEqual([[], []]);
+  }));
 
 test.each([
   ['--force', 'b', 'failover t0 --force'],
   ['--force', 'a', 'tenant undrop t0'],
   ['--yes', 'b', 'tenant undrop t0'],
-] as const)(
-  'after a drop with %s, a tenant that returns at %s by %s gets a standby',
-  { tags: 'shard3' },
-  (flag, at, line) =>
-    new SiteRoles({ tenants: 1, cools: true }, async world => {
-      await world.untilCold();
-      await succeed(world.a, `tenant drop t0 ${flag}`);
-      await world.scheduler.sleep(8_000);
-      await succeed(world[at], line);
-      await untilFollowed(world, world[at], at === 'a' ? world.b : world.a, 't0');
-    }).run(),
+] as const)('after a drop with %s, a tenant that returns at %s by %s gets a standby', (flag, at, line) =>
+  new SiteRoles({ tenants: 1, cools: true }, async world => {
+    await world.untilCold();
+    await succeed(world.a, `tenant drop t0 ${flag}`);
+    await world.scheduler.sleep(8_000);
+    await succeed(world[at], line);
+    await untilFollowed(world, world[at], at === 'a' ? world.b : world.a, 't0');
+  }).run(),
 );

@@ -29,7 +29,7 @@ async function exportedRows({ parts }: Serving): Promise<unknown> {
   }
 }
 
-test('a cold primary is exported without a wake, unless its copy may be wrong', { tags: 'shard2' }, () =>
+test('a cold primary is exported without a wake, unless its copy may be wrong', () =>
   withSites(async sites => {
     const { a, b, scheduler } = sites;
     await sites.pair();
@@ -70,5 +70,4 @@ test('a cold primary is exported without a wake, unless its copy may be wrong', 
     const damaged = await exportedRows(first).catch((error: unknown) => error);
     expect(registry.replica(id)?.kind).not.toBe('cold');
     if (damaged !== 2) expect(damaged).toMatchObject({ code: expect.stringMatching(/DAMAGED|NOT_OPEN/) });
-  }),
-);
+  }));

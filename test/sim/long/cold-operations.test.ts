@@ -1,5 +1,4 @@
 /** Operations on a tenant that has changed its site while cold. */
-// @module-tag shard2
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import type { LossCertificate, TenantInfo } from '../../../src/api/tenant-types.ts';
 import { must } from '../../../src/base/assert.ts';

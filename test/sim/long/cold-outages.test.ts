@@ -1,5 +1,4 @@
 /** What wakes a tenant, or keeps it warm, while its other copy is away or belongs to another tenant. */
-// @module-tag shard4
 import { expect, onTestFinished, test } from 'vitest';
 import type { TenantInfo } from '../../../src/api/tenant-types.ts';
 import { ObError } from '../../../src/base/errors.ts';

@@ -1,5 +1,4 @@
 /** A disk changes bytes of a tenant that nobody uses. */
-// @module-tag shard2
 import { closeSync, openSync, readSync, statSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';

@@ -1,5 +1,4 @@
 /** What `status` says of tenants that are cold, or should be. */
-// @module-tag shard2
 import { cpSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';

@@ -44,7 +44,7 @@ async function withCold(
 
 const first = (site: Site) => must(servingAt(site)[0], 'a server');
 
-test('after a restart, status, metrics and routes are current, and wake nothing', { tags: 'shard1' }, () =>
+test('after a restart, status, metrics and routes are current, and wake nothing', () =>
   withCold(3, 2, async sites => {
     const { a, b, scheduler } = sites;
     let leader: string | null | undefined;
@@ -78,10 +78,9 @@ test('after a restart, status, metrics and routes are current, and wake nothing'
     await primaries[0].parts.registry.whenAwake('t0');
     await executeAt(primaries[0], 't0', 'DELETE FROM list');
     expect((await sites.list(a)).find(({ name }) => name === 't0')?.placement?.leader).toBe(leader);
-  }),
-);
+  }));
 
-test('status shows a lost primary, a lost archive and an unanswered restart check', { tags: 'shard2' }, () =>
+test('status shows a lost primary, a lost archive and an unanswered restart check', () =>
   withCold(1, 1, async sites => {
     const { a, b, scheduler } = sites;
     const problem = async (site: Site): Promise<string> => attention((await sites.list(site))[0]);
@@ -96,10 +95,9 @@ test('status shows a lost primary, a lost archive and an unanswered restart chec
     expect(await sites.write(a, 't0')).toBeNull();
     sites.network.heal();
     expect(await sites.write(a, 't0')).not.toBeNull();
-  }),
-);
+  }));
 
-test('commands work on cold tenants', { tags: 'shard3' }, () =>
+test('commands work on cold tenants', () =>
   withCold(3, 1, async sites => {
     const { a, b } = sites;
     const leader = (await sites.list(a))[0].placement?.leader;
@@ -120,111 +118,97 @@ test('commands work on cold tenants', { tags: 'shard3' }, () =>
       expect(exitCode, `${words}: ${output}`).toBe(0);
       expect(output).not.toMatch(/not compared/);
     }
-  }),
-);
+  }));
 
-test(
-  'a session keeps its tenant warm, and an audit, an emptied archive and the setting 0 wake it',
-  { tags: 'shard4' },
-  () =>
-    withCold(1, 1, async sites => {
-      const { a, b, scheduler } = sites;
-      const opens = async (): Promise<string[]> =>
-        (await scheduler.costs.during(() => scheduler.sleep(30_000))).flatMap(({ kind, server }) =>
-          kind === 'open' ? server : [],
-        );
-      await sites.write(b, 't0', 10_000, 'SELECT 1');
-      const session = first(b).parts.registry.get('t0').engine.openSession();
-      await scheduler.sleep(10 * coolAfterMs);
-      expect([...(await sites.list(a)), ...(await sites.list(b))].filter(({ cold }) => cold)).toEqual([]);
-      await session.close();
-      await sites.untilCold();
-
-      expect(await opens()).toEqual([]);
-      const path = fileURLToPath(sites.archive.location);
-      for (const entry of readdirSync(path, { withFileTypes: true }))
-        if (/^(tenant|quiet|watermarks)/.test(entry.name))
-          rmSync(join(path, entry.name), { recursive: true });
-      expect(await opens()).toContain('a1');
-      expect(await sites.call(a, 'archive-verify', { name: 't0' })).toMatchObject({ problems: [] });
-      await sites.untilCold();
-
-      const cooledBy = first(a).process.clock.wall();
-      const aged = wrap(
-        ColdTable.prototype,
-        it => it.changes,
-        async (real, ...request) => {
-          const page = await real(...request);
-          for (const entry of page.entries)
-            if (entry.time <= cooledBy) Object.assign(entry, { time: entry.time - auditAfterMs * 1_000 });
-          return page;
-        },
+test('a session keeps its tenant warm, and an audit, an emptied archive and the setting 0 wake it', () =>
+  withCold(1, 1, async sites => {
+    const { a, b, scheduler } = sites;
+    const opens = async (): Promise<string[]> =>
+      (await scheduler.costs.during(() => scheduler.sleep(30_000))).flatMap(({ kind, server }) =>
+        kind === 'open' ? server : [],
       );
-      onTestFinished(applyPatches([aged]));
-      await sites.restart(a);
-      expect(new Set(await opens())).toEqual(new Set(['a1', 'b1']));
-      await sites.untilCold();
+    await sites.write(b, 't0', 10_000, 'SELECT 1');
+    const session = first(b).parts.registry.get('t0').engine.openSession();
+    await scheduler.sleep(10 * coolAfterMs);
+    expect([...(await sites.list(a)), ...(await sites.list(b))].filter(({ cold }) => cold)).toEqual([]);
+    await session.close();
+    await sites.untilCold();
 
-      Object.assign(a.servers[0].config.tenant, { coolAfterMs: 0 });
-      await sites.restart(a);
-      await scheduler.sleep(10 * coolAfterMs);
-      for (const site of [a, b])
-        expect((await first(site).parts.replicas.sys?.store?.cold.changes(0))?.entries).toEqual([]);
-    }),
-);
+    expect(await opens()).toEqual([]);
+    const path = fileURLToPath(sites.archive.location);
+    for (const entry of readdirSync(path, { withFileTypes: true }))
+      if (/^(tenant|quiet|watermarks)/.test(entry.name)) rmSync(join(path, entry.name), { recursive: true });
+    expect(await opens()).toContain('a1');
+    expect(await sites.call(a, 'archive-verify', { name: 't0' })).toMatchObject({ problems: [] });
+    await sites.untilCold();
 
-test(
-  'W1: a primary that keeps a probe waiting runs the whole restart check when it wakes',
-  { tags: 'shard1' },
-  () =>
-    withCold(1, 1, async sites => {
-      const { a, b, scheduler } = sites;
-      const slow = wrap(
-        UserTenant,
-        it => it.open,
-        async (real, host, ...rest) => {
-          if (host.siteId === a.id) await scheduler.sleep(20_000);
-          return real(host, ...rest);
-        },
-      );
-      onTestFinished(applyPatches([slow]));
-      const failover = unlessFailed(sites.call(b, 'failover', { name: 't0' }));
-      await scheduler.sleep(14_000);
-      sites.network.partition(a.hosts, b.hosts);
-      // The archive may answer the check, because a failover must claim it.
-      const isOpen = (await sites.write(a, 't0', 20_000)) !== null;
-      await failover;
-      expect(isOpen).toBe((await sites.write(b, 't0')) === null);
-    }),
-);
+    const cooledBy = first(a).process.clock.wall();
+    const aged = wrap(
+      ColdTable.prototype,
+      it => it.changes,
+      async (real, ...request) => {
+        const page = await real(...request);
+        for (const entry of page.entries)
+          if (entry.time <= cooledBy) Object.assign(entry, { time: entry.time - auditAfterMs * 1_000 });
+        return page;
+      },
+    );
+    onTestFinished(applyPatches([aged]));
+    await sites.restart(a);
+    expect(new Set(await opens())).toEqual(new Set(['a1', 'b1']));
+    await sites.untilCold();
 
-test(
-  'H7: an archive-only standby sees a cold primary alive, follows its wake, and fences it',
-  { tags: 'shard4' },
-  () =>
-    withCold(1, 0, async sites => {
-      const { a, b, scheduler, archive } = sites;
-      const name = 'solo';
-      await sites.call(a, 'archive-default', { dest: archive.location });
-      await sites.call(a, 'tenant-create', { name, rootPassword: 'secret' });
-      await scheduler.sleep(30_000);
-      await sites.call(b, 'standby-create', { name, source: `LOCATION=${archive.location}` });
-      const end = must(await sites.write(a, name, 10_000, 'CREATE TABLE list (id INT)'), 'a commit');
-      await scheduler.sleep(40_000);
-      const [{ log, standby }] = await sites.list(b);
-      expect(log.endLsn).toBeGreaterThanOrEqual(end.lsn);
-      expect(standby?.lag.apply.seconds).toBeLessThan(15);
-      await expect(sites.call(b, 'failover', { name })).rejects.toMatchObject({
-        code: expect.stringMatching(/^OBS_ROLE_PRIMARY/),
-      });
-      expect(await sites.list(a)).toMatchObject([{ cold: true, role: 'PRIMARY' }]);
-      await sites.call(b, 'failover', { name, force: true });
-      await scheduler.sleep(12_000);
-      expect(await sites.list(a)).toMatchObject([{ role: 'STANDBY' }]);
-    }),
-);
+    Object.assign(a.servers[0].config.tenant, { coolAfterMs: 0 });
+    await sites.restart(a);
+    await scheduler.sleep(10 * coolAfterMs);
+    for (const site of [a, b])
+      expect((await first(site).parts.replicas.sys?.store?.cold.changes(0))?.entries).toEqual([]);
+  }));
 
-test('Z8: late heartbeats of servers that still serve the sys tenant wake nothing', { tags: 'shard2' }, () =>
+test('W1: a primary that keeps a probe waiting runs the whole restart check when it wakes', () =>
+  withCold(1, 1, async sites => {
+    const { a, b, scheduler } = sites;
+    const slow = wrap(
+      UserTenant,
+      it => it.open,
+      async (real, host, ...rest) => {
+        if (host.siteId === a.id) await scheduler.sleep(20_000);
+        return real(host, ...rest);
+      },
+    );
+    onTestFinished(applyPatches([slow]));
+    const failover = unlessFailed(sites.call(b, 'failover', { name: 't0' }));
+    await scheduler.sleep(14_000);
+    sites.network.partition(a.hosts, b.hosts);
+    // The archive may answer the check, because a failover must claim it.
+    const isOpen = (await sites.write(a, 't0', 20_000)) !== null;
+    await failover;
+    expect(isOpen).toBe((await sites.write(b, 't0')) === null);
+  }));
+
+test('H7: an archive-only standby sees a cold primary alive, follows its wake, and fences it', () =>
+  withCold(1, 0, async sites => {
+    const { a, b, scheduler, archive } = sites;
+    const name = 'solo';
+    await sites.call(a, 'archive-default', { dest: archive.location });
+    await sites.call(a, 'tenant-create', { name, rootPassword: 'secret' });
+    await scheduler.sleep(30_000);
+    await sites.call(b, 'standby-create', { name, source: `LOCATION=${archive.location}` });
+    const end = must(await sites.write(a, name, 10_000, 'CREATE TABLE list (id INT)'), 'a commit');
+    await scheduler.sleep(40_000);
+    const [{ log, standby }] = await sites.list(b);
+    expect(log.endLsn).toBeGreaterThanOrEqual(end.lsn);
+    expect(standby?.lag.apply.seconds).toBeLessThan(15);
+    await expect(sites.call(b, 'failover', { name })).rejects.toMatchObject({
+      code: expect.stringMatching(/^OBS_ROLE_PRIMARY/),
+    });
+    expect(await sites.list(a)).toMatchObject([{ cold: true, role: 'PRIMARY' }]);
+    await sites.call(b, 'failover', { name, force: true });
+    await scheduler.sleep(12_000);
+    expect(await sites.list(a)).toMatchObject([{ role: 'STANDBY' }]);
+  }));
+
+test('Z8: late heartbeats of servers that still serve the sys tenant wake nothing', () =>
   withCold(3, 1, async sites => {
     const { a, scheduler } = sites;
     const costs = await scheduler.costs.during(async () => {
@@ -236,5 +220,4 @@ test('Z8: late heartbeats of servers that still serve the sys tenant wake nothin
       await sites.untilCold();
     });
     expect(ofTenants(costs)).toEqual([]);
-  }),
-);
+  }));

@@ -1,5 +1,4 @@
 /** Data commands that meet a crash, an idle tenant or a recent role change, on two whole sites. */
-// @module-tag shard1
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
 import { SysTables } from '../../../src/sys/sys-tables.ts';

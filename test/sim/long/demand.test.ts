@@ -10,7 +10,7 @@ import { unreached } from '../situations.ts';
  */
 const sysCommitsMax = 20;
 
-test('a failover of 24 tenants in demand stays within its commits in sys', { tags: 'shard3' }, async () => {
+test('a failover of 24 tenants in demand stays within its commits in sys', async () => {
   const runs = await runSeeds('demand', longSeeds('demand'));
   expect(unreached('demand', ...runs)).toEqual([]);
   for (const { 'commits in sys': commits } of runs) {

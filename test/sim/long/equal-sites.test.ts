@@ -1,5 +1,4 @@
 /** It does not matter which site of a pair ran `init`. */
-// @module-tag shard1
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { SiteStore } from '../../../src/ops/site/site-store.ts';
 import { joinSites, untilBackedUp } from '../clusters/equal-sites-runs.ts';

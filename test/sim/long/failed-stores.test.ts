@@ -1,5 +1,4 @@
 /** A store that has once accepted two writers stays distrusted (H10), on a whole site under virtual time. */
-// @module-tag shard2
 import { expect, test } from 'vitest';
 import { probeKeptMs } from '../../../src/archive/limits.ts';
 import { must } from '../../../src/base/assert.ts';

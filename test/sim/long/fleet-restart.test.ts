@@ -55,9 +55,7 @@ function ageDatabases(dataDirectory: string): void {
   }
 }
 
-test('after both sites restart, a tenant that is asked for serves while most are dormant, and all recover unasked', {
-  tags: 'shard3',
-}, async () => {
+test('after both sites restart, a tenant that is asked for serves while most are dormant, and all recover unasked', async () => {
   const fleet = new SimFleet();
   const names = namesOf(eagerReplicasMax + 1);
   const servers = [...fleet.cluster.servers, ...fleet.standby.servers];
@@ -130,9 +128,7 @@ async function writableAfterFailoverOf(promoted: string, names: readonly string[
   return writable;
 }
 
-test('W1: restart checks that share a tunnel confirm every tenant but the one that was promoted', {
-  tags: 'shard2',
-}, async () => {
+test('W1: restart checks that share a tunnel confirm every tenant but the one that was promoted', async () => {
   const shared = vi.spyOn(Tunnel.prototype, 'connect');
   onTestFinished(() => shared.mockRestore());
   const names = namesOf(12);
@@ -140,9 +136,7 @@ test('W1: restart checks that share a tunnel confirm every tenant but the one th
   expect(shared).toHaveBeenCalled();
 });
 
-test('W1 catches the mutant that takes one answer of a site for all its tenants', {
-  tags: 'shard4',
-}, async () => {
+test('W1 catches the mutant that takes one answer of a site for all its tenants', async () => {
   const answers = new Map();
   const oneForAll = wrap(
     RolePeers.prototype,

@@ -4,8 +4,6 @@ import { longSeeds, seedCounts } from '../seeds.ts';
 import { runSeeds } from '../simulators.ts';
 import { unreached } from '../situations.ts';
 
-test(`${seedCounts.crowded.long} crowded seeds keep every invariant, and leaders resume after an expired lease`, {
-  tags: 'shard4',
-}, async () => {
+test(`${seedCounts.crowded.long} crowded seeds keep every invariant, and leaders resume after an expired lease`, async () => {
   expect(unreached('crowded', ...(await runSeeds('crowded', longSeeds('crowded'))))).toEqual([]);
 });

@@ -4,8 +4,6 @@ import { longSeeds, seedCounts } from '../seeds.ts';
 import { runSeeds } from '../simulators.ts';
 import { unreached } from '../situations.ts';
 
-test(`${seedCounts.harsh.long} harsh seeds keep every invariant, and each of their faults happens`, {
-  tags: 'shard1',
-}, async () => {
+test(`${seedCounts.harsh.long} harsh seeds keep every invariant, and each of their faults happens`, async () => {
   expect(unreached('harsh', ...(await runSeeds('harsh', longSeeds('harsh'))))).toEqual([]);
 });

@@ -14,9 +14,7 @@ const run = (seed: number): Promise<GroupResult> =>
 /** The limit is out of more than a thousand keys. */
 const keysGivenUpMax = 3;
 
-test(`${seedCounts.group.long} seeds keep every invariant, and the replicas become equal when the faults stop`, {
-  tags: 'shard3',
-}, async () => {
+test(`${seedCounts.group.long} seeds keep every invariant, and the replicas become equal when the faults stop`, async () => {
   const runs = await runSeeds('group', longSeeds('group'));
   expect(totalOf('keysGivenUp', runs), 'keys of which K1 says nothing').toBeLessThanOrEqual(keysGivenUpMax);
   expect(unreached('group', ...runs)).toEqual([]);
@@ -24,6 +22,6 @@ test(`${seedCounts.group.long} seeds keep every invariant, and the replicas beco
     expect(totalOf(ofArbiters, runs), ofArbiters).toBe(0);
 });
 
-test('a seed decides everything: 20 seeds run twice are the same', { tags: 'shard4' }, async () => {
+test('a seed decides everything: 20 seeds run twice are the same', async () => {
   for (let seed = 1_101; seed <= 1_120; seed++) expect(await run(seed)).toEqual(await run(seed));
 });

@@ -1,6 +1,5 @@
 /** Half-failures against events, on two whole sites. See test/sim/README.md. */
 import { expect, test } from 'vitest';
-import { inShards } from '../../support/shards.ts';
 import { reversedSeeds, reversedSituation } from '../direction.ts';
 import { expectedFailures, nameOf, selectSeries } from '../half-failures/pairs.ts';
 import { HalfWorld } from '../half-failures/world.ts';
@@ -11,10 +10,10 @@ import { unreached } from '../situations.ts';
 const print = (line: string): void => void process.stdout.write(`${line}\n`);
 const trace = process.env['OBS_HALF_TRACE'] === '1' ? print : undefined;
 
-for (const series of inShards('half-failures', selectSeries(process.env['OBS_HALF_PAIRS']))) {
+for (const series of selectSeries(process.env['OBS_HALF_PAIRS'])) {
   const name = nameOf(series);
   const expected = expectedFailures[name];
-  test(expected === undefined ? name : `${name} (an expected failure)`, { tags: 'sharded' }, async () => {
+  test(expected === undefined ? name : `${name} (an expected failure)`, async () => {
     const run = new HalfWorld(series, trace).run();
     if (expected !== undefined) return expect(run).rejects.toThrow(expected);
     const counts = await run.catch((error: Error & { story: string }) => {
@@ -25,7 +24,7 @@ for (const series of inShards('half-failures', selectSeries(process.env['OBS_HAL
   });
 }
 
-test('the joined site lives through drawn half-failures as the primary', { tags: 'shard1' }, async () => {
+test('the joined site lives through drawn half-failures as the primary', async () => {
   const runs = await runSeeds('half-failures', reversedSeeds(1, 2));
   expect(runs).toMatchObject([{ [reversedSituation]: 1 }, { [reversedSituation]: 1 }]);
 });

@@ -1,12 +1,11 @@
 /** Seeds that found a bug once. */
 import { expect, test } from 'vitest';
-import { inShards } from '../../support/shards.ts';
 import { GroupWorld } from '../group/world.ts';
 import { keptSeedsOf } from '../seeds.ts';
 import { runSeeds } from '../simulators.ts';
 
 test.for(['group', 'arbitration'] as const)('seeds of %s that failed once do not fail again', async swarm => {
-  for (const seed of inShards(swarm, keptSeedsOf(swarm))) {
+  for (const seed of keptSeedsOf(swarm)) {
     // As they ran when they failed: without quiescence, and perhaps before messages were dropped by kind.
     const isMuffled = new GroupWorld(seed, undefined, undefined, swarm).options.muffling !== null;
     for (const alter of isMuffled ? [{}, { muffling: null }] : [{}])
@@ -37,6 +36,6 @@ const hunted = [
   ['tenant-groups', 1334534510, 'a failover is fenced between its decision and its opening'],
 ] as const;
 
-test.for(inShards('hunted', hunted))('%s, seed %i: %s', async ([swarm, seed]) => {
+test.for(hunted)('%s, seed %i: %s', async ([swarm, seed]) => {
   expect(await runSeeds(swarm, [seed])).toHaveLength(1);
 });

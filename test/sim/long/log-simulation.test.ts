@@ -10,9 +10,7 @@ const run = (seed: number): Promise<RunResult> =>
     throw new Error(`replay: npm run sim -- --seed ${seed}`, { cause: error });
   });
 
-test(`${seedCounts.sites.long} seeds keep every invariant, and the sites become equal when the faults stop`, {
-  tags: 'shard1',
-}, async () => {
+test(`${seedCounts.sites.long} seeds keep every invariant, and the sites become equal when the faults stop`, async () => {
   expect(unreached('sites', ...(await runSeeds('sites', longSeeds('sites'))))).toEqual([]);
 });
 

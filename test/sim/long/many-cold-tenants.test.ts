@@ -3,7 +3,6 @@
  * never wake (`cold-copies.ts`). `OBS_COLD_TENANTS=100,5000,50000` chooses the sizes, and `OBS_COLD_EVENTS=3`
  * leaves out the last and most expensive event.
  */
-// @module-tag shard2
 import { expect, test } from 'vitest';
 import type { TenantInfo } from '../../../src/api/tenant-types.ts';
 import { must } from '../../../src/base/assert.ts';

@@ -5,9 +5,7 @@ import { longSeeds } from '../seeds.ts';
 import { runSeeds } from '../simulators.ts';
 import { unreached } from '../situations.ts';
 
-test('W27: the next root service finishes the command, unless it was cancelled', {
-  tags: 'shard3',
-}, async () => {
+test('W27: the next root service finishes the command, unless it was cancelled', async () => {
   const runs = await runSeeds('moved-root', [...longSeeds('moved-root'), ...reversedSeeds(1, 2)]);
   expect(unreached('moved-root', ...runs)).toEqual([]);
 });

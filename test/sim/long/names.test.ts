@@ -1,5 +1,4 @@
 /** A name has one owner across a pairing and its archive, on two whole sites under virtual time. */
-// @module-tag shard4
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { routeTableOf } from '../../../src/client/route-table-core.ts';
 import { findTarget } from '../../../src/client/routing.ts';

@@ -1,5 +1,4 @@
 /** A site whose restart checks get no response makes one decision for all its tenants. */
-// @module-tag shard3
 import { cpSync, rmSync } from 'node:fs';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import type { SiteInfo } from '../../../src/api/site/site-types.ts';

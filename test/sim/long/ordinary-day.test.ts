@@ -21,7 +21,7 @@ const tenants = 60;
  */
 const serverWork = ['workerRequest read of sys', 'flush durable-ends'];
 
-test('60 tenants pay for their commits, and nothing while idle', { tags: 'shard1' }, async () => {
+test('60 tenants pay for their commits, and nothing while idle', async () => {
   const day = new OrdinaryDay(tenants, 'RANDOM');
   await day.run();
   for (const [kind, budget] of Object.entries(commitBudgets))

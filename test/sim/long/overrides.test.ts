@@ -6,9 +6,7 @@ import { longSeeds, seedCounts } from '../seeds.ts';
 import { runSeeds } from '../simulators.ts';
 import { unreached } from '../situations.ts';
 
-test(`${seedCounts.overrides.long} runs keep the invariants, and reach every outcome`, {
-  tags: 'shard2',
-}, async () => {
+test(`${seedCounts.overrides.long} runs keep the invariants, and reach every outcome`, async () => {
   expect(unreached('overrides', ...(await runSeeds('overrides', longSeeds('overrides'))))).toEqual([]);
 });
 

@@ -23,7 +23,7 @@ const story = (
   options: Partial<SiteRolesOptions>,
   script: (world: SiteRoles) => Promise<void>,
 ) =>
-  test(name, { tags: 'shard1' }, () => {
+  test(name, () => {
     const world = new SiteRoles({ tenants: 2, hasRoutes: true, ...options }, script);
     world.scheduler.waitsForFiles = true;
     return world.run();
@@ -400,8 +400,6 @@ story("a tenant's text stays on its line", { tenants: 1, isLone: true }, async w
     expect((await run(a, line)).output, line).not.toMatch(/^t2:/m);
 });
 
-test('each yes is kept, no figure of loss is too low, and healthy sites have no finding', {
-  tags: 'shard1',
-}, async () => {
+test('each yes is kept, no figure of loss is too low, and healthy sites have no finding', async () => {
   expect(unreached('overview', ...(await runSeeds('overview', longSeeds('overview'))))).toEqual([]);
 });

@@ -1,5 +1,4 @@
 /** A site gets the address of its dead partner, as a restarted container does. */
-// @module-tag shard2
 import { expect, test } from 'vitest';
 import type { TenantInfo } from '../../../src/api/tenant-types.ts';
 import { must } from '../../../src/base/assert.ts';

@@ -12,7 +12,7 @@ import { applyPatches, wrap } from '../patch.ts';
 import { runSeeds } from '../simulators.ts';
 import { unreached } from '../situations.ts';
 
-test('cold tenants fail over without loss, again and again', { tags: 'shard3' }, async () => {
+test('cold tenants fail over without loss, again and again', async () => {
   const runs = await runSeeds('protected', [1, 2, 3, 4, ...reversedSeeds(1, 4)]);
   // Those seeds have only single servers, and never kill the site that was cut off.
   expect(unreached('protected', ...runs, ...(await runSeeds('protected', [25])))).toEqual([]);

@@ -37,7 +37,6 @@ async function recover(
 
 test.each(['available', 'silent'] as const)(
   'a recovery accounts for the catalogue of an archive that is %s',
-  { tags: 'shard4' },
   state =>
     new SiteRoles({ tenants: 3, sizes: [3, 1], cools: true }, async world => {
       const { a, b, scheduler } = world;
@@ -92,41 +91,37 @@ test.each(['available', 'silent'] as const)(
     }).run(),
 );
 
-test(
-  'a server that starts from an older copy of its disk accounts for the catalogue too',
-  { tags: 'shard4' },
-  () =>
-    new SiteRoles({ tenants: 1, cools: true }, async world => {
-      const { a, b, scheduler } = world;
-      const { dataDirectory } = a.servers[0].config;
-      const restartAfter = async (change: () => void): Promise<void> => {
-        await scheduler.sleep(10_000);
-        world.kill(a);
-        await scheduler.sleep(1);
-        change();
-        await world.start(a);
-        await scheduler.sleep(10_000);
-      };
-      const create = async (name: string): Promise<void> => {
-        await succeed(a, `tenant create ${name}`);
-        await executeAt(must(a.servers[0].serving, 'a server'), name, createTable);
-        await world.mustWrite(a, name);
-      };
-      world.kill(b);
-      await create('erased');
-      const { incarnation } = await show(world, a, 'erased');
-      await restartAfter(() => cpSync(dataDirectory, `${dataDirectory}.old`, { recursive: true }));
-      await run(a, 'tenant erase erased --yes');
-      await create('late');
-      await restartAfter(() => {
-        rmSync(dataDirectory, { recursive: true });
-        renameSync(`${dataDirectory}.old`, dataDirectory);
-      });
-      expect(await world.write(a, 'erased')).toBe(false);
-      await takeStep(world, a, 'late', 'tenant undrop late');
-      expect(await world.missing(a, 'late')).toEqual([]);
-      await world.start(b);
+test('a server that starts from an older copy of its disk accounts for the catalogue too', () =>
+  new SiteRoles({ tenants: 1, cools: true }, async world => {
+    const { a, b, scheduler } = world;
+    const { dataDirectory } = a.servers[0].config;
+    const restartAfter = async (change: () => void): Promise<void> => {
       await scheduler.sleep(10_000);
-      await takeStep(world, a, 'erased', `tenant erase erased --incarnation ${incarnation} --yes`);
-    }).run(),
-);
+      world.kill(a);
+      await scheduler.sleep(1);
+      change();
+      await world.start(a);
+      await scheduler.sleep(10_000);
+    };
+    const create = async (name: string): Promise<void> => {
+      await succeed(a, `tenant create ${name}`);
+      await executeAt(must(a.servers[0].serving, 'a server'), name, createTable);
+      await world.mustWrite(a, name);
+    };
+    world.kill(b);
+    await create('erased');
+    const { incarnation } = await show(world, a, 'erased');
+    await restartAfter(() => cpSync(dataDirectory, `${dataDirectory}.old`, { recursive: true }));
+    await run(a, 'tenant erase erased --yes');
+    await create('late');
+    await restartAfter(() => {
+      rmSync(dataDirectory, { recursive: true });
+      renameSync(`${dataDirectory}.old`, dataDirectory);
+    });
+    expect(await world.write(a, 'erased')).toBe(false);
+    await takeStep(world, a, 'late', 'tenant undrop late');
+    expect(await world.missing(a, 'late')).toEqual([]);
+    await world.start(b);
+    await scheduler.sleep(10_000);
+    await takeStep(world, a, 'erased', `tenant erase erased --incarnation ${incarnation} --yes`);
+  }).run());

@@ -17,7 +17,7 @@ async function trials(options: string): Promise<Outcome[]> {
     .map(line => JSON.parse(line, infinite));
 }
 
-describe('a restart', { tags: 'shard2' }, () => {
+describe('a restart', () => {
   const warm = 14;
   const mistakes = ['eager-start', 'no-background-slots'];
   let [alone, starved, crowded]: Outcome[] = [];
@@ -60,7 +60,6 @@ describe('a restart', { tags: 'shard2' }, () => {
 });
 
 test('N9: a mass wake ends, and without its slots it pauses the busy tenants much longer', {
-  tags: 'shard2',
   timeout: 3_000_000,
 }, async () => {
   const [paced, mutant] = await trials(

@@ -29,7 +29,7 @@ class RepairingSites extends SiteRoles {
   }
 }
 
-test('tenants that were handed over cold are repaired from the giver', { tags: 'shard1' }, () =>
+test('tenants that were handed over cold are repaired from the giver', () =>
   new RepairingSites({ tenants: 5, cools: true, hasArchive: false }, async world => {
     const { a, b } = world;
     await world.untilCold();
@@ -41,10 +41,9 @@ test('tenants that were handed over cold are repaired from the giver', { tags: '
       'tenant.db',
     );
     await world.untilCold();
-  }).run(),
-);
+  }).run());
 
-test('standbys are repaired from their primaries, and can take over', { tags: 'shard2' }, () =>
+test('standbys are repaired from their primaries, and can take over', () =>
   new RepairingSites({ tenants: 5, sizes: [3, 1], hasArchive: false, cools: true }, async world => {
     const { a, b } = world;
     await world.untilCold();
@@ -52,8 +51,7 @@ test('standbys are repaired from their primaries, and can take over', { tags: 's
     for (const name of world.names) await mustBeWhole(world, a, b, name);
     await world.changeRoles(b, { kind: 'switchover' });
     for (const name of world.names) await mustBeWhole(world, b, a, name);
-  }).run(),
-);
+  }).run());
 
 /** The first server to reach each step of a swap is killed there. */
 class CrashingSites extends RepairingSites {
@@ -67,9 +65,7 @@ class CrashingSites extends RepairingSites {
   }
 }
 
-test('cold primaries are repaired from the archive, wherever the swap is interrupted', {
-  tags: 'shard3',
-}, async () => {
+test('cold primaries are repaired from the archive, wherever the swap is interrupted', async () => {
   const sites = new CrashingSites({ tenants: 5, cools: true }, async world => {
     const { a, b } = world;
     await world.untilCold();
@@ -89,7 +85,7 @@ test('cold primaries are repaired from the archive, wherever the swap is interru
   await sites.run();
 });
 
-test('standbys are repaired from the archive while their primary is down', { tags: 'shard4' }, () =>
+test('standbys are repaired from the archive while their primary is down', () =>
   new RepairingSites({ tenants: 5, cools: true }, async world => {
     const { a, b } = world;
     await world.untilCold();
@@ -98,10 +94,9 @@ test('standbys are repaired from the archive while their primary is down', { tag
       await world.eventually(`${name} is repaired`, async () => (await world.missing(b, name)).length === 0);
     await world.changeRoles(b, { kind: 'failover' });
     for (const name of world.names) await mustServeAll(world, b, name);
-  }).run(),
-);
+  }).run());
 
-test('the only replicas of tenants in a cluster are repaired', { tags: 'shard1' }, () =>
+test('the only replicas of tenants in a cluster are repaired', () =>
   new RepairingSites({ tenants: 5, sizes: [3, 1], hasArchive: false, cools: true }, async world => {
     const { a, b } = world;
     for (const name of world.names)
@@ -110,10 +105,9 @@ test('the only replicas of tenants in a cluster are repaired', { tags: 'shard1' 
     await world.untilCold();
     await damageAll(world, a);
     for (const name of world.names) await mustBeWhole(world, a, b, name);
-  }).run(),
-);
+  }).run());
 
-test('a synchronous tenant is repaired at either site while it runs', { tags: 'shard2' }, () =>
+test('a synchronous tenant is repaired at either site while it runs', () =>
   new RepairingSites({ tenants: 1 }, async world => {
     const { a, b } = world;
     await succeed(a, 'protection t0 maximum-protection');
@@ -140,10 +134,9 @@ test('a synchronous tenant is repaired at either site while it runs', { tags: 's
     expect(await world.call(b, 'certificate', { name: 't0' })).toMatchObject({
       protection: { verdict: 'certified' },
     });
-  }).run(),
-);
+  }).run());
 
-test('a primary stays open when its repair is refused', { tags: 'shard3' }, () =>
+test('a primary stays open when its repair is refused', () =>
   new RepairingSites({ tenants: 1, hasArchive: false }, async world => {
     const { a, b, scheduler } = world;
     const { registry, host } = must(a.servers[0].serving, 'a server').parts;
@@ -165,8 +158,7 @@ test('a primary stays open when its repair is refused', { tags: 'shard3' }, () =
       JSON.stringify(warn.mock.calls).includes('the copy lacks log'),
     );
     expect(registry.find('t0') === damaged).toBe(true);
-  }).run(),
-);
+  }).run());
 
 /** Commits five rows, and stops both sites once their ends are recorded. Returns where each row ends. */
 async function fiveRows(world: SiteRoles, site: Site) {
@@ -180,9 +172,7 @@ async function fiveRows(world: SiteRoles, site: Site) {
   return { paths, ends };
 }
 
-test('a standby without any copy keeps its intact log, wherever the swap is interrupted', {
-  tags: 'shard4',
-}, async () => {
+test('a standby without any copy keeps its intact log, wherever the swap is interrupted', async () => {
   const sites = new CrashingSites({ tenants: 1, hasArchive: false }, async world => {
     const { a, b } = world;
     const { paths, ends } = await fiveRows(world, b);
@@ -196,9 +186,7 @@ test('a standby without any copy keeps its intact log, wherever the swap is inte
   await sites.run();
 });
 
-test('a standby takes a lost write from its primary, and reports the loss if it cannot', {
-  tags: 'shard1',
-}, async () => {
+test('a standby takes a lost write from its primary, and reports the loss if it cannot', async () => {
   const lines: string[] = [];
   await new RepairingSites(
     { tenants: 1, hasArchive: false, trace: line => lines.push(line) },
@@ -218,7 +206,7 @@ test('a standby takes a lost write from its primary, and reports the loss if it 
   expect(repairs.map(line => line.includes('lostAfterLsn'))).toEqual([false, true]);
 });
 
-test("a primary joins its standby's copy to the intact end of its own log", { tags: 'shard2' }, () =>
+test("a primary joins its standby's copy to the intact end of its own log", () =>
   new RepairingSites({ tenants: 1, hasArchive: false }, async world => {
     const { a, b } = world;
     const shipped = await writeTo(world, b, 't0');
@@ -228,67 +216,57 @@ test("a primary joins its standby's copy to the intact end of its own log", { ta
     world.network.heal();
     for (const site of [b, a]) await world.start(site);
     await mustBeWhole(world, a, b, 't0');
+  }).run());
+
+test('a primary with a damaged last write stays closed, and its intact commits can be saved', () =>
+  new RepairingSites({ tenants: 1, hasArchive: false }, async world => {
+    const { a, b, scheduler } = world;
+    const { registry, host } = must(a.servers[0].serving, 'a server').parts;
+    const { id } = registry.get('t0').record;
+    world.network.partition(a.hosts, b.hosts);
+    const { paths, ends } = await fiveRows(world, a);
+    spoilLog(a, paths, ends[4]);
+    const path = join(paths.directory, 'intact.db');
+    await scheduler.io(intactPartOf({ ...host, disk: nodeDisk }, id).then(part => part?.copyTo(path)));
+    const saved = new Database(path);
+    expect(saved.prepare('SELECT count(*) FROM list').pluck().get()).toBe(5);
+    saved.close();
+    world.network.heal();
+    for (const site of [b, a]) await world.start(site);
+    await scheduler.sleep(20_000);
+    expect(await world.write(a, 't0')).toBe(false);
+    expect((await show(world, a, 't0')).failure?.hint).toContain('cluster recover --export');
+  }).run());
+
+test.for([1, 3])('a site of %i whose directories were copied in two passes serves the same tenants', size =>
+  new RepairingSites({ tenants: 2, sizes: [size, 1], cools: true }, async world => {
+    const { a, b, scheduler } = world;
+    const servers = [...a.servers, ...b.servers];
+    const copy = (from: string, to: string): void => {
+      for (const { config } of servers)
+        execFileSync('cp', ['-aT', config.dataDirectory + from, config.dataDirectory + to]);
+    };
+    await world.call(a, 'tenant-create', { name: 'gone', rootPassword: 'secret' });
+    await scheduler.sleep(10_000);
+    await world.untilCold();
+    const [dropped, { log }] = [await pathsAt(world, a, 'gone'), await pathsAt(world, a, 't0')];
+    for (const name of world.names) await writeTo(world, b, name);
+    copy('', '.new');
+    const stale = readdirSync(log).filter(name => name.endsWith('.clog'));
+    await succeed(a, 'tenant drop gone --force --yes');
+    await fillLog(world, a, 't0');
+    await world.mustWrite(a, 't1');
+    await world.untilCold();
+    expect(readdirSync(log)).not.toContain(stale[0]);
+    for (const server of servers) await server.stop();
+    await scheduler.sleep(1_000);
+    copy('', '.new');
+    copy('.new', '');
+    for (const site of world.sites) await world.start(site);
+    for (const name of world.names) await mustBeWhole(world, a, b, name);
+    await world.eventually('the stale files are gone', async () => !existsSync(dropped.directory));
+    expect(readdirSync(log)).not.toContain(stale[0]);
+    for (const site of world.sites) expect(await namesAt(world, site)).toEqual(world.names);
+    expect(existsSync(join(dirname(log), 'damaged'))).toBe(false);
   }).run(),
-);
-
-test(
-  'a primary with a damaged last write stays closed, and its intact commits can be saved',
-  {
-    tags: 'shard3',
-  },
-  () =>
-    new RepairingSites({ tenants: 1, hasArchive: false }, async world => {
-      const { a, b, scheduler } = world;
-      const { registry, host } = must(a.servers[0].serving, 'a server').parts;
-      const { id } = registry.get('t0').record;
-      world.network.partition(a.hosts, b.hosts);
-      const { paths, ends } = await fiveRows(world, a);
-      spoilLog(a, paths, ends[4]);
-      const path = join(paths.directory, 'intact.db');
-      await scheduler.io(intactPartOf({ ...host, disk: nodeDisk }, id).then(part => part?.copyTo(path)));
-      const saved = new Database(path);
-      expect(saved.prepare('SELECT count(*) FROM list').pluck().get()).toBe(5);
-      saved.close();
-      world.network.heal();
-      for (const site of [b, a]) await world.start(site);
-      await scheduler.sleep(20_000);
-      expect(await world.write(a, 't0')).toBe(false);
-      expect((await show(world, a, 't0')).failure?.hint).toContain('cluster recover --export');
-    }).run(),
-);
-
-test.for([1, 3])(
-  'a site of %i whose directories were copied in two passes serves the same tenants',
-  { tags: 'shard4' },
-  size =>
-    new RepairingSites({ tenants: 2, sizes: [size, 1], cools: true }, async world => {
-      const { a, b, scheduler } = world;
-      const servers = [...a.servers, ...b.servers];
-      const copy = (from: string, to: string): void => {
-        for (const { config } of servers)
-          execFileSync('cp', ['-aT', config.dataDirectory + from, config.dataDirectory + to]);
-      };
-      await world.call(a, 'tenant-create', { name: 'gone', rootPassword: 'secret' });
-      await scheduler.sleep(10_000);
-      await world.untilCold();
-      const [dropped, { log }] = [await pathsAt(world, a, 'gone'), await pathsAt(world, a, 't0')];
-      for (const name of world.names) await writeTo(world, b, name);
-      copy('', '.new');
-      const stale = readdirSync(log).filter(name => name.endsWith('.clog'));
-      await succeed(a, 'tenant drop gone --force --yes');
-      await fillLog(world, a, 't0');
-      await world.mustWrite(a, 't1');
-      await world.untilCold();
-      expect(readdirSync(log)).not.toContain(stale[0]);
-      for (const server of servers) await server.stop();
-      await scheduler.sleep(1_000);
-      copy('', '.new');
-      copy('.new', '');
-      for (const site of world.sites) await world.start(site);
-      for (const name of world.names) await mustBeWhole(world, a, b, name);
-      await world.eventually('the stale files are gone', async () => !existsSync(dropped.directory));
-      expect(readdirSync(log)).not.toContain(stale[0]);
-      for (const site of world.sites) expect(await namesAt(world, site)).toEqual(world.names);
-      expect(existsSync(join(dirname(log), 'damaged'))).toBe(false);
-    }).run(),
 );

@@ -8,7 +8,7 @@ import { SimObserver } from '../clusters/observer.ts';
 import { enable, protect, untilArmed } from '../clusters/protected-runs.ts';
 import { SiteRoles } from '../clusters/site-roles.ts';
 
-test('Z17: the next root service finishes it, and wakes none of them', { tags: 'shard3' }, async () => {
+test('Z17: the next root service finishes it, and wakes none of them', async () => {
   onTestFinished(() => void vi.restoreAllMocks());
   await new SiteRoles({ tenants: promotionsParallel + 1, cools: true }, async world => {
     const { a, b, scheduler, names } = world;

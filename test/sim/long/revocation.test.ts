@@ -11,28 +11,24 @@ async function tokensAt(world: SiteRoles, site: Site, tenant?: string): Promise<
 
 const incomplete = (text: RegExp) => ({ exitCode: 4, output: expect.stringMatching(text) });
 
-test(
-  'the revocation of an API token waits for the other site and the archive, or names them',
-  { tags: 'shard1' },
-  () =>
-    play(async world => {
-      const { a, b } = world;
-      for (const { serving } of world.servers) await serving?.parts.tokens.start();
-      for (const name of ['first', 'second']) await succeed(a, `token create ${name}`);
-      await world.scheduler.sleep(2_000);
-      await succeed(b, 'switchover --all');
-      await world.scheduler.sleep(6_000);
-      await succeed(b, 'token revoke first');
-      expect(await tokensAt(world, a)).toEqual(['second']);
-      world.kill(a);
-      await world.archive.become('unmounted');
-      expect(await run(b, 'token revoke second')).toEqual(incomplete(/site a; archive file:/));
-      await world.start(a);
-      await world.eventually('a has revoked it', async () => (await tokensAt(world, a)).length === 0);
-    }),
-);
+test('the revocation of an API token waits for the other site and the archive, or names them', () =>
+  play(async world => {
+    const { a, b } = world;
+    for (const { serving } of world.servers) await serving?.parts.tokens.start();
+    for (const name of ['first', 'second']) await succeed(a, `token create ${name}`);
+    await world.scheduler.sleep(2_000);
+    await succeed(b, 'switchover --all');
+    await world.scheduler.sleep(6_000);
+    await succeed(b, 'token revoke first');
+    expect(await tokensAt(world, a)).toEqual(['second']);
+    world.kill(a);
+    await world.archive.become('unmounted');
+    expect(await run(b, 'token revoke second')).toEqual(incomplete(/site a; archive file:/));
+    await world.start(a);
+    await world.eventually('a has revoked it', async () => (await tokensAt(world, a)).length === 0);
+  }));
 
-test('the revocation of a tenant token waits for a cold standby, or names its site', { tags: 'shard2' }, () =>
+test('the revocation of a tenant token waits for a cold standby, or names its site', () =>
   new SiteRoles({ tenants: 2, cools: true }, async world => {
     const { a, b } = world;
     for (const name of ['first', 'second']) await succeed(a, `token create ${name} --all-tenants`);
@@ -44,8 +40,7 @@ test('the revocation of a tenant token waits for a cold standby, or names its si
     // A repeat finds no token at the primaries, and must still report the standbys.
     for (let round = 0; round < 2; round += 1)
       expect(await run(a, 'token revoke second --all-tenants')).toEqual(incomplete(/site b .* and 1 more/));
-  }).run(),
-);
+  }).run());
 
 test('a dropped tenant comes back without the tokens that were revoked meanwhile', () =>
   play(async world => {

@@ -3,7 +3,6 @@
  * well.
  */
 import { expect, test } from 'vitest';
-import { inShards } from '../../support/shards.ts';
 import { resumableSteps } from '../../../src/role/operation.ts';
 import { isUnfinished } from '../../../src/role/row.ts';
 import { operationSteps } from '../../../src/role/steps.ts';
@@ -50,7 +49,7 @@ for (const transport of transports) {
       expect(world.site('B').row.epoch).toBe(2);
     });
 
-    for (const recovery of inShards(`${transport} ${form}`, recoveries)) {
+    for (const recovery of recoveries) {
       test(`killed at any effect of a switchover by ${form} over ${transport}, ${recovery} ends it`, () => {
         const places = dieEverywhere({ form, transport, recovery });
         expect(places.size).toBeGreaterThan(20);

@@ -3,7 +3,6 @@
  * operator.
  */
 import { expect, test } from 'vitest';
-import { inShards } from '../../support/shards.ts';
 import { InvariantBroken } from '../role/invariants/all.ts';
 import { mutants } from '../role/mutants.ts';
 import { runRandom } from '../role/random-run.ts';
@@ -26,15 +25,11 @@ function runSeed(seed: number, failover: boolean, mutant?: Mutant): string {
   }
 }
 
-test(`three sites keep the role invariants through ${seedCounts.switchovers.long} runs of switchovers under faults`, {
-  tags: 'shard1',
-}, async () => {
+test(`three sites keep the role invariants through ${seedCounts.switchovers.long} runs of switchovers under faults`, async () => {
   expect(unreached('switchovers', ...(await runSeeds('switchovers', longSeeds('switchovers'))))).toEqual([]);
 });
 
-test(`three sites keep the role invariants through ${seedCounts.failovers.long} runs with failovers under faults`, {
-  tags: 'shard4',
-}, async () => {
+test(`three sites keep the role invariants through ${seedCounts.failovers.long} runs with failovers under faults`, async () => {
   expect(unreached('failovers', ...(await runSeeds('failovers', longSeeds('failovers'))))).toEqual([]);
 });
 
@@ -83,7 +78,7 @@ function crashScenarios(mutant: Mutant): (() => unknown)[] {
   );
 }
 
-for (const [bug, mutant] of inShards('role mutants', Object.entries(mutants))) {
+for (const [bug, mutant] of Object.entries(mutants)) {
   test(`the simulation notices when ${bug}`, () => {
     expect(caught(mutant)).toMatch(/W[1-9]|invariant broken/);
   });

@@ -1,5 +1,4 @@
 /** What becomes of retention windows and other settings after role changes and edits, under virtual time. */
-// @module-tag shard1
 import { mkdirSync, rmSync } from 'node:fs';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import type { Finding } from '../../../src/api/status/findings.ts';

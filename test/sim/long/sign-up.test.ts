@@ -1,5 +1,4 @@
 /** Tenants from a template or a file, on whole sites that lose servers. */
-// @module-tag shard3
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import Database from 'better-sqlite3';

@@ -1,5 +1,4 @@
 /** A group is one unit in the role changes of a whole site, under either authority. */
-// @module-tag shard3
 import { expect, onTestFinished, test } from 'vitest';
 import type { SiteInfo } from '../../../src/api/site/site-types.ts';
 import { GroupControl } from '../../../src/ops/group/group-control.ts';

@@ -65,7 +65,7 @@ async function lose(world: SiteRoles): Promise<void> {
   world.kill(world.a);
 }
 
-test('a rehearsal only reads, and a takeover waits for the end of production', { tags: 'shard1' }, () =>
+test('a rehearsal only reads, and a takeover waits for the end of production', () =>
   play(async world => {
     const { a, b, scheduler } = world;
     await run(a, 'group create pair t0 t1');
@@ -96,71 +96,62 @@ test('a rehearsal only reads, and a takeover waits for the end of production', {
     await world.start(a);
     await scheduler.sleep(5_000);
     expect([await world.write(a, 't0'), await world.write(b, 't0')]).toEqual([false, true]);
-  }),
-);
+  }));
 
-test(
-  'a takeover sees a primary that delays its archive while a standby has the log',
-  { tags: 'shard2' },
-  () =>
-    new SiteRoles({ tenants: 1 }, async world => {
-      const { host } = must(world.b.servers[0].serving, 'a server').parts;
-      const store = await openHostStore(host, world.archive.location, 'read');
-      const writeFor = async (seconds: number): Promise<void> => {
-        for (let left = seconds * 2; left > 0; left -= 1)
-          await Promise.all([world.mustWrite(world.a, 't0'), world.scheduler.sleep(500)]);
-      };
-      await writeFor(20);
-      const heads = await readHeads(store, host.clock, await tenantsOf(world));
-      const guard = mustBeAbandoned({ ...host, store }, heads, host.clock.now());
-      await Promise.all([
-        expect(guard).rejects.toMatchObject({ code: 'OBS_SITE_ARCHIVE_IN_USE' }),
-        writeFor(15),
-      ]);
-    }).run(),
-);
+test('a takeover sees a primary that delays its archive while a standby has the log', () =>
+  new SiteRoles({ tenants: 1 }, async world => {
+    const { host } = must(world.b.servers[0].serving, 'a server').parts;
+    const store = await openHostStore(host, world.archive.location, 'read');
+    const writeFor = async (seconds: number): Promise<void> => {
+      for (let left = seconds * 2; left > 0; left -= 1)
+        await Promise.all([world.mustWrite(world.a, 't0'), world.scheduler.sleep(500)]);
+    };
+    await writeFor(20);
+    const heads = await readHeads(store, host.clock, await tenantsOf(world));
+    const guard = mustBeAbandoned({ ...host, store }, heads, host.clock.now());
+    await Promise.all([
+      expect(guard).rejects.toMatchObject({ code: 'OBS_SITE_ARCHIVE_IN_USE' }),
+      writeFor(15),
+    ]);
+  }).run());
 
-test(
-  'a takeover at an earlier time gives the tenants of that time, also to the next restore',
-  { tags: 'shard2' },
-  () =>
-    play(async world => {
-      const { a, b, scheduler } = world;
-      scheduler.waitsForFiles = true;
-      await run(a, 'token create leaked --tenant t0');
-      await scheduler.sleep(1_000);
-      const untilScn = Math.floor(must(a.servers[0].serving, 'a server').process.clock.wall());
-      await scheduler.sleep(2_000);
-      await world.mustWrite(a, 't0');
-      for (const line of ['revoke leaked', 'create first', 'create second'])
-        await run(a, `token ${line} --tenant t0`);
-      for (const line of ['drop t1 --force', 'drop t2 --force', 'create t2', 'create later'])
-        await run(a, `tenant ${line}`);
-      await lose(world);
-      await restore(world, `--until-scn ${untilScn}`);
-      expect(await restore(world, '--take-over', 3)).toContain(`to SCN ${untilScn}`);
-      const unreadable = vi.spyOn(ArchiveReader.prototype, 'currentHead');
-      onTestFinished(() => unreadable.mockRestore());
-      unreadable.mockRejectedValue(new ObError('OBS_ARCHIVE_UNAVAILABLE', { dest: 'it', why: 'it is down' }));
-      expect(await restore(world, `--until-scn ${untilScn} --take-over`, 4)).toContain('its passwords');
-      expect(await world.write(b, 't0')).toBe(false);
-      unreadable.mockRestore();
-      for (const tokens of [['first', 'second'], ['second']]) {
-        await restore(world, `--until-scn ${untilScn} --take-over`);
-        expect((await run(b, 'token list --tenant t0')).match(/leaked|first|second/g)).toEqual(tokens);
-        await run(b, `token revoke ${tokens[0]} --tenant t0`);
-        await world.mustWrite(b, 't1');
-        await scheduler.sleep(25_000);
-      }
-      await empty(world);
-      await restore(world, '--take-over');
-      expect(await rolesOf(world)).toEqual(primaries);
-      const missing = await Promise.all(world.names.map(name => world.missing(b, name)));
-      expect(missing.map(({ length }) => length)).toEqual([1, 0, 0]);
-    }),
-);
+test('a takeover at an earlier time gives the tenants of that time, also to the next restore', () =>
+  play(async world => {
+    const { a, b, scheduler } = world;
+    scheduler.waitsForFiles = true;
+    await run(a, 'token create leaked --tenant t0');
+    await scheduler.sleep(1_000);
+    const untilScn = Math.floor(must(a.servers[0].serving, 'a server').process.clock.wall());
+    await scheduler.sleep(2_000);
+    await world.mustWrite(a, 't0');
+    for (const line of ['revoke leaked', 'create first', 'create second'])
+      await run(a, `token ${line} --tenant t0`);
+    for (const line of ['drop t1 --force', 'drop t2 --force', 'create t2', 'create later'])
+      await run(a, `tenant ${line}`);
+    await lose(world);
+    await restore(world, `--until-scn ${untilScn}`);
+    expect(await restore(world, '--take-over', 3)).toContain(`to SCN ${untilScn}`);
+    const unreadable = vi.spyOn(ArchiveReader.prototype, 'currentHead');
+    onTestFinished(() => unreadable.mockRestore());
+    unreadable.mockRejectedValue(new ObError('OBS_ARCHIVE_UNAVAILABLE', { dest: 'it', why: 'it is down' }));
+    expect(await restore(world, `--until-scn ${untilScn} --take-over`, 4)).toContain('its passwords');
+    expect(await world.write(b, 't0')).toBe(false);
+    unreadable.mockRestore();
+    for (const tokens of [['first', 'second'], ['second']]) {
+      await restore(world, `--until-scn ${untilScn} --take-over`);
+      expect((await run(b, 'token list --tenant t0')).match(/leaked|first|second/g)).toEqual(tokens);
+      await run(b, `token revoke ${tokens[0]} --tenant t0`);
+      await world.mustWrite(b, 't1');
+      await scheduler.sleep(25_000);
+    }
+    await empty(world);
+    await restore(world, '--take-over');
+    expect(await rolesOf(world)).toEqual(primaries);
+    const missing = await Promise.all(world.names.map(name => world.missing(b, name)));
+    expect(missing.map(({ length }) => length)).toEqual([1, 0, 0]);
+  }));
 
-test('a cluster that is killed again and again finishes the takeover', { tags: 'shard3' }, () =>
+test('a cluster that is killed again and again finishes the takeover', () =>
   play(async world => {
     const { b, scheduler } = world;
     await lose(world);
@@ -180,45 +171,36 @@ test('a cluster that is killed again and again finishes the takeover', { tags: '
     await restore(world, '--take-over');
     expect(await rolesOf(world)).toEqual(primaries);
     for (const name of world.names) expect(await world.missing(b, name)).toEqual([]);
-  }, 3),
-);
+  }, 3));
 
-test(
-  'without a catalogue, the last history of a name is restored, and opened only on request',
-  { tags: 'shard4' },
-  () =>
-    play(async world => {
-      for (const line of ['drop t1 --force', 'drop t2 --force', 'create t2'])
-        await run(world.a, `tenant ${line}`);
-      const { incarnation } = await world.call<TenantInfo>(world.a, 'tenant-show', { name: 't2' });
-      await lose(world);
-      await world.scheduler.sleep(1);
-      rmSync(join(archivePath(world), 'catalogue'), { recursive: true });
-      expect(await restore(world, '', 4)).toContain('needs --include-uncertain');
-      await restore(world, '--include-uncertain');
-      expect(await restore(world, '--take-over', 4)).toMatch(/presumably replaced[^]*no catalogue/);
-      await restore(world, '--take-over --include-uncertain --except t1');
-      expect(await rolesOf(world)).toEqual(['t0 PRIMARY', 't1 STANDBY', 't2 PRIMARY']);
-      expect(await tenantsOf(world)).toContainEqual(expect.objectContaining({ incarnation }));
-    }),
-);
+test('without a catalogue, the last history of a name is restored, and opened only on request', () =>
+  play(async world => {
+    for (const line of ['drop t1 --force', 'drop t2 --force', 'create t2'])
+      await run(world.a, `tenant ${line}`);
+    const { incarnation } = await world.call<TenantInfo>(world.a, 'tenant-show', { name: 't2' });
+    await lose(world);
+    await world.scheduler.sleep(1);
+    rmSync(join(archivePath(world), 'catalogue'), { recursive: true });
+    expect(await restore(world, '', 4)).toContain('needs --include-uncertain');
+    await restore(world, '--include-uncertain');
+    expect(await restore(world, '--take-over', 4)).toMatch(/presumably replaced[^]*no catalogue/);
+    await restore(world, '--take-over --include-uncertain --except t1');
+    expect(await rolesOf(world)).toEqual(['t0 PRIMARY', 't1 STANDBY', 't2 PRIMARY']);
+    expect(await tenantsOf(world)).toContainEqual(expect.objectContaining({ incarnation }));
+  }));
 
-test(
-  'a tenant whose data the archive has lost is named, and does not stop the others',
-  { tags: 'shard1' },
-  () =>
-    play(async world => {
-      const [, t1, t2] = await directoriesOf(world);
-      await lose(world);
-      await world.scheduler.sleep(1);
-      for (const path of globSync(
-        join(archivePath(world), `{tenants/t0,tenants/t1,${t1},${t2}/{round-*,backup,manifest}}`),
-      ))
-        rmSync(path, { recursive: true });
-      expect(await restore(world, '--take-over', 4)).toMatch(/t1 +failed[^]*t2 +failed/);
-      expect(await rolesOf(world)).toEqual(['t0 PRIMARY']);
-    }),
-);
+test('a tenant whose data the archive has lost is named, and does not stop the others', () =>
+  play(async world => {
+    const [, t1, t2] = await directoriesOf(world);
+    await lose(world);
+    await world.scheduler.sleep(1);
+    for (const path of globSync(
+      join(archivePath(world), `{tenants/t0,tenants/t1,${t1},${t2}/{round-*,backup,manifest}}`),
+    ))
+      rmSync(path, { recursive: true });
+    expect(await restore(world, '--take-over', 4)).toMatch(/t1 +failed[^]*t2 +failed/);
+    expect(await rolesOf(world)).toEqual(['t0 PRIMARY']);
+  }));
 
 /** Writes twice more, and loses site a. Returns the objects of each tenant's first write. */
 async function loseAfterWrites(world: SiteRoles): Promise<{ manifest: string; segment: string }[]> {
@@ -243,7 +225,7 @@ async function loseAfterWrites(world: SiteRoles): Promise<{ manifest: string; se
 const lostRows = (world: SiteRoles): Promise<number[]> =>
   Promise.all(world.names.map(async name => (await world.missing(world.b, name)).length));
 
-test('a copy with holes is opened at its whole prefixes on request, and continued', { tags: 'shard4' }, () =>
+test('a copy with holes is opened at its whole prefixes on request, and continued', () =>
   play(async world => {
     const { b, scheduler, archive } = world;
     const [t0, t1, t2] = await loseAfterWrites(world);
@@ -265,37 +247,32 @@ test('a copy with holes is opened at its whole prefixes on request, and continue
     await empty(world);
     await restore(world, '--take-over');
     expect([await rolesOf(world), await lostRows(world)]).toEqual([primaries, [2, 2, 0]]);
-  }),
-);
+  }));
 
-test(
-  'a group stops at the hole of one member, and a rehearsal keeps log that is lost later',
-  { tags: 'shard2' },
-  () =>
-    play(async world => {
-      await run(world.a, 'group create pair t0 t1');
-      // The members have a common time only if what remains of t0 ends after the first backup of t1.
-      await world.mustWrite(world.a, 't0');
-      const [t0, t1, t2] = await loseAfterWrites(world);
-      rmSync(t0.manifest);
-      await restore(world, '', 4);
-      rmSync(t2.manifest);
-      await restore(world, '--take-over --include-uncertain --primary-down', 4);
-      await run(world.b, 'failover t2 --force');
-      expect([await rolesOf(world), await lostRows(world)]).toEqual([primaries, [2, 2, 0]]);
+test('a group stops at the hole of one member, and a rehearsal keeps log that is lost later', () =>
+  play(async world => {
+    await run(world.a, 'group create pair t0 t1');
+    // The members have a common time only if what remains of t0 ends after the first backup of t1.
+    await world.mustWrite(world.a, 't0');
+    const [t0, t1, t2] = await loseAfterWrites(world);
+    rmSync(t0.manifest);
+    await restore(world, '', 4);
+    rmSync(t2.manifest);
+    await restore(world, '--take-over --include-uncertain --primary-down', 4);
+    await run(world.b, 'failover t2 --force');
+    expect([await rolesOf(world), await lostRows(world)]).toEqual([primaries, [2, 2, 0]]);
 
-      const members = [t0, t1].map(({ manifest }, index) => ({
-        name: `copy${index}`,
-        from: `${world.archive.location}?tenant=${/tenant-([^/]+)/.exec(manifest)?.[1]}`,
-      }));
-      const restoreGroup = (bound: object) =>
-        world.call(world.b, 'group-restore', { name: 'copies', members, ...bound });
-      const untilScn = await restoreGroup({}).catch((error: ObError) => error.details['restorableScn']);
-      expect(await restoreGroup({ untilScn })).toMatchObject({ untilScn });
-    }),
-);
+    const members = [t0, t1].map(({ manifest }, index) => ({
+      name: `copy${index}`,
+      from: `${world.archive.location}?tenant=${/tenant-([^/]+)/.exec(manifest)?.[1]}`,
+    }));
+    const restoreGroup = (bound: object) =>
+      world.call(world.b, 'group-restore', { name: 'copies', members, ...bound });
+    const untilScn = await restoreGroup({}).catch((error: ObError) => error.details['restorableScn']);
+    expect(await restoreGroup({ untilScn })).toMatchObject({ untilScn });
+  }));
 
-test('the standbys of a lost site poll in turns, and follow it when it returns', { tags: 'shard3' }, () =>
+test('the standbys of a lost site poll in turns, and follow it when it returns', () =>
   play(async world => {
     const { a, b, scheduler } = world;
     for (let index = 3; index < 12; index += 1) await run(a, `tenant create t${index}`);
@@ -317,10 +294,9 @@ test('the standbys of a lost site poll in turns, and follow it when it returns',
     await run(b, 'tenant drop t1 --force');
     await restore(world);
     expect(await rolesOf(world)).not.toContain('t1 STANDBY');
-  }),
-);
+  }));
 
-test('a site that took over a copy of the archive leaves the original alone', { tags: 'shard3' }, () =>
+test('a site that took over a copy of the archive leaves the original alone', () =>
   play(async world => {
     const { a, b, scheduler } = world;
     await run(a, 'group create pair t0 t1');
@@ -341,10 +317,9 @@ test('a site that took over a copy of the archive leaves the original alone', { 
     expect([namesIn(original), namesIn(copy)]).toEqual([world.names, ['t1', 't2']]);
     await run(a, 'tenant undrop t2');
     for (const name of world.names) await world.mustWrite(a, name);
-  }),
-);
+  }));
 
-test('tenants that have left the archive are opened only on request', { tags: 'shard4' }, () =>
+test('tenants that have left the archive are opened only on request', () =>
   new SiteRoles({ tenants: 4 }, async world => {
     const { a, b } = world;
     await run(b, `archive default ${world.archive.location}-of-b?create=true`);
@@ -360,10 +335,9 @@ test('tenants that have left the archive are opened only on request', { tags: 's
     expect(await rolesOf(world)).toEqual(['t0 STANDBY', 't1 STANDBY', 't2 STANDBY', 't3 PRIMARY']);
     await restore(world, '--take-over --include-uncertain');
     expect(await rolesOf(world)).toEqual([...primaries, 't3 PRIMARY']);
-  }).run(),
-);
+  }).run());
 
-test('a takeover opens above the epochs of cold handovers, so its drops count', { tags: 'shard1' }, () =>
+test('a takeover opens above the epochs of cold handovers, so its drops count', () =>
   new SiteRoles({ tenants: 2, cools: true }, async world => {
     const { a, b } = world;
     for (const site of [b, a]) {
@@ -384,10 +358,9 @@ test('a takeover opens above the epochs of cold handovers, so its drops count', 
     await restore(world, '--take-over');
     expect(await rolesOf(world)).toEqual(['t1 PRIMARY']);
     expect(await world.missing(b, 't1')).toEqual([]);
-  }).run(),
-);
+  }).run());
 
-test('a failover from the archive alone fences the taker of cold handovers', { tags: 'shard2' }, () =>
+test('a failover from the archive alone fences the taker of cold handovers', () =>
   new SiteRoles({ tenants: 1, cools: true }, async world => {
     const { a, b } = world;
     for (const site of [b, a]) {
@@ -403,5 +376,4 @@ test('a failover from the archive alone fences the taker of cold handovers', { t
     await world.untilAll(a, 'are fenced', ({ role }) => role === 'STANDBY');
     expect([await world.write(a, 't0'), await world.write(b, 't0')]).toEqual([false, true]);
     expect(await world.missing(b, 't0')).toEqual([]);
-  }).run(),
-);
+  }).run());

@@ -1,5 +1,4 @@
 /** Role changes of a whole site whose tenants are cold. */
-// @module-tag shard3
 import { expect, onTestFinished, test } from 'vitest';
 import type { TenantInfo } from '../../../src/api/tenant-types.ts';
 import { ArchiveReader } from '../../../src/archive/restore-reader.ts';

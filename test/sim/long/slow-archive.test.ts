@@ -1,5 +1,4 @@
 /** Each wait for the archive in roles and fencing, with a store that answers every request after 3 s (W31). */
-// @module-tag shard3
 import { expect, test } from 'vitest';
 import { untilBackedUp } from '../clusters/equal-sites-runs.ts';
 import { codeOf, signUp } from '../clusters/name-runs.ts';

@@ -1,5 +1,4 @@
 /** Unpaired sites that write to one archive, under virtual time. */
-// @module-tag shard3
 import { mkdirSync, rmSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { strangerCheckMs, strangerRecheckMs } from '../../../src/ops/catalogue/limits.ts';

@@ -64,9 +64,7 @@ async function loseFullest(fleet: SimFleet, fault: 'kill' | 'cut'): Promise<stri
   return taken;
 }
 
-test('N13: the survivors divide the tenants of a lost server, and keep them when it returns', {
-  tags: 'shard2',
-}, async () => {
+test('N13: the survivors divide the tenants of a lost server, and keep them when it returns', async () => {
   await withTenants(async fleet => {
     for (const taken of await loseFullest(fleet, 'kill'))
       expect(busy.filter(name => taken.includes(name))).not.toEqual([]);
@@ -74,7 +72,7 @@ test('N13: the survivors divide the tenants of a lost server, and keep them when
   });
 });
 
-test('N13 catches the mutant that breaks every tie by name', { tags: 'shard4' }, async () => {
+test('N13 catches the mutant that breaks every tie by name', async () => {
   const byName = misreport(
     Replica.prototype,
     it => it.config,
@@ -113,11 +111,9 @@ async function checkSpread(fleet: SimFleet): Promise<void> {
   checkShares('after a stop', taken);
 }
 
-test('N14: leaders are spread after their creation, a restart and a stop', { tags: 'shard2' }, () =>
-  withTenants(checkSpread),
-);
+test('N14: leaders are spread after their creation, a restart and a stop', () => withTenants(checkSpread));
 
-test('N14 catches the mutant that holds first elections by name', { tags: 'shard4' }, async () => {
+test('N14 catches the mutant that holds first elections by name', async () => {
   const byName = misreport(
     Replica.prototype,
     it => it.config,
@@ -130,7 +126,7 @@ test('N14 catches the mutant that holds first elections by name', { tags: 'shard
   await expect(withTenants(checkSpread).finally(undo)).rejects.toThrow('N14');
 });
 
-test('N14: a cold tenant wakes at the server that was announced', { tags: 'shard4' }, async () => {
+test('N14: a cold tenant wakes at the server that was announced', async () => {
   const fleet = new SimFleet();
   const { servers } = fleet.cluster;
   const cold = names.slice(0, 24);
@@ -187,13 +183,10 @@ async function compareLosses(fleet: SimFleet): Promise<void> {
   if (cutMs > 1.5 * killMs) throw new Violation(`N15: ${cutMs} ms after silence, ${killMs} ms after a kill`);
 }
 
-test(
-  'N15: a silent server costs only its own tenants, and little more than a dead one',
-  { tags: 'shard2' },
-  () => withTenants(compareLosses),
-);
+test('N15: a silent server costs only its own tenants, and little more than a dead one', () =>
+  withTenants(compareLosses));
 
-test('N15 catches the mutant that waits for a silent server', { tags: 'shard4' }, async () => {
+test('N15 catches the mutant that waits for a silent server', async () => {
   const undo = applyPatches([
     misreport(
       NodeLink.prototype,

@@ -19,7 +19,7 @@ import { longSeeds } from '../seeds.ts';
 import { runSeeds } from '../simulators.ts';
 import { unreached } from '../situations.ts';
 
-test('W40, W41: the same story over the network, a bucket and a directory', { tags: 'shard1' }, async () => {
+test('W40, W41: the same story over the network, a bucket and a directory', async () => {
   expect(unreached('transports', ...(await runSeeds('transports', longSeeds('transports'))))).toEqual([]);
 });
 
@@ -40,7 +40,7 @@ async function switchOver(from, to): Promise<void> {
 const pairingsAt = async (world: SiteRoles, site) =>
   (await world.call<SiteInfo>(site, 'site-status')).pairings;
 
-test('a failover after a switchover and back does not look for its former source', { tags: 'shard2' }, () =>
+test('a failover after a switchover and back does not look for its former source', () =>
   apart(async (world, { names }) => {
     const { a, b } = world;
     for (const [from, to] of [
@@ -56,10 +56,9 @@ test('a failover after a switchover and back does not look for its former source
     onTestFinished(() => inspect.mockRestore());
     await succeed(b, 'failover t0 --plan');
     expect(inspect.mock.calls.map(([name]) => name)).not.toContain(`${world.archive.location}?tenant=t0`);
-  }).run(),
-);
+  }).run());
 
-test('sites with an archive each switch over and back', { tags: 'shard2' }, () =>
+test('sites with an archive each switch over and back', () =>
   apart(async (world, { names }) => {
     const { a, b } = world;
     const other = `${archivePath(world)}-b`;
@@ -74,10 +73,9 @@ test('sites with an archive each switch over and back', { tags: 'shard2' }, () =
     await switchOver(b, a);
     for (const name of names) await untilFollowed(world, a, b, name);
     await world.untilAll(b, 'need nothing', ({ nextStep }) => nextStep === null);
-  }).run(),
-);
+  }).run());
 
-test('the old primary follows no unrelated site, and what it unfollows stays so', { tags: 'shard3' }, () =>
+test('the old primary follows no unrelated site, and what it unfollows stays so', () =>
   apart(async (world, story) => {
     const { a, b, archive, scheduler } = world;
     await switchOver(a, b);
@@ -95,10 +93,9 @@ test('the old primary follows no unrelated site, and what it unfollows stays so'
     await world.start(a);
     await scheduler.sleep(40_000);
     expect([await pairingsAt(world, a), (await show(world, a, 't0')).standby?.source]).toEqual([[], null]);
-  }).run(),
-);
+  }).run());
 
-test('a cluster names its standby site, and stops relying on it when it is silent', { tags: 'shard3' }, () =>
+test('a cluster names its standby site, and stops relying on it when it is silent', () =>
   apart(
     async (world, story) => {
       const { a, b } = world;
@@ -110,10 +107,9 @@ test('a cluster names its standby site, and stops relying on it when it is silen
       expect((await run(a, 'status')).output).toContain('The standby at b has stopped reporting');
     },
     [3, 1],
-  ).run(),
-);
+  ).run());
 
-test('a reinstated copy learns of a drop that happened while its site was down', { tags: 'shard4' }, () =>
+test('a reinstated copy learns of a drop that happened while its site was down', () =>
   apart(async world => {
     const { a, b, archive } = world;
     archive.fail('silent', [a]);
@@ -130,10 +126,9 @@ test('a reinstated copy learns of a drop that happened while its site was down',
     await world.eventually('the drop arrives', async () =>
       (await findings(world, a)).some(({ nextStep }) => nextStep.includes('tenant drop t0 --force')),
     );
-  }).run(),
-);
+  }).run());
 
-test('a group switches over, fails over and is reinstated through the archive', { tags: 'shard4' }, () =>
+test('a group switches over, fails over and is reinstated through the archive', () =>
   apart(async (world, { names }) => {
     const { a, b, archive } = world;
     for (const site of [a, b]) await succeed(site, 'group create shop t0 t1');
@@ -153,25 +148,20 @@ test('a group switches over, fails over and is reinstated through the archive', 
       async () => (await world.missing(b, 't0')).length === 1,
     );
     await switchOver(a, b);
-  }).run(),
-);
+  }).run());
 
-test(
-  'the archive of a dead primary does not hide that a paired standby gets no log',
-  { tags: 'shard4' },
-  () =>
-    new SiteRoles({ tenants: 1 }, async world => {
-      await untilFollowed(world, world.a, world.b, 't0');
-      world.kill(world.a);
-      await world.scheduler.sleep(25_000);
-      expect((await show(world, world.b, 't0')).standby).toMatchObject({
-        syncStatus: 'CHECK NETWORK',
-        transport: null,
-      });
-    }).run(),
-);
+test('the archive of a dead primary does not hide that a paired standby gets no log', () =>
+  new SiteRoles({ tenants: 1 }, async world => {
+    await untilFollowed(world, world.a, world.b, 't0');
+    world.kill(world.a);
+    await world.scheduler.sleep(25_000);
+    expect((await show(world, world.b, 't0')).standby).toMatchObject({
+      syncStatus: 'CHECK NETWORK',
+      transport: null,
+    });
+  }).run());
 
-test.each([2, 8])('following an archive costs the same with %i idle tenants', { tags: 'shard2' }, tenants =>
+test.each([2, 8])('following an archive costs the same with %i idle tenants', tenants =>
   new SiteRoles({ tenants: 0, hasArchive: false, isLone: true }, async world => {
     const story = new TransportStory(world, 'directory', new SimRandom(1));
     await story.follow(tenants);
@@ -186,30 +176,26 @@ test.each([2, 8])('following an archive costs the same with %i idle tenants', { 
   }).run(),
 );
 
-test(
-  'a paired old primary that followed its archive for lack of a link returns to the network',
-  { tags: 'shard1' },
-  () =>
-    new SiteRoles({ tenants: 1 }, async world => {
-      const { a, b, network, scheduler } = world;
-      network.partition(a.hosts, b.hosts);
-      await world.call(a, 'tenant-create', { name: 'late', rootPassword: 'secret' });
-      await world.eventually(
-        'it is archived',
-        async () => !!(await show(world, a, 'late')).archive?.lastBackupTime,
-      );
-      await scheduler.sleep(5_000);
-      world.kill(a);
-      await succeed(b, 'failover --all --primary-down');
-      await world.start(a);
-      const transport = async () => (await show(world, a, 'late')).standby?.transport;
-      await world.eventually('it follows the archive', async () => (await transport()) === 'archive');
-      network.heal();
-      await world.eventually('it follows the network', async () => (await transport()) === 'network');
-    }).run(),
-);
+test('a paired old primary that followed its archive for lack of a link returns to the network', () =>
+  new SiteRoles({ tenants: 1 }, async world => {
+    const { a, b, network, scheduler } = world;
+    network.partition(a.hosts, b.hosts);
+    await world.call(a, 'tenant-create', { name: 'late', rootPassword: 'secret' });
+    await world.eventually(
+      'it is archived',
+      async () => !!(await show(world, a, 'late')).archive?.lastBackupTime,
+    );
+    await scheduler.sleep(5_000);
+    world.kill(a);
+    await succeed(b, 'failover --all --primary-down');
+    await world.start(a);
+    const transport = async () => (await show(world, a, 'late')).standby?.transport;
+    await world.eventually('it follows the archive', async () => (await transport()) === 'archive');
+    network.heal();
+    await world.eventually('it follows the network', async () => (await transport()) === 'network');
+  }).run());
 
-test('the old primary follows the new tenants of a site that was rebuilt', { tags: 'shard3' }, () =>
+test('the old primary follows the new tenants of a site that was rebuilt', () =>
   apart(async (world, { names }) => {
     const { a, b, archive, scheduler } = world;
     await switchOver(a, b);
@@ -228,5 +214,4 @@ test('the old primary follows the new tenants of a site that was rebuilt', { tag
     await succeed(a, 'failover --all --primary-down');
     expect(await namesAt(world, a)).toContain('late');
     expect((await show(world, a, 'late')).role).toBe('PRIMARY');
-  }).run(),
-);
+  }).run());

@@ -1,5 +1,4 @@
 /** Only latency and the field `cold` may show that an operation found its tenant cold. */
-// @module-tag shard2
 import { expect, onTestFinished, test } from 'vitest';
 import { isOperationName, operations } from '../../../src/api/operations.ts';
 import { must } from '../../../src/base/assert.ts';

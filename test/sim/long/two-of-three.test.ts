@@ -12,7 +12,7 @@ import { reversedSeeds } from '../direction.ts';
 import { runSeeds } from '../simulators.ts';
 import { unreached } from '../situations.ts';
 
-test('two of three decide, for cold and for warm tenants', { tags: 'shard1' }, async () => {
+test('two of three decide, for cold and for warm tenants', async () => {
   const seeds = Array.from({ length: firstRoundSeeds }, (_, index) => index + 1);
   const runs = await runSeeds('two-of-three', seeds);
   // The first round has only single servers.
@@ -34,7 +34,7 @@ const afterAgreement = script =>
     await script(world);
   }).run();
 
-test('status reports a mirror, until both sites have the archive again', { tags: 'shard1' }, () =>
+test('status reports a mirror, until both sites have the archive again', () =>
   afterAgreement(async ({ sites, b, archive, scheduler }) => {
     const stopReplication = await archive.mirror(scheduler, [b]);
     await scheduler.sleep(80_000);
@@ -51,10 +51,9 @@ test('status reports a mirror, until both sites have the archive again', { tags:
       expect(output).toContain('once either');
       expect(output).not.toContain('a mirror');
     }
-  }),
-);
+  }));
 
-test('a site that leaves a mirror writes its catalogue to the real archive', { tags: 'shard1' }, () =>
+test('a site that leaves a mirror writes its catalogue to the real archive', () =>
   afterAgreement(async ({ a, archive, scheduler }) => {
     const isRecorded = () =>
       filesIn(fileURLToPath(archive.location)).some(
@@ -69,10 +68,9 @@ test('a site that leaves a mirror writes its catalogue to the real archive', { t
     archive.heal();
     await scheduler.sleep(80_000);
     expect(isRecorded()).toBe(true);
-  }),
-);
+  }));
 
-test('status excepts a tenant that was created during an outage of the archive', { tags: 'shard1' }, () =>
+test('status excepts a tenant that was created during an outage of the archive', () =>
   afterAgreement(async world => {
     const { a, b, archive, scheduler } = world;
     archive.fail('denied', world.sites);
@@ -87,10 +85,9 @@ test('status excepts a tenant that was created during an outage of the archive',
     expect(await outputOf(a, 'status')).toContain(
       'archive responds, except 1 tenant for which only b can answer',
     );
-  }),
-);
+  }));
 
-test("a failover names archive accept if only the primary's site has run it", { tags: 'shard1' }, () =>
+test("a failover names archive accept if only the primary's site has run it", () =>
   afterAgreement(async world => {
     const { a, b, archive, network, scheduler } = world;
     network.partition(a.hosts, b.hosts);
@@ -105,5 +102,4 @@ test("a failover names archive accept if only the primary's site has run it", { 
     expect(await outputOf(b, 'failover t0')).toContain('or was accepted in its place');
     await outputOf(b, 'failover t0 --skip-archive --primary-down');
     expect(await world.missing(b, 't0')).toEqual([]);
-  }),
-);
+  }));

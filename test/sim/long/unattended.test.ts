@@ -2,7 +2,6 @@
  * Two sites live for months, and nobody repairs them. `OBSTANDBY_AGEING` selects a longer form.
  * Only `full` runs the restore tests of the used tenants: each starts a thread and a process.
  */
-// @module-tag shard1
 import { mkdirSync, rmSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';

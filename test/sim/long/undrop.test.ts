@@ -1,5 +1,4 @@
 /** An undropped tenant is a whole tenant, also for a site that missed the undrop. Two sites under virtual time. */
-// @module-tag shard2
 import { expect, test } from 'vitest';
 import { routeTableOf } from '../../../src/client/route-table-core.ts';
 import { findTarget } from '../../../src/client/routing.ts';

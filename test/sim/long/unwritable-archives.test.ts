@@ -1,5 +1,4 @@
 /** What two whole sites can still do while their archive is full, read-only or behind. */
-// @module-tag shard3
 import { expect, test } from 'vitest';
 import type { HalfFailure } from '../clusters/store-views.ts';
 import { ClientSites } from '../half-failures/sites.ts';

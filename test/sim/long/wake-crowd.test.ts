@@ -33,7 +33,7 @@ function slowDown({ scheduler }: ColdSites, { process, parts }: Serving, operati
   return load;
 }
 
-test('N9: a crowd of cold tenants waits, and gets no error', { tags: 'shard3' }, () =>
+test('N9: a crowd of cold tenants waits, and gets no error', () =>
   withSites(async sites => {
     const { a, scheduler } = sites;
     const servers = servingAt(a);
@@ -67,10 +67,9 @@ test('N9: a crowd of cold tenants waits, and gets no error', { tags: 'shard3' },
     );
     onTestFinished(applyPatches([endsAtOnce]));
     expect(await crowd()).toContain('OBS_TENANT_NOT_OPEN');
-  }),
-);
+  }));
 
-test('a takeover waits while its server runs as many as it may', { tags: 'shard3' }, () =>
+test('a takeover waits while its server runs as many as it may', () =>
   withSites(async sites => {
     const { a, scheduler } = sites;
     await sites.call(a, 'tenant-create', { name: 't', rootPassword: 'secret' });
@@ -84,39 +83,33 @@ test('a takeover waits while its server runs as many as it may', { tags: 'shard3
     expect(await scheduler.until(() => leader() !== undefined, 8_000)).toBe(false);
     others.resolve();
     expect(await scheduler.until(() => leader() !== undefined, 8_000)).toBe(true);
-  }),
-);
+  }));
 
-test(
-  'a proxy wakes a tenant at its listed leader alone, or elsewhere if that is down',
-  { tags: 'shard3' },
-  () =>
-    withSites(async sites => {
-      const { a, scheduler } = sites;
-      await sites.pair();
-      await sites.populate(2);
-      const [first, second] = await sites.list(a);
-      const leader = a.servers.find(({ clusterAddress }) => clusterAddress === first.placement?.leader);
-      const wakersOf = async ({ name, incarnation }) => {
-        const proxy = new ProbingProxy(sites, { [name]: incarnation }, leader);
-        const wakers = new Set();
-        const isServed = () => {
-          for (const server of sites.servers)
-            if (server.serving?.parts.registry.replica(name).wake?.demand === 'client')
-              wakers.add(server.name);
-          return proxy.watches[0].routing.primary?.answersWrites === true;
-        };
-        expect(await scheduler.until(isServed, 10_000)).toBe(true);
-        proxy.stop();
-        return [...wakers];
+test('a proxy wakes a tenant at its listed leader alone, or elsewhere if that is down', () =>
+  withSites(async sites => {
+    const { a, scheduler } = sites;
+    await sites.pair();
+    await sites.populate(2);
+    const [first, second] = await sites.list(a);
+    const leader = a.servers.find(({ clusterAddress }) => clusterAddress === first.placement?.leader);
+    const wakersOf = async ({ name, incarnation }) => {
+      const proxy = new ProbingProxy(sites, { [name]: incarnation }, leader);
+      const wakers = new Set();
+      const isServed = () => {
+        for (const server of sites.servers)
+          if (server.serving?.parts.registry.replica(name).wake?.demand === 'client') wakers.add(server.name);
+        return proxy.watches[0].routing.primary?.answersWrites === true;
       };
-      expect(await wakersOf(first)).toEqual([leader.name]);
-      leader.kill();
-      expect(await wakersOf(second)).not.toEqual([]);
-    }),
-);
+      expect(await scheduler.until(isServed, 10_000)).toBe(true);
+      proxy.stop();
+      return [...wakers];
+    };
+    expect(await wakersOf(first)).toEqual([leader.name]);
+    leader.kill();
+    expect(await wakersOf(second)).not.toEqual([]);
+  }));
 
-test('a proxy sees a tenant as waking until its restart check has ended', { tags: 'shard3' }, () =>
+test('a proxy sees a tenant as waking until its restart check has ended', () =>
   withSites(async sites => {
     const { a, network, scheduler } = sites;
     await sites.pair();
@@ -130,8 +123,7 @@ test('a proxy sees a tenant as waking until its restart check has ended', { tags
     expect(sql.find('t0').writable()).toBe(false);
     expect(await scheduler.until(() => sql.waking('t0') === undefined, 10_000)).toBe(true);
     expect(sql.find('t0').writable()).toBe(true);
-  }),
-);
+  }));
 
 /** Returns the tenants that have stayed cold through a switchover and a failover back. */
 async function failBack(sites: ColdSites): Promise<string[]> {
@@ -151,37 +143,33 @@ const hidesRoleChange = misreport(
   () => false,
 );
 
-test(
-  'N9: a tenant is reported as waking until its deferred role changes have ended',
-  { tags: 'shard3' },
-  () =>
-    withSites(async sites => {
-      const cold = await failBack(sites);
-      const servers = servingAt(sites.a);
+test('N9: a tenant is reported as waking until its deferred role changes have ended', () =>
+  withSites(async sites => {
+    const cold = await failBack(sites);
+    const servers = servingAt(sites.a);
 
-      /** Whether there is a moment at which the tenant's leader neither accepts writes nor reports a wake. */
-      const hasGap = async (name: string): Promise<boolean> => {
-        // The messages of the replica that is asked open the others, one of which may win the election.
-        servers[0].parts.registry.want(name, 'client');
-        let isSilent = false;
-        const isWritable = (): boolean => {
-          const leader = servers.find(({ parts }) => parts.registry.find(name)?.replica.leads);
-          if (leader === undefined) return false;
-          if (leader.sql.find(name).writable()) return true;
-          isSilent ||= leader.sql.waking(name) === undefined;
-          return false;
-        };
-        expect(await sites.scheduler.until(isWritable, 30_000)).toBe(true);
-        return isSilent;
+    /** Whether there is a moment at which the tenant's leader neither accepts writes nor reports a wake. */
+    const hasGap = async (name: string): Promise<boolean> => {
+      // The messages of the replica that is asked open the others, one of which may win the election.
+      servers[0].parts.registry.want(name, 'client');
+      let isSilent = false;
+      const isWritable = (): boolean => {
+        const leader = servers.find(({ parts }) => parts.registry.find(name)?.replica.leads);
+        if (leader === undefined) return false;
+        if (leader.sql.find(name).writable()) return true;
+        isSilent ||= leader.sql.waking(name) === undefined;
+        return false;
       };
-      expect(await hasGap(cold[0])).toBe(false);
+      expect(await sites.scheduler.until(isWritable, 30_000)).toBe(true);
+      return isSilent;
+    };
+    expect(await hasGap(cold[0])).toBe(false);
 
-      onTestFinished(applyPatches([hidesRoleChange]));
-      expect(await hasGap(cold[1])).toBe(true);
-    }),
-);
+    onTestFinished(applyPatches([hidesRoleChange]));
+    expect(await hasGap(cold[1])).toBe(true);
+  }));
 
-test('a follower does not call a tenant a standby during its deferred promotion', { tags: 'shard3' }, () =>
+test('a follower does not call a tenant a standby during its deferred promotion', () =>
   withSites(async sites => {
     const cold = await failBack(sites);
     const servers = servingAt(sites.a);
@@ -208,24 +196,19 @@ test('a follower does not call a tenant a standby during its deferred promotion'
 
     onTestFinished(applyPatches([hidesRoleChange]));
     expect(await refusals(cold[1])).toContain('OBS_TENANT_READ_ONLY');
-  }),
-);
+  }));
 
-test(
-  'a replica that another member has opened answers logins early, and names their limit',
-  { tags: 'shard3' },
-  () =>
-    withSites(async sites => {
-      const [name] = await failBack(sites);
-      const [first, second] = servingAt(sites.a);
-      void first.sql.wake(name);
-      expect(await sites.scheduler.until(() => second.parts.registry.find(name) !== undefined, 10_000)).toBe(
-        true,
-      );
-      await sites.scheduler.sleep(0);
-      void second.parts.registry.find(name).whenAwake();
-      expect(answersEarly(second, name)).toBe(true);
+test('a replica that another member has opened answers logins early, and names their limit', () =>
+  withSites(async sites => {
+    const [name] = await failBack(sites);
+    const [first, second] = servingAt(sites.a);
+    void first.sql.wake(name);
+    expect(await sites.scheduler.until(() => second.parts.registry.find(name) !== undefined, 10_000)).toBe(
+      true,
+    );
+    await sites.scheduler.sleep(0);
+    void second.parts.registry.find(name).whenAwake();
+    expect(answersEarly(second, name)).toBe(true);
 
-      expect(second.sql.waking(name).waitMsMax).toBe(3_600_000);
-    }),
-);
+    expect(second.sql.waking(name).waitMsMax).toBe(3_600_000);
+  }));

@@ -5,7 +5,7 @@ import { longSeeds } from '../seeds.ts';
 import { runSeeds } from '../simulators.ts';
 import { unreached } from '../situations.ts';
 
-test('the warm set outlasts guests, and loses nothing in a role change', { tags: 'shard3' }, async () => {
+test('the warm set outlasts guests, and loses nothing in a role change', async () => {
   const runs = await runSeeds('warm-set', [...longSeeds('warm-set'), ...reversedSeeds(2, 5)]);
   expect(unreached('warm-set', ...runs)).toEqual([]);
 });
