@@ -104,13 +104,15 @@ export class SlidingWindow {
     return this.pendingGroups < windowGroupsMax && this.pendingBytes + bytes <= windowBytesMax;
   }
 
-  /** Assigns LSNs, and SCNs above `scnFloor`, to an entry's parts. Returns the last part's end and SCN. */
+  /**
+   * Assigns LSNs, and SCNs above `scnFloor`, to an entry's parts. Returns the last part's end and SCN. An entry
+   * that is split begins a group, so that a failover can remove it and keep the entries before it.
+   */
   order(entry: NewEntry, scnFloor: Scn, owner: GroupOwner): { readonly endLsn: Lsn; readonly scn: Scn } {
     const body = new EntryBody(entry.body);
     assert(body.left <= entryBodyBytesMax, 'an entry keeps to its size limit');
+    if (this.#open !== undefined && this.#open.room < body.left) this.#closeOpen(owner);
     for (let first = true; ; first = false) {
-      if (this.#open !== undefined && this.#open.room < Math.min(body.left, splitBytesMin))
-        this.#closeOpen(owner);
       this.#open ??= this.#openGroup(body.left, owner);
       const open = this.#open;
       const take = Math.min(open.room, body.left);

@@ -4,6 +4,7 @@ import type { EntryKind, LogPosition } from '../../../src/base/log-access.ts';
 import { lsn, proposalId, scn } from '../../../src/base/scalars.ts';
 import { blockHeaderBytes } from '../../../src/codec/block-header.ts';
 import { committedEndOf, decodeGroups, groupHeaderBytes, isProblem } from '../../../src/codec/clog.ts';
+import { decodeEntries } from '../../../src/codec/clog-entry.ts';
 import { EntryAssembler } from '../../../src/codec/entry-assembler.ts';
 import type { ClosedGroup } from '../../../src/codec/group-builder.ts';
 import { windowBytesMax } from '../../../src/palf/limits.ts';
@@ -62,6 +63,15 @@ test('whatever is ordered comes back from the bytes written, at the LSNs and SCN
       expect(assembler.position).toEqual(window.flushed);
     }),
   );
+});
+
+test('a group that ends inside an entry holds nothing else', () => {
+  const contents = [10, 40_000, 20, 30_000, 9_000, 9_000].map(size => new Uint8Array(size).fill(1));
+  const { flushes } = write(at(0), contents, false);
+  const groups = decodeGroups(Buffer.concat(flushes.map(({ bytes }) => bytes)), at(0));
+  if (isProblem(groups)) throw new Error(groups.what);
+  const unfinished = groups.map(decodeEntries).filter(parts => parts.at(-1)?.last === false);
+  expect(new Set(unfinished.map(parts => parts.length))).toEqual(new Set([1]));
 });
 
 test('no write and no group crosses a block, and a block can always be closed by padding', () => {
