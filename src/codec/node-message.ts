@@ -62,8 +62,6 @@ const hello = z.object({
   address: name.nullable(),
   /** The node expected at the other end, or null for any node. */
   expects: nodeShape.nullable(),
-  /** Until 0.9: the connecting node has tried TLS first, and takes the other end for one of 0.7.0. */
-  isFallback: z.boolean().optional(),
   nonce,
 });
 export type NodeHello = z.output<typeof hello>;

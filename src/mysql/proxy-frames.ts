@@ -198,17 +198,12 @@ export const replicaReportSchema = z.object({
   leader: refusalSchema.shape.leader,
   /** The replica's wake is queued or running. */
   isWaking: z.boolean().optional(),
-  /** Until 0.9: without this limit, a proxy of 0.7.0 waits only five minutes for that wake. */
-  wakeWaitMsMax: z.number().optional(),
   /** The time from the loss of a site until its automatic failover begins. */
   failoverMs: z.number().optional(),
   /** A primary's leader has every commit that was acknowledged in this role epoch and later. */
   intactSince: z.number().optional(),
 });
 export type ReplicaReport = z.infer<typeof replicaReportSchema>;
-
-/** The response to a probe's login. Until 0.9: a proxy of the previous release needs this text. */
-export const watchOffer = 'watch';
 
 /**
  * The server reports on the tenants in `ask`, and watches them from then on. It reports on another watched

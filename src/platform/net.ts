@@ -55,14 +55,11 @@ export interface Connection {
   readonly loopback: boolean;
   /** Whether the remote end is on this machine, regardless of the address used to reach it. */
   readonly sameMachine: boolean;
-  readonly isEncrypted?: boolean;
   /**
    * Both ends of one TLS connection have the same value, and no other connection has it (RFC 9266). A client
    * that has verified the server needs none.
    */
   readonly binding?: string | undefined;
-  /** Until 0.9: TLS failed, so the client has connected without it. */
-  readonly isFallback?: boolean;
   /** The local IP address. */
   readonly localHost?: string | undefined;
   /** The bytes that the kernel has not accepted yet. */
@@ -98,10 +95,7 @@ export class TlsRefusal extends Error {
 export interface ListenOptions {
   readonly connectionsMax: number;
   readonly tls?: ServerTls;
-  /**
-   * A client that pins one of these keys gets it, and any other client gets `tls` or else the first.
-   * Until 0.9: without `tls`, a client may also connect in plain text, as servers of 0.7.0 do.
-   */
+  /** A client that pins one of these keys gets it, and any other client gets `tls` or else the first. */
   readonly keys?: readonly PinnedKey[];
   /** These take the TLS connections that ask for them, which do not count towards `connectionsMax`. */
   readonly services?: Readonly<Record<PeerService, (socket: TLSSocket) => void>>;
@@ -139,7 +133,6 @@ class SocketConnection implements Connection {
   readonly remoteAddress: string;
   readonly loopback: boolean;
   readonly sameMachine: boolean;
-  readonly isEncrypted: boolean;
   readonly binding: string | undefined;
   readonly localHost: string | undefined;
   readonly #socket: Socket;
@@ -151,7 +144,6 @@ class SocketConnection implements Connection {
     this.remoteAddress = farEnd(socket);
     this.loopback = isLoopback(socket.remoteAddress);
     this.sameMachine = this.loopback || socket.remoteAddress === socket.localAddress;
-    this.isEncrypted = socket instanceof TLSSocket;
     this.binding = socket instanceof TLSSocket && !isVerified ? bindingOf(socket) : undefined;
     this.localHost = socket.localAddress;
     socket.setNoDelay(true);
@@ -298,41 +290,6 @@ class TlsStrangers {
   }
 }
 
-/** The first byte of a TLS connection. A frame begins with another. */
-const tlsHandshakeRecord = 0x16;
-
-/**
- * Distinguishes TLS from plain connections. One that sends nothing counts as plain, so that the limits of the
- * listener's owner apply to it.
- */
-class FirstBytes {
-  /** The waiting sockets, oldest first. */
-  readonly #waiting = new Map<Socket, () => void>();
-
-  await(socket: Socket, onKnown: (isTls: boolean) => void): void {
-    if (this.#waiting.size >= tlsHandshakesMax) this.#waiting.values().next().value?.();
-    const decide = (chunk?: Buffer): void => {
-      clearTimeout(timer);
-      this.#waiting.delete(socket);
-      socket.off('data', decide).off('close', closed).pause();
-      if (socket.destroyed) return;
-      if (chunk !== undefined) socket.unshift(chunk);
-      onKnown(chunk?.[0] === tlsHandshakeRecord);
-    };
-    const closed = (): void => decide();
-    const timer = setTimeout(decide, tlsHandshakeMs);
-    this.#waiting.set(socket, decide);
-    socket
-      .on('data', decide)
-      .on('close', closed)
-      .on('error', () => {});
-  }
-
-  close(): void {
-    for (const socket of this.#waiting.keys()) socket.destroy();
-  }
-}
-
 function tlsServer(
   tls: ServerTls,
   { keys = [], services }: ListenOptions,
@@ -368,7 +325,6 @@ function listen(
   accept: (connection: Connection) => void,
 ): Promise<Listener> {
   const { tls, keys = [] } = options;
-  const firstBytes = new FirstBytes();
   const strangers = new TlsStrangers(options.connectionsMax);
   const served = new Set<Socket>();
   const serve = (socket: TLSSocket): void => {
@@ -387,17 +343,10 @@ function listen(
     else accept(new SocketConnection(socket));
   };
   const own = tls ?? keys[0];
-  const secure =
-    own === undefined
-      ? null
-      : tlsServer(own, options, accepted).on('connection', socket => strangers.came(socket));
-  const either = (socket: Socket): void =>
-    firstBytes.await(socket, isTls => {
-      if (isTls) secure?.emit('connection', socket);
-      else accepted(socket.resume());
-    });
   const server: Server =
-    secure === null ? createServer(accepted) : tls === undefined ? createServer(either) : secure;
+    own === undefined
+      ? createServer(accepted)
+      : tlsServer(own, options, accepted).on('connection', socket => strangers.came(socket));
   server.maxConnections = options.connectionsMax;
   return new Promise((resolve, reject) => {
     server.once('error', reject);
@@ -410,7 +359,6 @@ function listen(
       resolve({
         address: { host: address.host, port },
         close: () => {
-          firstBytes.close();
           strangers.close();
           for (const socket of served) socket.destroy();
           return new Promise<void>(done => server.close(() => done()));

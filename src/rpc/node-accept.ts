@@ -82,12 +82,6 @@ export function acceptNode(
           refuse(new ObError('OBS_NODE_SECRET', { address }));
           return;
         }
-        // Until 0.9: this follows the proof, so that a wrong secret, which also breaks TLS, is named.
-        if (hello.isFallback === true) {
-          const why = 'the TLS connection failed, and plain text is refused';
-          refuse(new ObError('OBS_NODE_UNREACHABLE', { node: listener.self, address, why }));
-          return;
-        }
         const peer: NodePeer = {
           node: hello.node,
           boot: hello.boot,

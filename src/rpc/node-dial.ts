@@ -5,6 +5,8 @@ import { isObError, ObError, reviveError } from '../base/errors.ts';
 import type { NodeId } from '../base/scalars.ts';
 import { drawNonce, transcriptOf } from '../codec/handshake-transcript.ts';
 import type { NodeChallenge, NodeHello, NodePurpose, ToldError } from '../codec/node-message.ts';
+import { TlsRefusal } from '../platform/net.ts';
+import { wrongKeyText } from '../platform/pinned-tls.ts';
 import { nodeConnectMs, nodeHandshakeMs } from './limits.ts';
 import { NodeChannel } from './node-channel.ts';
 import {
@@ -46,6 +48,9 @@ export async function dialNode<T>(
   const connection = await ports.net
     .connect(address, { timeoutMs: connectMs, ...(tls === undefined ? {} : { tls }) })
     .catch((error: unknown) => {
+      // The pinned key is derived from the cluster secret.
+      if (error instanceof TlsRefusal && error.message === wrongKeyText)
+        throw new ObError('OBS_NODE_SECRET', { address: shownAddress(address) }, error);
       throw unreachable(expects, address, reasonOf(error), error);
     });
   return new Promise<T>((resolve, reject) => {
@@ -59,7 +64,7 @@ export async function dialNode<T>(
       reject(error);
       channel.close(error);
     };
-    const handshake = new DialerHandshake(ports, options, connection.isFallback === true);
+    const handshake = new DialerHandshake(ports, options);
     const channel = new NodeChannel(connection, {
       onMessage: (message, payload) => {
         if (message.kind === 'refusal') fail(handshake.refused(message));
@@ -98,7 +103,7 @@ class DialerHandshake {
   #challenge: NodeChallenge | null = null;
   #transcript: Uint8Array = new Uint8Array();
 
-  constructor(ports: NodePorts, options: DialOptions, isFallback: boolean) {
+  constructor(ports: NodePorts, options: DialOptions) {
     this.#ports = ports;
     this.#address = shownAddress(options.address);
     this.hello = {
@@ -108,7 +113,6 @@ class DialerHandshake {
       ...(ports.clusterName === null ? {} : { clusterName: ports.clusterName }),
       purpose: options.purpose,
       expects: options.expects,
-      ...(isFallback && { isFallback }),
       nonce: drawNonce(ports.random),
     };
   }

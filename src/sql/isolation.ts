@@ -82,8 +82,6 @@ export const storeSessionDefault = (
   writeInternally(engine, async session => {
     const switches = {
       __obs_optimistic: optimistic,
-      // Until 0.9: release 0.7.0 refuses differences only if this table exists.
-      __obs_refuse_differences: refusesDifferences,
       __obs_accept_differences: refusesDifferences === undefined ? undefined : !refusesDifferences,
       __obs_foreign_keys_off: checksForeignKeys === undefined ? undefined : !checksForeignKeys,
     };

@@ -11,7 +11,6 @@ import {
   type ReplicaReport,
   replicaReportSchema,
   type WatchProbe,
-  watchOffer,
   watchProbeSchema,
 } from '../mysql/proxy-frames.ts';
 import { decodeJson, type EarlyCheck, type ProxyClaim } from '../mysql/proxy-login.ts';
@@ -51,7 +50,7 @@ export async function serveProbes(
     const report = { ...stateOf(name, interest), failoverMs: directory.failoverMs?.() };
     const waking = directory.waking?.(name);
     const isShown = waking !== undefined && isKeyFor(waking.identity);
-    return isShown ? { ...report, isWaking: true, wakeWaitMsMax: waking.waitMsMax } : report;
+    return isShown ? { ...report, isWaking: true } : report;
   };
   const statusOf = (check: EarlyCheck): number | null => {
     try {
@@ -70,7 +69,8 @@ export async function serveProbes(
     const reports = watched.serve(probe);
     return probe.logins === undefined ? reports : { reports, statuses: probe.logins.map(statusOf) };
   };
-  await proxy.send(Buffer.from(watchOffer));
+  // This response completes the login.
+  await proxy.send(Buffer.alloc(0));
   for (let packet = await channel.next(); packet !== undefined; packet = await channel.next())
     await proxy.send(Buffer.from(JSON.stringify(responseTo(packet.payload))));
 }

@@ -93,13 +93,6 @@ export const snapshotItems: {
     restore: ({ locks }, holdsAny) => locks.restore(holdsAny === true),
     reset: ({ locks }) => locks.releaseAll(),
   },
-  /** Until 0.9: a server of 0.7.0 requires this field, and leaves its table lock out of `holdsLocks`. */
-  locksTables: {
-    version: ({ locks }) => locks.tables.isHeld,
-    save: ({ locks }) => locks.tables.isHeld,
-    restore: ({ locks }, locksTables) => (locksTables ? locks.restore(true) : undefined),
-    reset: ({ locks }) => locks.tables.release(),
-  },
   hasSeenOk: {
     version: ({ state }) => state.hasSeenOk,
     save: ({ state }) => state.hasSeenOk,

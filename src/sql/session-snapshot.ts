@@ -16,8 +16,7 @@ export interface SessionSnapshot {
   readonly warnings: readonly Warning[];
   /** A transaction is open that has no snapshot and has not written. */
   readonly deferred: boolean;
-  readonly locksTables: boolean;
-  /** True if the session holds GET_LOCK locks. The locks themselves cannot move. */
+  /** True if the session holds named locks or the table lock. The locks themselves cannot move. */
   readonly holdsLocks?: boolean | undefined;
   readonly hasSeenOk?: boolean | undefined;
 }
@@ -58,14 +57,14 @@ const snapshotSchema = z.object({
     z.object({ level: z.enum(['Error', 'Warning', 'Note']), number: z.number(), message: z.string() }),
   ),
   deferred: z.boolean(),
-  locksTables: z.boolean(),
   holdsLocks: z.boolean().optional(),
   hasSeenOk: z.boolean().optional(),
 });
 
 export function encodeSnapshot(snapshot: SessionSnapshot): Buffer {
   const assignments = snapshot.assignments.map(each => ({ ...each, value: encodeCell(each.value) }));
-  return Buffer.from(JSON.stringify({ ...snapshot, assignments }));
+  // Until 0.10: a server of 0.8.0 requires `locksTables`, although `holdsLocks` tells it of that lock.
+  return Buffer.from(JSON.stringify({ ...snapshot, assignments, locksTables: false }));
 }
 
 /** Throws OBS_SQL_MALFORMED_PACKET. */

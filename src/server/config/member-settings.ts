@@ -11,6 +11,5 @@ export function memberSettings(config: ServerConfig): object {
     name,
     Object.fromEntries(Object.entries(section).filter(([key]) => config.explicit?.has(`${name}.${key}`))),
   ]);
-  // Until 0.9: without `defaults`, an invited server of 0.7.0 would run without its guards.
-  return { defaults: '0.7', ...Object.fromEntries(sections) };
+  return Object.fromEntries(sections);
 }

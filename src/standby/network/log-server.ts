@@ -19,7 +19,6 @@ import type {
   PeerMessage,
   PeerMessageOf,
 } from '../../codec/peer-message.ts';
-import { pinsOf } from '../../codec/pinned-user.ts';
 import { type ScramVerifier, scramIterationsMin } from '../../codec/scram.ts';
 import type { Clock } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/logger.ts';
@@ -291,11 +290,6 @@ export class LogServer {
     if (version instanceof ObError) throw version;
     const misdirected = ownSiteRefusal(hello, this.#options.site, 'this site');
     if (misdirected !== undefined) throw misdirected;
-    if (pinsOf(hello.user) !== undefined && !channel.isEncrypted)
-      throw new ObError('OBS_PEER_TLS', {
-        address: 'this site',
-        why: 'a credential from an invitation needs TLS',
-      });
     if (hello.binding !== undefined && hello.binding !== channel.binding)
       throw new ObError('OBS_PEER_TLS', {
         address: 'this site',

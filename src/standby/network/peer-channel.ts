@@ -77,10 +77,6 @@ export class PeerChannel {
     return this.#connection.sameMachine;
   }
 
-  get isEncrypted(): boolean {
-    return this.#connection.isEncrypted === true;
-  }
-
   get binding(): string | undefined {
     return this.#connection.binding;
   }

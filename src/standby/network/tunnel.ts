@@ -118,7 +118,6 @@ export class Tunnel {
       remoteAddress: channel.remoteAddress,
       loopback: channel.loopback,
       sameMachine: channel.sameMachine,
-      isEncrypted: channel.isEncrypted,
       binding: channel.binding,
       get queuedBytes() {
         return channel.queuedBytes;

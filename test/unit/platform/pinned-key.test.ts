@@ -14,7 +14,7 @@ async function listen(options, net = nodeNet) {
   const listener = await net.listen(
     { host: '127.0.0.1', port: 0 },
     { connectionsMax: 200, ...options },
-    each => each.onData(bytes => each.write([bytes, Buffer.from(each.isEncrypted ? ' tls' : ' plain')])),
+    each => each.onData(bytes => each.write([bytes, Buffer.from(each.binding === undefined ? ' plain' : ' tls')])),
   );
   onTestFinished(() => listener.close());
   return listener;
@@ -35,9 +35,9 @@ test('derives the pin that other sites have stored, and another for each purpose
   expect(derivePinnedKey('one', 'cluster').pin).not.toBe(one.pin);
 });
 
-test('one port serves plain clients and those that pin either key', async () => {
+test('one port serves the clients that pin either key, and none in plain text', async () => {
   const listener = await listen({ keys: [one, two] });
-  expect(await echo(listener)).toBe('hello plain');
+  expect(await echo(listener)).toBe('closed');
   expect(await echo(listener, { pins: [one.pin] })).toBe('hello tls');
   expect(await echo(listener, { pins: [other.pin, two.pin] })).toBe('hello tls');
   await expect(echo(listener, { pins: [other.pin] })).rejects.toBeInstanceOf(TlsRefusal);
@@ -62,12 +62,9 @@ test('silent connections keep out no client, and do not hold up the close', asyn
   const silent = Array.from({ length: 70 }, () => connect(listener.address).on('error', () => {}));
   await Promise.all(silent.map(socket => once(socket, 'connect')));
   expect(await echo(listener, { pins: [one.pin] })).toBe('hello tls');
-  silent[0].write('late');
-  expect(String(await once(silent[0], 'data'))).toBe('late plain');
-  for (const socket of silent.slice(0, -1)) socket.destroy();
 });
 
-test('every cluster secret turns TLS on, and only one without the prefix accepts plain text', async () => {
+test('every cluster secret turns TLS on, with or without the prefix', async () => {
   const server = await listen({}, clusterNet(nodeNet, ['obtls_a']));
   expect(await echo(server, undefined, clusterNet(nodeNet, ['obtls_a']))).toBe('hello tls');
   expect(await echo(server)).toBe('closed');
@@ -75,5 +72,5 @@ test('every cluster secret turns TLS on, and only one without the prefix accepts
   const arbiter = await listen({}, clusterNet(nodeNet, ['obtls_a', 'obtls_b', 'c']));
   expect(await echo(arbiter, undefined, clusterNet(nodeNet, ['obtls_b']))).toBe('hello tls');
   expect(await echo(arbiter, undefined, clusterNet(nodeNet, ['c']))).toBe('hello tls');
-  expect(await echo(arbiter)).toBe('hello plain');
+  expect(await echo(arbiter)).toBe('closed');
 });

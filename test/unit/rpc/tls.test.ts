@@ -147,12 +147,14 @@ test('servers do not fall back to plain text when a relay drops TLS', async () =
   const relay = await tap(b.address, { dropsTls: true });
   await expect(a.links.requestAt(relay.address, 'who', 'a private row')).rejects.toMatchObject({
     code: 'OBS_NODE_UNREACHABLE',
-    message: expect.stringContaining('plain text is refused'),
   });
-  expect(relay.seen()).not.toContain('a private row');
+  expect(relay.seen()).not.toMatch(/a private row|rome/);
 });
 
-test('a server with another secret is refused for that reason', async () => {
-  const [a, b] = [await serverWith('a'), await serverWith('b', `not ${clusterSecret}`)];
-  await expect(a.links.requestAt(b.address, 'who', null)).rejects.toMatchObject({ code: 'OBS_NODE_SECRET' });
-});
+test.each([clusterSecret, `obtls_${clusterSecret}`])(
+  'a server with another secret than "%s" is refused for that reason',
+  async secret => {
+    const [a, b] = [await serverWith('a', secret), await serverWith('b', `${secret} and more`)];
+    await expect(a.links.requestAt(b.address, 'who', null)).rejects.toMatchObject({ code: 'OBS_NODE_SECRET' });
+  },
+);

@@ -131,7 +131,6 @@ test('the snapshot that a proxy carries has the PRAGMAs', () => {
     names: new DatabaseNames('t').save(),
     warnings: [],
     deferred: false,
-    locksTables: false,
   };
   const { assignments } = decodeSnapshot(encodeSnapshot({ ...rest, assignments: first.assignments() }));
   for (const assignment of assignments) next.assign(assignment);

@@ -142,7 +142,7 @@ const cases: readonly Case[] = [
 ];
 
 test('every item and every variable that has an effect is tested', () => {
-  expect(new Set([...cases.map(({ item }) => item), 'multiStatements', 'hasSeenOk', 'locksTables'])).toEqual(
+  expect(new Set([...cases.map(({ item }) => item), 'multiStatements', 'hasSeenOk'])).toEqual(
     new Set(Object.keys({ ...snapshotItems, ...counterItems })),
   );
   expect(new Set(Object.keys(variables))).toEqual(effectiveVariables);
@@ -219,7 +219,7 @@ test('multiStatements: COM_SET_OPTION survives a split read, a reset and a move,
   expect(await runsSeveral()).toBe(false);
 });
 
-test('locksTables: the lock ends at a reset, keeps reads on the leader, and is reported lost after a move', async () => {
+test('holdsLocks: a table lock ends at a reset, keeps reads on the leader, and is reported lost after a move', async () => {
   const proxy = await startProxyFor(a, b);
   const [client, other] = [await proxy.root(), await connectDirectly()];
   await proxy.untilSplit(client);

@@ -20,6 +20,7 @@ import { hostDefaults } from '../../support/host-defaults.ts';
 afterEach(closeSites);
 
 const [key, otherKey] = ['this site', 'another site'].map(secret => derivePinnedKey(secret, 'site'));
+const tls = { acceptsAnyKey: true };
 const userFor = ({ pin }) => `site:${'0'.repeat(16)}:${pin}:${'f'.repeat(32)}`;
 
 /** The site accepts every user. `pins` has those of each connection that was opened to it. */
@@ -34,11 +35,11 @@ async function site(options = { invited: { keys: [key] } }) {
   const host = {
     ...hostDefaults(clock, expect.unreachable),
     ...platform,
-    peerTls: null,
+    peerTls: tls,
     clusterName: 'rome',
     siteId: 'rome',
     siteNames: new SiteNames(),
-    sourceServers: new SourceServers(platform),
+    sourceServers: new SourceServers({ ...platform, tls }),
     advertise: () => null,
   };
   const routeOf = user => ({
@@ -69,10 +70,10 @@ test("another pairing's credential is tried when the first pins another site", a
   expect(await logIn([userFor(otherKey), 'root', userFor(key)])).toBe(userFor(key));
 });
 
-test('the site refuses the credential on a plain connection', async () => {
+test('the site closes a plain connection', async () => {
   const { address } = await site();
   const credential = { kind: 'password', user: userFor(key), password };
-  await expect(connect(address, { credential })).rejects.toMatchObject({ code: 'OBS_PEER_TLS' });
+  await expect(connect(address, { credential })).rejects.toMatchObject({ code: 'OBS_PEER_CLOSED' });
 });
 
 test('it shares tunnels and links only with logins that have the same pins', async () => {

@@ -66,7 +66,5 @@ export function refuseReadingTarget(write: Write, commonTables: ReadonlySet<stri
       !commonTables.has(lower(name)) &&
       changed.some(table => lower(table.name) === lower(name)),
   );
-  // Until 0.9: the table API of release 0.7.0 trims the table of a family, `table$family`, in this way.
-  if (read !== undefined && !read.name.text.includes('$'))
-    throw new ObError('OBS_SQL_TARGET_IN_SUBQUERY', { table: read.name.text });
+  if (read !== undefined) throw new ObError('OBS_SQL_TARGET_IN_SUBQUERY', { table: read.name.text });
 }

@@ -76,8 +76,11 @@ async function startArbiter(
 
 type Name = keyof typeof secrets;
 const idOf = (name: Name): string => `${name}-id`;
-const server = (id: string, name: Name, options = {}): Promise<TestNode> =>
-  startNode(id, { clusterName: name, cluster: () => idOf(name), secret: secrets[name], ...options });
+function server(id: string, name: Name, options: { secret?: string } = {}): Promise<TestNode> {
+  const { secret = secrets[name] } = options;
+  const net = clusterNet(nodeNet, [secret]);
+  return startNode(id, { clusterName: name, cluster: () => idOf(name), secret, net, ...options });
+}
 
 const ask = (from: TestNode, { address }: Running, op: string, body: object = {}): Promise<unknown> =>
   from.links.requestAt(address, op, body, { timeoutMs: 5_000 });
@@ -136,10 +139,10 @@ const record = (members: readonly string[], arbiter: NodeId) =>
     referenceScn: scn(1),
   });
 
-test('serves a cluster whose secret asks for TLS beside a plain one', async () => {
+test('serves a cluster whose secret has the prefix beside one whose secret lacks it', async () => {
   const secret = `obtls_${secrets.oslo}`;
   const arbiter = await startArbiter(0, nodeDisk, { ...secrets, oslo: secret });
-  const oslo = await server('oslo-1', 'oslo', { secret, net: clusterNet(nodeNet, [secret]) });
+  const oslo = await server('oslo-1', 'oslo', { secret });
   await adopt(oslo, arbiter, 'oslo');
   await link(oslo, arbiter);
   expect(await ask(oslo, arbiter, 'arbiter.describe')).toMatchObject({ clusterId: idOf('oslo') });
