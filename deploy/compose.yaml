@@ -5,7 +5,7 @@ name: obstandby
 
 x-image: &image
   # The tag makes Compose build a new image for a new file. An older image would ignore newer variables.
-  image: obstandby:0.8.0
+  image: obstandby:0.9.0
   pull_policy: never
   init: true
   restart: unless-stopped

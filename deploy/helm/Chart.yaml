@@ -1,5 +1,5 @@
 apiVersion: v2
 name: obstandby
 description: A site of three obstandby servers with its proxies, or an observer
-version: 0.8.0
-appVersion: 0.8.0
+version: 0.9.0
+appVersion: 0.9.0

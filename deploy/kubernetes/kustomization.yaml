@@ -10,4 +10,4 @@ images:
   # Build deploy/Dockerfile, push the image to your registry, and name it here.
   - name: obstandby
     newName: registry.example.com/obstandby
-    newTag: 0.8.0
+    newTag: 0.9.0

@@ -2,7 +2,7 @@
 import { ObError } from './errors.ts';
 
 /** The oldest release beside which this one runs. An older site upgrades through it. */
-export const oldestPeerRelease = '0.7.0';
+export const oldestPeerRelease = '0.8.0';
 
 function rankOf(release: string): number {
   const [major, minor] = release.split('.');

@@ -65,8 +65,6 @@ const topologySchema = z.object({
   root: nodeShape,
   /** The site's tenants without a stored rule bind a whole DOUBLE as an integer (`sql/whole-doubles.ts`). */
   bindsIntegers: z.literal(true).optional(),
-  /** Until 0.9: without this, a server of 0.7.0 expects another winner of a first election. */
-  spreadsFirstLeaders: z.literal(true).optional(),
   /** `tenants`: a restore or a failover is running. `standbys`: only new standbys are being copied. */
   receives: z.enum(['tenants', 'standbys']).optional(),
   arbitration: arbitrationSettingsSchema.default(noArbitration as z.output<typeof arbitrationSettingsSchema>),

@@ -135,8 +135,6 @@ const hello = z.object({
   nonce: base64,
   /** Nothing is waiting for this login, so it does not wake a dormant tenant. */
   mayWait: z.boolean().optional(),
-  /** Until 0.9: a source of the previous release serves a member of a group only with this. */
-  hasGroups: z.boolean().optional(),
   /** The caller knows that the tenant is at another site. */
   isRemote: z.boolean().optional(),
   /** The `binding` of a TLS connection whose server the caller has not verified. */
@@ -175,8 +173,6 @@ const subscribe = z.object({
   from: position,
   proposalHistory: eras,
   creditBytes: whole.max(peerCreditBytesMax),
-  /** Until 0.9: without this, a source of the previous release writes keep-alive entries. */
-  canQuiesce: z.boolean().optional(),
   /** A chunk need not end a quiet period: the standby applies later link heartbeats to the chunk's end. */
   staysQuiet: z.boolean().optional(),
 });
@@ -184,8 +180,6 @@ const subscribed = z.object({
   id: requestId,
   end: position,
   staleMicros: whole,
-  /** Until 0.9: without this, a standby of the previous release uses no link. */
-  canQuiesce: z.boolean().optional(),
 });
 /** The last heartbeat before a quiet period, which lasts until the next heartbeat. */
 const quiet = z.object({ sourceEnd: position, isRelayed: z.boolean(), peer: description });

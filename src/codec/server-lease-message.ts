@@ -72,8 +72,6 @@ const grant = z.object({
   answers: z.array(answer).max(serverLeaseAnswersMax),
   /** The number of commands received. */
   acknowledged: whole,
-  /** Until 0.9: without this, a leader of 0.7.0 wakes the sender's followers at every write. */
-  isLasting: z.boolean().optional(),
 });
 export type LeaseGrant = z.output<typeof grant>;
 

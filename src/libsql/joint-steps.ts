@@ -41,7 +41,7 @@ export function nextPiece(
   lengthMax: number,
 ): JointCommand | undefined {
   const from = outcomes.length;
-  if (lengthMax === 0 || !writes.test((steps[from] && textOf(steps[from].stmt)) ?? '')) return undefined;
+  if (!writes.test((steps[from] && textOf(steps[from].stmt)) ?? '')) return undefined;
   const rowTextOf: TextOf = statement => {
     const text = textOf(statement);
     return usesRows.test(text ?? '') ? text : undefined;
@@ -55,8 +55,7 @@ export function nextPiece(
  * again, so a batch with many failures must get short pieces.
  */
 export const pieceLengthAfter = (ran: number): number =>
-  // Until 0.9: a server of 0.7.0 runs nothing of a piece, and gets no other.
-  ran === 0 ? 0 : Math.min(Math.max(2 * ran, pieceStatementsMin), pieceStatementsMax);
+  Math.min(Math.max(2 * ran, pieceStatementsMin), pieceStatementsMax);
 
 /** Takes steps up to the first that has no text, does not fit, or would be skipped after their success. */
 function join(

@@ -191,7 +191,6 @@ export class ServerLeaseGrantor {
       first: this.#firstAnswer,
       answers: [...this.#answers],
       acknowledged: this.#ordersTaken,
-      isLasting: true,
     };
     this.#asked = undefined;
     return [{ kind: 'send', message }];

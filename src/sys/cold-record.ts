@@ -131,7 +131,7 @@ export interface ColdContact {
   /** The uptime periods of this site and of the other at that time, under their stored names. */
   readonly run: number;
   readonly peerRun: number;
-  /** All its servers mark a wake in the archive and know `ColdDebts`. A stored contact may lack it. */
+  /** All its servers marked a wake in the archive. Only a contact that an old release stored lacks it. */
   readonly marksWakes?: boolean;
 }
 

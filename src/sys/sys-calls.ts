@@ -34,10 +34,8 @@ const calls = {
   insertRole: repeatable((store, ...of: Of<'insertRole'>) => store.insertRole(...of)),
   role: repeatable((store, ...of: Of<'role'>) => store.role(...of)),
   roleSummaries: repeatable((store, ...of: Of<'roleSummaries'>) => store.roleSummaries(...of)),
-  // Until 0.9: the previous release sends and needs the two flags before `leads`.
-  unitState: repeatable((store, id: TenantId, _honoursLease: true, _hasGroups: true, leads: boolean) =>
-    store.startState(id, leads),
-  ),
+  // Until 0.10: `leads` is the last parameter, because 0.8.0 has two unused flags before it.
+  unitState: repeatable((store, id: TenantId, ...flags: boolean[]) => store.startState(id, flags.at(-1))),
   // A repeat of a successful call is refused, with the row that the first call stored.
   compareAndSet: repeatable((store, ...[id, ...of]: OfRole<'compareAndSet'>) =>
     rolesOf(store, id).compareAndSet(...of),

@@ -61,7 +61,8 @@ export function sysClient(options: SysClientOptions): SysStore {
   const calls = Object.fromEntries(sysMethods.map(method => [method, callOf(method)])) as unknown as SysCalls;
   return {
     ...calls,
-    startState: (id, leads = false) => calls.unitState(id, true, true, leads),
+    // Until 0.10: 0.8.0 reads `leads` from the fourth parameter. The next release can read the second.
+    startState: (id, leads = false) => calls.unitState(id, leads, leads, leads),
     roleStore: (id, onStep) => ({
       load: () => calls.role(id),
       async compareAndSet(expected, next, journal) {

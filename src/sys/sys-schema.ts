@@ -104,9 +104,6 @@ export const sysAdditions: readonly string[] = [
   `CREATE TABLE IF NOT EXISTS __obs_waiver (
     incarnation TEXT PRIMARY KEY, epoch INTEGER NOT NULL, version INTEGER NOT NULL) WITHOUT ROWID`,
   'CREATE TABLE IF NOT EXISTS __obs_proxy_fleet (name TEXT PRIMARY KEY, row TEXT NOT NULL)',
-  // Servers that read the topology in pages. Any other one limits the number of tenants.
-  // Until 0.9: a root service of the previous release reads this table.
-  'CREATE TABLE IF NOT EXISTS __obs_topology_reader (node_id TEXT PRIMARY KEY) WITHOUT ROWID',
   // Cold tenants (`cold-table.ts`). The trigger shows its readers every change of a cold tenant's role row.
   'CREATE TABLE IF NOT EXISTS __obs_cold (tenant_id INTEGER PRIMARY KEY, change INTEGER NOT NULL, record TEXT, note TEXT)',
   'CREATE INDEX IF NOT EXISTS __obs_cold_change ON __obs_cold (change)',

@@ -6,9 +6,8 @@ import { isPresent } from '../support/requirement.ts';
 import { thisCheckout } from './deployment.ts';
 
 export const previousRelease = {
-  version: '0.7.0',
-  defaults: '0.7',
-  commit: '8e994867a8bf1e8107b93e6dd1bd9145de61d75a',
+  version: '0.8.0',
+  commit: '9b57ab16aebacdb680ef02db0a1600b0475fee7e',
 };
 
 export const hasPreviousRelease = (): boolean =>
@@ -17,9 +16,6 @@ export const hasPreviousRelease = (): boolean =>
     [`commit ${previousRelease.commit} (git fetch --unshallow)`],
     () => spawnSync('git', ['cat-file', '-e', previousRelease.commit], { cwd: thisCheckout }).status === 0,
   );
-
-export const previousFile = (path: string): string =>
-  execFileSync('git', ['show', `${previousRelease.commit}:${path}`], { cwd: thisCheckout, encoding: 'utf8' });
 
 /** Returns the path of the release's program, which uses this checkout's dependencies. */
 export function unpackPreviousRelease(directory: string): string {

@@ -1,9 +1,7 @@
 /**
  * Upgrades a standby, a cluster, an observer and a proxy from the previous release, one process at a time, as
  * `docs/operate/upgrading.md` describes. Clients write throughout, and automatic failover stays enabled.
- * The servers have the variables of their release's Helm chart.
  */
-import { parseEnv } from 'node:util';
 import { afterAll, expect, test } from 'vitest';
 import manifest from '../../package.json' with { type: 'json' };
 import { Ledger } from '../../src/lab/ledger.ts';
@@ -19,18 +17,12 @@ import { atEnd, connect, endAll, temporaryDirectory } from '../support/lone-site
 import { settled } from '../support/settled.ts';
 import { retryMs } from '../support/two-sites.ts';
 import { deadlineMs, until } from '../support/wait.ts';
-import {
-  hasPreviousRelease,
-  previousFile,
-  previousRelease,
-  unpackPreviousRelease,
-} from './previous-release.ts';
+import { hasPreviousRelease, previousRelease, unpackPreviousRelease } from './previous-release.ts';
 import { fillCompileCache } from '../support/compile-cache.ts';
 
 const tenantCount = Number(process.env['OBS_UPGRADE_TENANTS'] ?? 3);
 const writers = 4;
 const thinkMs = 50;
-const chartFile = 'deploy/helm/production.env';
 
 afterAll(endAll);
 
@@ -54,9 +46,8 @@ async function startPreviousRelease() {
   const oldProgram = unpackPreviousRelease(temporaryDirectory());
   await fillCompileCache({}, oldProgram);
   const directory = temporaryDirectory();
-  const environment = { ...process.env, ...parseEnv(previousFile(chartFile)) };
-  const rome = await LocalCluster.make('rome', directory, { environment });
-  const oslo = await LocalCluster.make('oslo', directory, { servers: 1, environment });
+  const rome = await LocalCluster.make('rome', directory);
+  const oslo = await LocalCluster.make('oslo', directory, { servers: 1 });
   const observer = new LocalObserver('observer', directory);
   const proxy = new LocalProxy(directory, { workers: 1 });
   const servers = [...rome.servers, ...oslo.servers];
@@ -65,8 +56,6 @@ async function startPreviousRelease() {
     atEnd(() => each.kill());
   }
   await Promise.all([rome.start(), oslo.start(), observer.start()]);
-  for (const { api } of servers)
-    expect(await api.about()).toMatchObject({ defaults: previousRelease.defaults });
   const tenants = await pairSites(rome.servers[0], oslo.servers[0], tenantCount);
   for (const name of tenants) {
     const table = 'CREATE TABLE IF NOT EXISTS owner (name VARCHAR(64) PRIMARY KEY)';
@@ -95,10 +84,7 @@ async function upgrade(running: LocalProcess, start: () => Promise<void>): Promi
   await start();
 }
 
-async function upgradeServer(server: LocalSite): Promise<void> {
-  for (const name of Object.keys(parseEnv(previousFile(chartFile)))) server.setEnvironment(name, null);
-  await upgrade(server, () => server.start());
-}
+const upgradeServer = (server: LocalSite): Promise<void> => upgrade(server, () => server.start());
 
 async function upgradeMember(cluster: LocalCluster, member: LocalSite): Promise<void> {
   const server = cluster.addressOf(member);

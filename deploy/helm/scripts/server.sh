@@ -1,10 +1,5 @@
 # Starts a server. The first pod also forms the cluster, and accepts an invitation.
 set -eu
-# Until 0.9: an image up to 0.7.0 lacks retention and other guards without the variable that its own chart sets.
-case ${OBSTANDBY_DEFAULTS:-$(obstandby --version)} in 0.[0-7].*)
-  echo 'This chart needs an image of obstandby 0.8.0 or later. Set the value "image".' >&2
-  exit 2 ;;
-esac
 # A mounted secret is readable for the group, and a server refuses such a cluster secret.
 install -m 600 /etc/obstandby/cluster-secret "$OBSTANDBY_CLUSTER_SECRET_FILE"
 # A new proxy asks any server for its invitation with this token.

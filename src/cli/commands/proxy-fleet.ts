@@ -268,7 +268,7 @@ function addRollingCommands(parent: CliCommand): void {
     rolling(
       'upgrade',
       'Switch proxies to an installed version, and roll back if one fails',
-      'upgrade web --all --to 0.8.0',
+      'upgrade web --all --to 0.9.0',
     ).requiredOption('--to <version>', "a subdirectory of each proxy's versionsDirectory"),
     (request, call) =>
       call.api.call(

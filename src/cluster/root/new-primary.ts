@@ -63,14 +63,9 @@ export async function protectNew(
   setting: ProtectOrder['setting'],
 ): Promise<void> {
   const call = { findMs: tenantOpenMs, timeoutMs: tenantOpenMs, repeatable: true };
-  try {
-    await acrossLeaderChanges(() =>
-      options.leaders.ask(tenantId, `tenant '${name}'`, 'tenant.protect', { tenantId, setting }, call),
-    );
-  } catch (error) {
-    // Until 0.9: a leader of the previous release does not know this request, and raises the mode later.
-    if (!isObError(error, 'OBS_NODE_BAD_REQUEST')) throw error;
-  }
+  await acrossLeaderChanges(() =>
+    options.leaders.ask(tenantId, `tenant '${name}'`, 'tenant.protect', { tenantId, setting }, call),
+  );
 }
 
 /**

@@ -135,8 +135,6 @@ export class RootJoins {
     return {
       cluster: { clusterId: options.clusterId, servers, sysNodes },
       sealedKey: options.sealJoinKey(),
-      // Until 0.9: without this, a joining server of 0.7.0 would run without its guards.
-      defaults: '0.7',
     };
   }
 }

@@ -393,7 +393,6 @@ export class RootState {
       clusterId,
       root: self,
       ...(this.parameters.some(({ name }) => name === 'binds_integers') && { bindsIntegers: true }),
-      spreadsFirstLeaders: true,
       ...(receives && { receives }),
       arbitration: this.#arbitrationSettings(),
       servers: this.servers.map(server => {

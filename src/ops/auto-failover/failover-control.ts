@@ -52,7 +52,6 @@ const peerRequest = z.discriminatedUnion('kind', [
     from: siteSchema,
     others: enrolmentSchema.shape.others,
     observer: z.string(),
-    needsThisRelease: z.boolean().optional(),
   }),
   z.object({ kind: z.literal('disable') }),
   z.object({
@@ -63,8 +62,6 @@ const peerRequest = z.discriminatedUnion('kind', [
   }),
 ]);
 const report = z.object({ takeover: takeoverSchema.nullable() });
-/** Until 0.9: the previous release knows neither the archive as an observer, nor a manual enrolment. */
-const releaseReport = z.object({ isThisRelease: z.boolean().optional() });
 const checked = report.extend({ site: siteSchema, last: z.string().nullable() });
 /** Each site has its own location of the archive. */
 const observerChoice = z.union([
@@ -77,8 +74,6 @@ type Site = z.output<typeof siteSchema>;
 
 const refused = (what: string, why: string, next: string): ObError =>
   new ObError('OBS_FAILOVER_REFUSED', { what, why, next });
-const previousRelease = (site: string): ObError =>
-  cannotEnable(`a server of ${site} runs a release without these settings`, 'finish the upgrade');
 
 function choiceOf({ observer: address, secret }: EnableAutoFailover): ObserverChoice {
   if (address === archiveAsObserver) return address;
@@ -239,15 +234,10 @@ export class FailoverControl implements AutoFailoverOperations {
     const { others, planOnly } = request;
     const observer = encryptJson(this.#boxOf(routes.user), 'observer', choice);
     const usesArchive = choice === archiveAsObserver;
-    const needsThisRelease = usesArchive || request.manual === true;
-    await this.#check(routes, needsThisRelease);
-    if (needsThisRelease) {
-      const { isThisRelease } = parseBody(releaseReport, await peer.ask({ kind: 'report' }, peerCommandMs));
-      if (isThisRelease !== true) throw previousRelease('the other site');
-    }
+    await this.#check(routes);
     const there = parseBody(
       checked,
-      await peer.ask({ kind: 'check', from: own, others, observer, needsThisRelease }, peerCommandMs),
+      await peer.ask({ kind: 'check', from: own, others, observer }, peerCommandMs),
     );
     const enrolment = enrolmentSchema.parse({
       ...request,
@@ -334,9 +324,10 @@ export class FailoverControl implements AutoFailoverOperations {
       case 'renew':
         return (await site?.serve(request.renewal)) ?? { outcome: 'unknown' };
       case 'report':
+        // Until 0.10: without `isThisRelease`, a site of 0.8.0 refuses `--manual` and `--observer archive`.
         return { takeover: site && incomingTakeover(site.view, await site.plan()), isThisRelease: true };
       case 'check': {
-        await this.#check(routesOf(request.observer), request.needsThisRelease === true);
+        await this.#check(routesOf(request.observer));
         const last = this.#site?.core.state.enrolment.id ?? null;
         return { site: this.#ports.site, last, takeover: await this.#preview(request.from, request.others) };
       }
@@ -356,14 +347,14 @@ export class FailoverControl implements AutoFailoverOperations {
     return { observer, user };
   }
 
-  async #check({ user, observer }: Routes, needsThisRelease: boolean): Promise<void> {
+  async #check({ user, observer }: Routes): Promise<void> {
     const { site, askServers } = this.#ports;
     const enabled = this.#enabled;
     if (enabled !== null && enabled.routes.user !== user) {
       const why = `${site.name} has it enabled with ${enabled.core.peer.name}`;
       throw cannotEnable(why, 'run obstandby auto-failover disable there');
     }
-    if (!(await askServers(false)) && needsThisRelease) throw previousRelease(site.name);
+    await askServers(false);
     await probeObserver(this.#ports, observer);
   }
 

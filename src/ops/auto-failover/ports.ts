@@ -44,9 +44,9 @@ export interface FailoverPorts extends ServicePorts, ArchiveObserverPorts {
   readonly listPeer: (user: string) => Promise<readonly string[]>;
   /**
    * Checks that every server honours the lease. With `reset`, each drops its lease and needs a new one.
-   * Throws OBS_FAILOVER_REFUSED. Until 0.9: resolves with false if one runs the previous release.
+   * Throws OBS_FAILOVER_REFUSED.
    */
-  readonly askServers: (reset: boolean) => Promise<boolean>;
+  readonly askServers: (reset: boolean) => Promise<void>;
   readonly sightings?: SiteSightings;
   /** Whether no site except `peer` follows this one. */
   readonly canAssure: (peer: string) => Promise<boolean>;

@@ -28,16 +28,11 @@ const pageSchema = z.object({
   entries: z.array(remoteSchema),
   gone: z.array(z.int()),
   cursor: z.int(),
-  head: z
-    .object({ run: z.int(), scn: z.int().min(0).transform(scn), marksWakes: z.boolean().default(false) })
-    .nullable(),
+  head: z.object({ run: z.int(), scn: z.int().min(0).transform(scn) }).nullable(),
 });
 
 /** What one paired site may see of a page. */
-export const sitePollPageOf = (
-  { entries, gone, cursor, head }: ColdPage,
-  site: string,
-): z.output<typeof pageSchema> => ({
+export const sitePollPageOf = ({ entries, gone, cursor, head }: ColdPage, site: string): object => ({
   entries: entries
     .filter(({ peer }) => peer === site)
     .map(({ id, token, epoch, isPending = false, isOrdered, role, protection }) => ({
@@ -50,7 +45,7 @@ export const sitePollPageOf = (
     })),
   gone: [...gone, ...entries.filter(({ peer }) => peer !== site).map(({ id }) => id)],
   cursor,
-  // Until 0.9: without `marksWakes`, a site of the previous release cools no tenant during an outage.
+  // Until 0.10: without `marksWakes`, a site of 0.8.0 cools no tenant while its archive is away.
   head: head && { run: head.run, scn: head.scn, marksWakes: true },
 });
 
@@ -121,7 +116,7 @@ export class SitePoll {
       await this.compare(upTo);
       await this.#protector.update(view.entries.values(), this.#byToken, asked);
       const { run: peerRun, ...head } = page.head;
-      return table.heard(peer, { ...head, time, peerRun }, this.#remotes.size > 0);
+      return table.heard(peer, { ...head, time, peerRun, marksWakes: true }, this.#remotes.size > 0);
     }
   }
 

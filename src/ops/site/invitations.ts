@@ -182,9 +182,8 @@ export class Invitations implements InvitationOperations {
     if (request.kind !== 'check') return audited(() => this.#grant(user, request));
     const refusal = this.#refusal(this.#get(user), null);
     const { retentionMs, sharedKey } = this.#options.ports;
-    // Until 0.9: without `defaults`, `join` of 0.7.0 would create a site without its guards.
     return refusal === null
-      ? { retentionMs, defaults: '0.7', keyFile: sharedKey?.file }
+      ? { retentionMs, keyFile: sharedKey?.file }
       : audited(() => Promise.reject(refusal));
   }
 

@@ -8,7 +8,7 @@
 import { z } from 'zod';
 import type { ServerOperations } from '../../api/operations.ts';
 import type { StandbyReport } from '../../archive/site-reports.ts';
-import { isObError, ObError } from '../../base/errors.ts';
+import { ObError } from '../../base/errors.ts';
 import { FailureLog } from '../../platform/failure-log.ts';
 import type { ServicePorts } from '../../platform/service-ports.ts';
 import type { NewEvent } from '../events/event-log.ts';
@@ -76,11 +76,7 @@ export class SiteNews {
     if (news.kind === 'damage') this.damage = { tenant: news.tenant, time: clock.wall() };
     for (const { from, secret } of pairings()) {
       if (from === null || secret === null) continue;
-      const sending = send({ from, secret }, news).catch((error: unknown) => {
-        // Until 0.9: a site of the previous release takes no news.
-        if (!isObError(error, 'OBS_PEER_BAD_REQUEST')) throw error;
-      });
-      this.#failures.attempt('send news', sending).catch(onFatal);
+      this.#failures.attempt('send news', send({ from, secret }, news)).catch(onFatal);
     }
   }
 

@@ -35,8 +35,8 @@ export function debtsOf(
   const isPeerAway = contact !== undefined && now - contact.time > awayAfterMs * 1_000;
   // A root service that reaches the archive would wake the tenant again at once.
   const isArchiveAway = archive?.isUnavailable === true && head.archives[archive.key]?.problem !== null;
-  // A standby that has not shown that it knows debts might cool too, and take the archive for complete.
-  const isUnderstood = peer === null || isPeerAway || contact?.marksWakes === true;
+  // The standby's record must have a debt to the archive too, so its site must have been in contact.
+  const isUnderstood = peer === null || contact !== undefined;
   // Without a shared archive, only the tenant's own notices can stop an old primary that still runs.
   const isClaimSeen = archive !== null && archive.isShared && !archive.isUnavailable;
   const debts: ColdDebts = {

@@ -19,8 +19,6 @@ export const protectionRequest = z.object({
   taken: stamp.extend({ state: z.string().max(256) }).nullable(),
   /** Why commits cannot wait for this standby, or null. */
   obstacle: z.string().max(controlTextLengthMax).nullable(),
-  /** Until 0.9: a primary of the previous release admits a standby to a group only with this. */
-  hasGroups: z.boolean().optional(),
 });
 export type ProtectionRequest = z.output<typeof protectionRequest>;
 

@@ -83,7 +83,7 @@ export class StandbyProtection {
     while (isCurrent()) {
       try {
         const asked = momentOf(host.clock);
-        const request: ProtectionRequest = { taken, obstacle: this.#obstacle(role), hasGroups: true };
+        const request: ProtectionRequest = { taken, obstacle: this.#obstacle(role) };
         // The source holds the poll until it has news. The subscription notices if the source is gone.
         const parsed = protectionReply.safeParse(
           await connection.control(protectionOp, request, Number.POSITIVE_INFINITY),

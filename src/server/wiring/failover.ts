@@ -48,8 +48,6 @@ export interface FailoverComponentsOptions {
 const waiversBody = z.object({ waivers: z.array(waiverSchema).max(waiversPerRenewalMax) });
 const revocationBody = z.object({ enrolment: z.string(), generation: z.int() });
 const enforceBody = z.object({ reset: z.boolean() });
-/** Until 0.9: the previous release answers with nothing. */
-const enforced = z.object({ isThisRelease: z.literal(true) });
 const siteBody = z.object({ site: z.string() });
 const relayed = z.object({ user: z.string(), request: z.unknown() });
 
@@ -77,6 +75,7 @@ export class FailoverComponents implements Service {
     }));
     calls.onRequest(siteLeaseOps.enforce, async body => {
       if (parseBody(enforceBody, body).reset) host.siteLease.reset();
+      // Until 0.10: without this, a root service of 0.8.0 refuses `--manual` and `--observer archive`.
       return { isThisRelease: true };
     });
     calls.onRequest(sightingsOp, async body => host.sightings.report(parseBody(siteBody, body).site));
@@ -151,12 +150,12 @@ export class FailoverComponents implements Service {
     throw notRootLeader(this.#options.host.self, this.#options.node.leaders);
   }
 
-  async #askServers(reset: boolean): Promise<boolean> {
+  async #askServers(reset: boolean): Promise<void> {
     const { calls, node, host } = this.#options;
-    const replies = await Promise.all(
+    await Promise.all(
       node.root().rootState.topology.servers.map(async ({ nodeId, address }) => {
         try {
-          return await calls.request(nodeId, siteLeaseOps.enforce, { reset }, { timeoutMs: controlCallMs });
+          await calls.request(nodeId, siteLeaseOps.enforce, { reset }, { timeoutMs: controlCallMs });
         } catch (error) {
           if (!isSurvivable(error)) throw error;
           const server = `server ${address} of ${host.clusterName}`;
@@ -167,7 +166,6 @@ export class FailoverComponents implements Service {
         }
       }),
     );
-    return replies.every(reply => enforced.safeParse(reply).success);
   }
 
   /** Leases have a connection of their own, so that no listing of tenants delays a renewal. */

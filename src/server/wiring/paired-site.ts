@@ -1,10 +1,10 @@
 /** Connects a client of paired sites to this server's network, and names the requests between sites. */
 import { z } from 'zod';
-import { isObError, isSurvivable, ObError } from '../../base/errors.ts';
-import { mustBeSupported, oldestPeerRelease } from '../../base/release.ts';
+import { isSurvivable, ObError } from '../../base/errors.ts';
+import { mustBeSupported } from '../../base/release.ts';
 import { roleEpoch } from '../../base/scalars.ts';
 import { userOf } from '../../ops/site/credential.ts';
-import { listingCallMs, siteCallMs } from '../../ops/site/limits.ts';
+import { listingCallMs } from '../../ops/site/limits.ts';
 import { PairedSiteClient, type SiteRoute } from '../../ops/site/paired-site-client.ts';
 import type { TenantHost } from '../../replica/host.ts';
 import { addressesOf, PeerLink } from '../../replica/leader/peer-link.ts';
@@ -32,6 +32,7 @@ export function pairedSiteClient(host: TenantHost, isKept: (route: SiteRoute) =>
 
 /** A listing and its request each carry the release of the server that sends it. */
 const withRelease = z.object({ release: z.string().max(64) });
+const releaseOf = (message: unknown): string | null => withRelease.safeParse(message).data?.release ?? null;
 
 /** Returns the unchecked listing of a paired site. Throws OBS_RELEASE_TOO_OLD, and what `ask` throws. */
 export async function requestListing(
@@ -41,9 +42,7 @@ export async function requestListing(
 ): Promise<unknown> {
   const body = { ...request, release: ownVersion };
   const listing = await client.ask(route, { op: siteOps.list, body, timeoutMs: listingCallMs });
-  const release = withRelease.safeParse(listing).data?.release;
-  for (const each of release === undefined ? await listedReleases(client, route) : [release])
-    mustBeSupported(`the site at ${route.from}`, each);
+  mustBeSupported(`the site at ${route.from}`, releaseOf(listing));
   return listing;
 }
 
@@ -53,24 +52,8 @@ export async function serveListing(
   request: unknown,
   list: () => Promise<unknown>,
 ): Promise<unknown> {
-  // Until 0.9: the previous release sends no `release`, but is the first that always sends `mayPutOff`.
-  const inferred = z.object({ mayPutOff: z.boolean() }).safeParse(request).success ? oldestPeerRelease : null;
-  mustBeSupported(`site ${site}`, withRelease.safeParse(request).data?.release ?? inferred);
+  mustBeSupported(`site ${site}`, releaseOf(request));
   return { ...((await list()) as object), release: ownVersion };
-}
-
-/** Until 0.9: the previous release names its servers' releases only in this request. */
-async function listedReleases(
-  client: Pick<PairedSiteClient, 'ask'>,
-  route: SiteRoute,
-): Promise<(string | null)[]> {
-  const response = await client
-    .ask(route, { op: 'list-releases', body: {}, timeoutMs: siteCallMs })
-    .catch((error: unknown) => (isObError(error, 'OBS_PEER_BAD_REQUEST') ? null : Promise.reject(error)));
-  const listed = z
-    .object({ servers: z.array(z.object({ version: z.string().max(64) })) })
-    .safeParse(response);
-  return listed.data?.servers.map(({ version }) => version) ?? [null];
 }
 
 async function logIn(

@@ -34,8 +34,6 @@ export class ReplicaCalls implements Service {
     // its sys tenant.
     calls.onRequest('sys.store', async body => serveSysCall(this.sysTables(), box, body));
     calls.onRequest(sysReadOp, body => this.#serveSysRead(body));
-    // Until 0.9: a leader of the previous release grants no protection lease unless this is answered.
-    calls.onRequest('replica.protects', () => Promise.resolve({}));
     calls.onRequest(guideOp, body => Promise.resolve(serveGuide(this.#replica, body)));
     calls.onRequest(recycleOp, body => serveRecycle(this.#replica, body));
     calls.onRequest(closedEndsOp, body => Promise.resolve(serveClosedEnds(registry, body)));

@@ -500,8 +500,7 @@ export class SiteComponents implements Service {
           secret: z.string(),
           archiveKey: z.object({ key: z.string() }).optional(),
         });
-        // Until 0.9: a site of the previous release may refuse a request without `readsPruned`.
-        const request = { kind: 'site', claim, pin: pin(), readsPruned: true } as const;
+        const request = { kind: 'site', claim, pin: pin() } as const;
         const { secret, archiveKey } = await callInviter(invitation, request, response, own);
         if (archiveKey !== undefined && sharedKeyFile !== null)
           await storeSecret(sharedKeyFile, archiveKey.key, 'archive');

@@ -182,7 +182,6 @@ async function login(
     knownEpoch: options.knownEpoch,
     nonce: drawNonce(options.random),
     binding: channel.binding,
-    hasGroups: true,
     ...(options.isRemote === true ? { isRemote: true } : {}),
     ...(options.mayWait?.() === true ? { mayWait: true } : {}),
   };

@@ -125,7 +125,6 @@ export class PeerConnection {
           from,
           proposalHistory: [...proposalHistory],
           creditBytes,
-          canQuiesce: true,
           staysQuiet: true,
           takesZstd: true,
         },

@@ -200,7 +200,6 @@ export class ServerSession implements FollowerSession {
       id: message.id,
       end: withClosed(log.state().end, closedScn),
       staleMicros,
-      canQuiesce: true,
     });
     const { id } = message;
     this.#subscription = new Subscription({

@@ -183,7 +183,6 @@ export class Site {
             Promise.resolve(reset ? lease.reset() : undefined),
           );
         await Promise.all(this.servers.map(enforce));
-        return true;
       },
       record: ({ event, detail }) => {
         sim.count(event);

@@ -267,19 +267,6 @@ simulated('a leader whose disk is stuck is replaced, though its server is alive'
   expect(fleet.a.logs.map(leads)).toEqual([false, true]);
 });
 
-// Until 0.9: a leader of 0.7.0 reads this field.
-simulated('every grant says that its followers stay parked while the log grows', () => {
-  const fleet = new Fleet(1);
-  const said = new Set<boolean | undefined>();
-  fleet.net.loses = (_from, _to, payload) => {
-    const message = decodeServerLease(payload);
-    if (message.kind === 'grant') said.add(message.isLasting);
-    return false;
-  };
-  fleet.pass(leaseMs);
-  expect([...said]).toEqual([true]);
-});
-
 simulated('a closed replica no longer supports its leader, though its server does', () => {
   const fleet = new Fleet(3);
   void fleet.b.log(1).close();

@@ -14,7 +14,8 @@ async function listen(options, net = nodeNet) {
   const listener = await net.listen(
     { host: '127.0.0.1', port: 0 },
     { connectionsMax: 200, ...options },
-    each => each.onData(bytes => each.write([bytes, Buffer.from(each.binding === undefined ? ' plain' : ' tls')])),
+    each =>
+      each.onData(bytes => each.write([bytes, Buffer.from(each.binding === undefined ? ' plain' : ' tls')])),
   );
   onTestFinished(() => listener.close());
   return listener;

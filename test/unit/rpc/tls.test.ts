@@ -155,6 +155,8 @@ test.each([clusterSecret, `obtls_${clusterSecret}`])(
   'a server with another secret than "%s" is refused for that reason',
   async secret => {
     const [a, b] = [await serverWith('a', secret), await serverWith('b', `${secret} and more`)];
-    await expect(a.links.requestAt(b.address, 'who', null)).rejects.toMatchObject({ code: 'OBS_NODE_SECRET' });
+    await expect(a.links.requestAt(b.address, 'who', null)).rejects.toMatchObject({
+      code: 'OBS_NODE_SECRET',
+    });
   },
 );

@@ -64,7 +64,7 @@ test('a server and a root service refuse each other if either is too old, and na
   );
   const refusalOf = ({ address }) => ({
     code: 'OBS_RELEASE_TOO_OLD',
-    message: `server ${address} runs release 0.6.0, and this release works only beside 0.7.0 or later`,
+    message: `server ${address} runs release 0.6.0, and this release works only beside 0.8.0 or later`,
   });
   const heartbeat = { server: { ...other, version: '0.6.0' }, replicas: null, revision: null, events: [] };
   await expect(rootService.report(heartbeat)).rejects.toMatchObject(refusalOf(other));
