@@ -1,11 +1,12 @@
 /**
  * `npm test` runs the `quick:` projects and `npm run test:long` the `long:` ones. The directory of a test
- * file decides which.
+ * file decides which, except that a unit test file is long if `test/times.txt` lists it.
  */
-import { globSync, readFileSync } from 'node:fs';
+import { globSync, readFileSync, statfsSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { defineConfig } from 'vitest/config';
+import { recordedSeconds, TimedSequencer } from './test/support/shards.ts';
 import { deadlineMs } from './test/support/wait.ts';
 
 // Without keys, the AWS SDK would ask the instance metadata service. No test may leave this machine.
@@ -38,10 +39,17 @@ const warm = { ...native, isolate: false };
 /** Simulations use virtual time, so they can yield the CPU to tests that have real leases and timeouts. */
 const simulation = { ...warm, testTimeout: 3_000_000, setupFiles: ['test/support/low-priority.ts'] };
 
-const inProcess = { ...cached, setupFiles: ['test/support/use-spare-pools.ts'] };
+/** These tests lose no power, so their files stay in memory if it has room, where a flush costs nothing. */
+const { bavail, bsize } = statfsSync('/dev/shm');
+const inProcess = {
+  ...native,
+  env: { ...cached.env, ...(bavail * bsize > 2 ** 32 && { TMPDIR: '/dev/shm' }) },
+  setupFiles: ['test/support/use-spare-pools.ts'],
+};
 const reportLogs = 'test/support/report-logs.ts';
-const servers = { ...cached, setupFiles: [reportLogs], globalSetup: ['test/support/compile-cache.ts'] };
+const servers = { ...native, setupFiles: [reportLogs], globalSetup: ['test/support/compile-cache.ts'] };
 const bundledServers = {
+  ...native,
   globalSetup: ['test/support/bundle.ts'],
   setupFiles: ['test/support/use-bundle.ts', reportLogs],
 };
@@ -50,7 +58,6 @@ const bundledServers = {
  * Loading the sources takes longer than most unit tests do, so their files share a process. A file gets its
  * own if it may change that process, or counts what the process has open.
  */
-const unitTests = 'test/{unit,house}/**/*.test.ts';
 const needsProcess = [
   // Vitest removes spies after each file, but one on Node's own objects would see other files' calls.
   /\bvi\s*\.(?!(fn|spyOn|restoreAllMocks)\b)/,
@@ -58,16 +65,38 @@ const needsProcess = [
   /\bprocess\.(?!execPath\b|ts\b|cwd\b|env,|env\[\S+ \?\?)/,
   /support\/(descriptors|file-size)|mkfifo|\/proc\/self/,
 ];
-const isolated = globSync(unitTests, { cwd: import.meta.dirname }).filter(path => {
+const needsVite = /\bvi\s*\.(mock|doMock|resetModules)\b/;
+
+const loaders = {
+  unit: { ...inProcess, isolate: false },
+  isolated: inProcess,
+  mocked: { ...inProcess, experimental: {} },
+};
+
+function unitProjectOf(path: string): string {
+  const run = recordedSeconds.has(path) ? 'long' : 'quick';
   const source = readFileSync(join(import.meta.dirname, path), 'utf8');
-  return needsProcess.some(pattern => pattern.test(source));
-});
+  if (needsVite.test(source)) return `${run}:mocked`;
+  return needsProcess.some(pattern => pattern.test(source)) ? `${run}:isolated` : `${run}:unit`;
+}
+
+const unitTests = Map.groupBy(
+  globSync('test/{unit,house}/**/*.test.ts', { cwd: import.meta.dirname }),
+  unitProjectOf,
+);
 
 /**
- * Many quick tests wait for timers, so one more file than there are cores keeps the cores busy. Another
+ * Many of these tests wait for timers, so one more file than there are cores keeps the cores busy. Another
  * worker count needs its own group.
  */
-const quick = { maxWorkers: availableParallelism() + 1, sequence: { groupOrder: 1 } };
+const crowded = { maxWorkers: availableParallelism() + 1, sequence: { groupOrder: 1 } };
+
+const unitProjects = ['quick', 'long'].flatMap(run =>
+  Object.entries(loaders).map(([loader, options]) => {
+    const name = `${run}:${loader}`;
+    return { name, include: unitTests.get(name) ?? [], ...options, ...crowded };
+  }),
+);
 
 /**
  * These assert that no unplanned election, degrade or failover happens, so no other servers run beside them.
@@ -80,20 +109,15 @@ const leaseSensitive = [
 ];
 
 export const projects = [
-  { name: 'quick:sim', include: ['test/sim/*.test.ts'], ...warm, testTimeout: 900_000 },
-  { name: 'quick:smoke', include: ['test/smoke/*.test.ts', 'test/compat/surface.test.ts'], ...servers },
-  { name: 'quick:unit', include: [unitTests], exclude: isolated, isolate: false, ...inProcess, ...native },
-  { name: 'quick:isolated', include: isolated, ...inProcess },
+  { name: 'quick:sim', include: ['test/sim/*.test.ts'], ...warm, ...crowded, testTimeout: 900_000 },
+  { name: 'quick:smoke', include: ['test/smoke/*.test.ts'], ...bundledServers, ...crowded },
+  ...unitProjects,
   { name: 'long:sim', include: ['test/sim/long/*.test.ts'], ...simulation },
   { name: 'long:site', include: ['test/site/**/*.test.ts'], ...inProcess },
-  { name: 'long:crash', include: ['test/crash/**/*.test.ts'], ...cached },
+  { name: 'long:crash', include: ['test/crash/**/*.test.ts'], ...native },
   {
     name: 'long:real',
-    include: [
-      'test/{process,mysql}/**/*.test.ts',
-      'test/s3/minio*.test.ts',
-      'test/compat/!(surface*).test.ts',
-    ],
+    include: ['test/{compat,mysql,process}/**/*.test.ts', 'test/s3/minio*.test.ts'],
     exclude: leaseSensitive,
     ...bundledServers,
   },
@@ -106,11 +130,11 @@ export const projects = [
 export default defineConfig({
   test: {
     maxWorkers: '100%',
+    sequence: { sequencer: TimedSequencer },
     projects: projects.map(project => ({
       test: {
         pool: 'forks',
         ...timeouts,
-        ...(project.name.startsWith('quick:') && quick),
         ...project,
       },
     })),

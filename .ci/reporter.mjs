@@ -13,30 +13,23 @@ function recordFailure(place, errors) {
   append('failures', `FAILED ${place}\n${text.slice(0, 1_500)}\n${differences.slice(0, 1_500)}`.trimEnd());
 }
 
-/** Whether the run's shards leave the test out. `--only-shards` also leaves out the tests that are in no shard. */
-function isDeselected({ tags }) {
-  const { OBSTANDBY_SHARDS: shards = '1,2,3,4', OBSTANDBY_CI_ONLY_SHARDS: onlyShards } = process.env;
-  const own = tags.filter(tag => /^shard\d$/.test(tag));
-  if (own.length > 0) return own.some(tag => !shards.includes(tag.at(-1)));
-  return Boolean(onlyShards) && !tags.includes('sharded');
-}
-
 export default class Reporter {
-  onTestRunEnd(modules, unhandledErrors) {
-    for (const module of modules) {
-      const path = module.relativeModuleId;
-      const failed = [...module.children.allTests('failed')];
-      for (const test of failed) recordFailure(`${path}: ${test.fullName}`, test.result().errors);
-      // A file can fail outside its tests, in an import or a hook. That counts as one failure.
-      const errors = [module, ...module.children.allSuites()].flatMap(suite => suite.errors());
-      if (errors.length > 0) recordFailure(path, errors);
-      for (const test of module.children.allTests('skipped'))
-        if (!isDeselected(test)) append('skips', `SKIPPED ${path}: ${test.fullName.replaceAll('\n', ' ')}`);
-      const { collectDuration, duration } = module.diagnostic();
-      const seconds = ((collectDuration + duration) / 1_000).toFixed(1);
-      const passed = [...module.children.allTests('passed')].length;
-      append('files', `${seconds} ${passed} ${failed.length + Math.sign(errors.length)} ${path}`);
-    }
+  onTestModuleEnd(module) {
+    const path = module.relativeModuleId;
+    const failed = [...module.children.allTests('failed')];
+    for (const test of failed) recordFailure(`${path}: ${test.fullName}`, test.result().errors);
+    // A file can fail outside its tests, in an import or a hook. That counts as one failure.
+    const errors = [module, ...module.children.allSuites()].flatMap(suite => suite.errors());
+    if (errors.length > 0) recordFailure(path, errors);
+    for (const test of module.children.allTests('skipped'))
+      append('skips', `SKIPPED ${path}: ${test.fullName.replaceAll('\n', ' ')}`);
+    const { collectDuration, duration } = module.diagnostic();
+    const seconds = ((collectDuration + duration) / 1_000).toFixed(1);
+    const passed = [...module.children.allTests('passed')].length;
+    append('files', `${seconds} ${passed} ${failed.length + Math.sign(errors.length)} ${path} ${module.project.name}`);
+  }
+
+  onTestRunEnd(_modules, unhandledErrors) {
     if (unhandledErrors.length > 0) recordFailure('outside any test', unhandledErrors);
   }
 }

@@ -1,4 +1,4 @@
-# The four shards of .ci/run in parallel. It passes actionlint, but has not yet run on GitHub.
+# The shards of .ci/run in parallel. It passes actionlint, but has not yet run on GitHub.
 name: CI
 
 on:
@@ -14,7 +14,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        shard: [1, 2, 3, 4]
+        shard: [1, 2, 3, 4, 5, 6]
     runs-on: ubuntu-latest
     timeout-minutes: 90
     # .ci/run installs Debian's packages as root, and some tests mount file systems and make namespaces.

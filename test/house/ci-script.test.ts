@@ -1,6 +1,6 @@
 /** The verdict and the choice of shard of `.ci/run`, in a copy whose installers and stages are stubs. */
 import { spawnSync } from 'node:child_process';
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
@@ -11,10 +11,10 @@ let home: string;
 const stub = (name: string, script: string): void =>
   writeFileSync(join(home, '.ci', name), `#!/bin/sh\n${script}\n`, { mode: 0o755 });
 
-function run(commit: string, variables = {}) {
+function run(commit: string, variables = {}, ...flags: string[]) {
   stub('git', `echo ${commit}`);
   const env = { HOME: home, PATH: `${home}/.ci:/usr/bin:/bin`, ...variables };
-  const { status, stdout } = spawnSync('bash', [join(home, '.ci/run')], { env, encoding: 'utf8' });
+  const { status, stdout } = spawnSync('bash', [join(home, '.ci/run'), ...flags], { env, encoding: 'utf8' });
   return { status, shard: /^Shards: (\d)/.exec(stdout)?.[1], summary: stdout.trimEnd().split('\n').at(-1) };
 }
 
@@ -27,7 +27,7 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(home, { recursive: true }));
 
-test.for(['ci', 'check', 'long:sim', 'long:alone', 'long:real'])(
+test.for(['ci', 'check', 'long:sim', 'long:alone', 'long:real', 'long:unit'])(
   'after the stage %s has failed, later commits repeat the shard until it passes',
   word => {
     stub('npm', `case " $* " in *" ${word} "*) exit 1; esac`);
@@ -46,4 +46,20 @@ test('a failed installation fails the run; where skips are allowed, they are cou
     status: 0,
     summary: '0 passed, 0 failed, 1 skipped',
   });
+});
+
+test('--all records the times of slow unit tests and of the long tests that shards have', () => {
+  const files = [
+    '12.4 1 0 test/unit/slow.test.ts quick:unit',
+    '9.0 1 0 test/unit/faster.test.ts long:unit',
+    '30.0 1 0 test/smoke/start.test.ts quick:smoke',
+    '70.0 1 0 test/s3/ceph.test.ts long:ceph',
+    '45.7 1 0 test/process/kill.test.ts long:real',
+  ];
+  stub('npm', `[ "$1" != test ] || echo '${files.join('\n')}' >>"$OBSTANDBY_CI_RESULTS/files"`);
+  mkdirSync(join(home, 'test'));
+  expect(run('0000000', {}, '--all')).toMatchObject({ status: 0, summary: '5 passed, 0 failed, 0 skipped' });
+  expect(readFileSync(join(home, 'test/times.txt'), 'utf8')).toBe(
+    '46 test/process/kill.test.ts\n12 test/unit/slow.test.ts\n',
+  );
 });

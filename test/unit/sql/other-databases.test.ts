@@ -122,7 +122,9 @@ describe('a tenant with tables', () => {
     expect(await errno(app.execute(text))).toBe(number);
     expect(await state()).toEqual(untouched);
     await nameDatabase('other');
-    expect(await errno((await connect('Other')).query(text))).toBe(0);
+    const other = await connect('Other');
+    expect(await errno(other.query(text))).toBe(0);
+    await other.query('UNLOCK TABLES');
     await nameDatabase('app');
     // The translation may now be cached.
     expect(await errno(app.query(text))).toBe(number);

@@ -1,0 +1,22 @@
+import * as fc from 'fast-check';
+import { expect, test } from 'vitest';
+import { shardsOf } from '../support/shards.ts';
+
+test('each file is in one shard, and the shards of one kind differ by at most its longest file', () => {
+  const files = fc.array(fc.tuple(fc.constantFrom('test/sim/', 'test/process/'), fc.nat(600)));
+  fc.assert(
+    fc.property(files, fc.integer({ min: 1, max: 8 }), (drawn, count) => {
+      const times = new Map(drawn.map(([kind, seconds], index) => [`${kind}${index}`, seconds]));
+      const shards = shardsOf(times, count);
+      expect(shards.flat().sort()).toEqual([...times.keys()].sort());
+      for (const kind of ['test/sim/', 'test/process/']) {
+        const own = shards.map(paths =>
+          paths.filter(path => path.startsWith(kind)).map(path => times.get(path)),
+        );
+        const totals = own.map(seconds => seconds.reduce((sum, each) => sum + each, 0));
+        expect(Math.max(...totals) - Math.min(...totals)).toBeLessThanOrEqual(Math.max(0, ...own.flat()));
+      }
+    }),
+    { seed: 1 },
+  );
+});
