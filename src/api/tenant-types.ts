@@ -240,8 +240,6 @@ type UnfencedArchiveInfo = Pick<UnfencedArchive, 'archive' | 'why'>;
 export interface SilentSite {
   readonly addresses: string;
   readonly since: WallMicros;
-  /** All addresses refused the connection. */
-  readonly isRefused?: boolean;
 }
 
 export interface FailoverOptions {

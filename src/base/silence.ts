@@ -13,21 +13,18 @@ export const isSilence = ({ code }: { readonly code: string }): boolean => silen
 
 export const isLeaderless = ({ code }: { readonly code: string }): boolean => leaderless.includes(code);
 
-/** The machine responded that nothing listens at the address. For a site, this holds at all its addresses. */
-export const wasRefused = ({ details }: ObError): boolean => details['isRefused'] === true;
-
 /** The connection was accepted and then closed without a response, as by a process that is dying. */
 export const wasReset = ({ code, details }: ObError): boolean =>
   code === 'OBS_PEER_CLOSED' || details['isReset'] === true;
 
 function weightOf(error: ObError): number {
-  if (isSilence(error)) return wasRefused(error) ? 0 : 1;
-  return isLeaderless(error) ? 2 : 3;
+  if (isSilence(error)) return 0;
+  return isLeaderless(error) ? 1 : 2;
 }
 
 /**
  * Ranks the errors from a site's servers. One from a possible leader outranks one from a non-leader, and any
- * response outranks none. A refused connection ranks last, so it is reported only if all were refused.
+ * response outranks none.
  */
 export const tellsMore = (error: ObError, than: ObError | null): boolean =>
   than === null || weightOf(error) > weightOf(than);

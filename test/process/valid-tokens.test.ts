@@ -65,7 +65,7 @@ test('valid tokens and passwords get only transient errors until the restore has
   expect(await valid()).toEqual(['NO_LEADER', 4038, 503]);
 
   let isRunning = true;
-  const words = ['restore', '--all', '--from', archive, '--parallel', '1', '--take-over', '--primary-down'];
+  const words = ['restore', '--all', '--from', archive, '--parallel', '1', '--take-over', '--force'];
   const restored = obstandby(next, ...words).finally(() => (isRunning = false));
   const seen = new Set<unknown>();
   for (; isRunning; await sleep(5)) for (const outcome of await valid()) seen.add(outcome);

@@ -54,7 +54,7 @@ test('each operation stays within its budget', async () => {
     });
     b.kill();
     await sites.scheduler.sleep(20_000);
-    await check('failover', () => sites.call(a, 'failover', { name }));
+    await check('failover', () => sites.call(a, 'failover', { name, overrides: ['primary'] }));
     await check('return', async () => b.start());
     expect([await sites.write(a, name), await sites.write(b, name)]).toEqual([true, false]);
   }).run();
@@ -127,7 +127,9 @@ test('role changes stop writes for few round trips', async () => {
     await sites.measure(() => sites.write(a, name));
     await sites.measure(async () => a.kill());
     archive.latencyMs = tripMs;
-    const requests = await scheduler.costs.during(() => sites.call(b, 'failover', { name }));
+    const requests = await scheduler.costs.during(() =>
+      sites.call(b, 'failover', { name, overrides: ['primary'] }),
+    );
     const starts = requests.filter(({ kind }) => kind === 'archive').map(({ at }) => at);
     within(18, Math.max(...starts) - Math.min(...starts));
   }).run();

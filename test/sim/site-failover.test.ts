@@ -7,7 +7,7 @@ import type { SiteInfo } from '../../src/api/site/site-types.ts';
 import type { TenantInfo } from '../../src/api/tenant-types.ts';
 import { SiteRoles, unlessRefused } from './clusters/site-roles.ts';
 
-const request = { kind: 'failover', parallel: 1, maxLagMs: 4_000 } as const;
+const request = { kind: 'failover', overrides: ['primary'], parallel: 1, maxLagMs: 4_000 } as const;
 
 test('a tenant that a client waits for is promoted ahead of its turn', async () => {
   await new SiteRoles({ tenants: 4 }, async world => {
@@ -42,9 +42,12 @@ test('an interrupted failover is resumed as of its decision, and no client resum
       kind: 'failover',
       tenants: 2,
     });
+    // The operator's word does not carry over to the tenant that had not begun.
     expect(await world.changeRoles(b, { kind: 'resume' })).toMatchObject([
-      { state: 'done' },
-      { state: 'done' },
+      { tenant: 't0', error: { code: 'OBS_ROLE_STOP_UNPROVEN' } },
+      { tenant: 't1', state: 'done' },
     ]);
+    await world.changeRoles(b, { kind: 'resume', overrides: ['primary'] });
+    await world.mustWrite(b, 't0');
   }).run();
 });

@@ -1,36 +1,39 @@
 /** Failovers whose primary may only be cut off, and the mistakes in taking it for dead that they catch. */
 import { expect, test } from 'vitest';
 import { runProof } from './role/proof-run.ts';
-import { type Mutant, refused, type World } from './role/world.ts';
-import type { ModelSite } from './role/site.ts';
+import { endedLease, type Mutant, type World } from './role/world.ts';
 
-const seeds = Array.from({ length: 120 }, (_, seed) => seed);
+const seeds = Array.from({ length: 84 }, (_, seed) => seed);
 
-/** A probe that gets no response counts as a refused connection. */
+/** A failed probe of this kind counts as an ended lease. */
 const takingForDeath =
-  (applies: (site: ModelSite, world: World) => boolean): Mutant =>
-  (site, effect, world) =>
-    effect.kind === 'peers.control' && site.name === 'B' && world.cut.size > 0 && applies(site, world)
-      ? { outcome: { kind: 'failed', error: refused } }
+  (kind: World['cutKind']): Mutant =>
+  (_, effect, world) =>
+    effect.kind === 'lease.revoke' &&
+    effect.parameters[0].planOnly &&
+    world.cut.size > 0 &&
+    world.cutKind === kind
+      ? { outcome: { kind: 'ok', value: endedLease } }
       : undefined;
 
 const mutants: Readonly<Record<string, Mutant>> = {
-  'silence is taken for death': takingForDeath((_, world) => !world.cutsReset),
-  'a reset is taken for death': takingForDeath((_, world) => world.cutsReset),
-  'the second probe takes silence for death': takingForDeath(site => site.row.step === 'F4'),
+  'silence is taken for death': takingForDeath('dropped'),
+  'a reset is taken for death': takingForDeath('reset'),
+  'a refused connection is taken for death': takingForDeath('refused'),
 };
 
-test('a failover without an override passes only a primary that is proved to have stopped', () => {
-  const refusedAtOnce = [
+test('a failover without an override passes only a primary whose lease has ended', () => {
+  const unproven = [
     'dropped',
     'reset',
+    'refused',
     'one-way to the primary',
     'one-way to the standby',
     'killed',
-    'restarted',
   ];
+  // A standby that reads only an archive does not know whose lease would count.
   expect(new Set(seeds.flatMap(seed => Object.keys(runProof({ seed }))))).toEqual(
-    new Set(['proved', 'restarted, refused at F4', ...refusedAtOnce.map(fate => `${fate}, refused at F1`)]),
+    new Set(['proved', ...[...unproven, 'leased'].map(fate => `${fate}, refused`)]),
   );
 });
 

@@ -34,7 +34,7 @@ test('a wake, and the first write after a failover, send their changes of the sy
     const wake = sysTrips(await during(() => world.mustWrite(a, 't0')));
     await world.untilCold();
     world.kill(a);
-    await world.changeRoles(b, { kind: 'failover' });
+    await world.changeRoles(b, { kind: 'failover', overrides: ['primary'] });
     const promotion = sysTrips(await during(() => world.mustWrite(b, 't1')));
     expectWithin(wake, { reads: 17, whole: 1, holding: 0 });
     expectWithin(promotion, { reads: 24, whole: 7, holding: 0 });

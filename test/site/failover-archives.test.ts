@@ -68,6 +68,7 @@ const failOver = async (site: TenantNodes, force: boolean) =>
     operationId: nodeRandom.uuid(),
     maxLagMs: null,
     force,
+    overrides: ['primary'],
     verify: false,
   });
 

@@ -50,7 +50,10 @@ export const siteInputs = {
     locality: z.string().min(1).max(localityLengthMax).optional(),
     primaryZone: z.string().min(1).max(localityLengthMax).optional(),
     takeOver: z.boolean().default(false),
+    /** The operator's word that the old site has stopped. A takeover needs this or `force`. */
     primaryDown: z.boolean().default(false),
+    /** Takes over even if the old site still writes to the archive. */
+    force: z.boolean().default(false),
     includeUncertain: z.boolean().default(false),
   }),
   pairing: z.strictObject({ site: pairingName }),

@@ -177,7 +177,10 @@ function limitFindings({ limits = [], tenants, time }: SiteFacts): Finding[] {
 function siteProblems({ interrupted, findings }: SiteInfo): Problem[] {
   const unfinished = interrupted && {
     problem: `A ${interrupted.kind} of ${countText(interrupted.tenants, 'tenant')} is unfinished`,
-    nextStep: 'Finish it: obstandby resume --all; or cancel the rest: obstandby rollback --all',
+    nextStep:
+      interrupted.kind === 'failover'
+        ? 'If the old primary is still down, finish it: obstandby resume --all --primary-down; or cancel the rest: obstandby rollback --all'
+        : 'Finish it: obstandby resume --all; or cancel the rest: obstandby rollback --all',
   };
   return [...(unfinished ? [unfinished] : []), ...findings.map(ofSubject)];
 }

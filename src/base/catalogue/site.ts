@@ -63,7 +63,7 @@ export const siteErrors = {
   OBS_SITE_ARCHIVE_IN_USE: {
     retry: ['slowly'],
     message: 'another site still writes tenant {tenant} to {dest}',
-    hint: 'Stop that site, and repeat the command. To fence it while it runs, and lose its last commits, add --primary-down.',
+    hint: 'Stop that site, and repeat the command. To fence it while it runs, and lose its last commits, add --force.',
   },
   OBS_SITE_TENANT_NOT_ARCHIVED: {
     retry: ['slowly'],

@@ -10,7 +10,7 @@ import type { CliCommand } from '../cli-command.ts';
 import { type CommandContext, type ServerCommand, withTarget } from '../command.ts';
 import { exitCodes, usageError } from '../exit-codes.ts';
 import { stepText, table } from '../output.ts';
-import { askingIfDown } from '../primary-down.ts';
+import { failOverAsking } from '../primary-down.ts';
 import { restoreWarnings } from '../text/restore-warnings.ts';
 import { type UntilOptions, untilReport, untilScnOf } from '../options/times.ts';
 import { drillMany, reinstateMany } from './rejoin.ts';
@@ -106,7 +106,11 @@ export function addGroup(program: CliCommand): void {
     );
 
   withFailoverOptions(
-    command('failover', 'Promote all members at one SCN after the primary has failed', 'shop --max-lag 2s'),
+    command(
+      'failover',
+      'Promote all members at one SCN after the primary has failed',
+      'shop --primary-down --max-lag 2s',
+    ),
   ).runOnServer(async (context, name: string, options: FailoverFlags) => {
     const request = {
       name,
@@ -204,7 +208,7 @@ async function changeRole(
   output.nameSites(await api.about());
   const run = (each: typeof request): Promise<GroupOutcome> =>
     api.call('group-role-change', each, output.progress);
-  const outcome = await (request.kind === 'failover' ? askingIfDown(request, run) : run(request));
+  const outcome = await (request.kind === 'failover' ? failOverAsking(request, run) : run(request));
   const left = outcome.members.flatMap(({ tenant, steps, error }) =>
     error === undefined
       ? failedSteps(steps).map(step => `  ${tenant} ${stepText(step)}`)

@@ -13,6 +13,7 @@ import type { CliCommand } from '../cli-command.ts';
 import { type CommandContext, withTarget } from '../command.ts';
 import { usageError } from '../exit-codes.ts';
 import { placementOf, withPlacement } from '../options/placement.ts';
+import { askingIfDown } from '../primary-down.ts';
 import { restoreWarnings } from '../text/restore-warnings.ts';
 import { type UntilOptions, untilReport, untilScnOf } from '../options/times.ts';
 import { orWholePrefix } from '../whole-prefix.ts';
@@ -23,6 +24,7 @@ interface RestoreOptions extends TenantPlacement, UntilOptions, SelectionOptions
   readonly site?: string;
   readonly takeOver?: boolean;
   readonly primaryDown?: boolean;
+  readonly force?: boolean;
   readonly includeUncertain?: boolean;
 }
 
@@ -45,8 +47,9 @@ export function addRestore(program: CliCommand): void {
     .option('--take-over', 'with --all: fence the old site, open the tenants, and continue the archive')
     .option(
       '--primary-down',
-      'with --take-over: go on even if the old site still writes to the archive, or cannot be fenced there',
+      'with --take-over: assert that the old site has stopped; a script needs this, and a terminal asks',
     )
+    .option('--force', 'with --take-over: go on even if the old site still writes to the archive')
     .option(
       '--include-uncertain',
       'with --all: accept tenants that may have been dropped or moved, or whose archive has lost its end',
@@ -61,6 +64,7 @@ export function addRestore(program: CliCommand): void {
     .runOnServer((context, given: string | undefined, options: RestoreOptions) => {
       const selection = selectionOf(given, options);
       if (!options.takeOver && options.primaryDown) throw usageError('--primary-down requires --take-over');
+      if (!options.takeOver && options.force) throw usageError('--force requires --take-over');
       if (selection.kind === 'many') return restoreSite(context, selection, options);
       if (options.takeOver || options.includeUncertain)
         throw usageError('--take-over and --include-uncertain require --all or a pattern');
@@ -92,22 +96,24 @@ async function restoreSite(
   { pattern, parallel }: ManyTenants,
   options: RestoreOptions,
 ): Promise<number> {
-  const { from, takeOver, primaryDown, includeUncertain, locality, primaryZone } = options;
+  const { from, takeOver, force, includeUncertain, locality, primaryZone } = options;
   const [except, sites] = [options.except?.split(','), options.site?.split(',')];
   const choice = { from, pattern, except, sites, untilScn: untilScnOf(options) };
-  const request = { ...choice, parallel, takeOver, primaryDown, includeUncertain, locality, primaryZone };
-  const { tenants, warnings } = await api
-    .call('site-restore', request, report => {
+  const request = { ...choice, parallel, takeOver, force, includeUncertain, locality, primaryZone };
+  const { tenants, warnings } = await askingIfDown(isConfirmed =>
+    api.call('site-restore', { ...request, primaryDown: isConfirmed || options.primaryDown }, report => {
       const { ended, total, step } = report as BatchReport;
       showProgress(output, ended, total, step);
-    })
-    .catch((error: unknown) => {
-      if (!isObError(error) || error.kind !== 'unknown') throw error;
-      const nextStep = 'When the site responds again, repeat the command.';
-      throw new ObError(error.code, { ...error.details, nextStep }, error);
-    });
+    }),
+  ).catch((error: unknown) => {
+    if (!isObError(error) || error.kind !== 'unknown') throw error;
+    const nextStep = 'When the site responds again, repeat the command.';
+    throw new ObError(error.code, { ...error.details, nextStep }, error);
+  });
   const exitCode = reportOutcomes(output, tenants, ...warnings);
   if (!takeOver)
-    output.note('Nothing was taken over. To replace the old site, repeat this with --take-over.');
+    output.note(
+      'Nothing was taken over. Once the old site has stopped, repeat this with --take-over --primary-down.',
+    );
   return exitCode;
 }

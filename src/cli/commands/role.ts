@@ -36,7 +36,7 @@ import {
 } from '../command.ts';
 import { exitCodes, usageError } from '../exit-codes.ts';
 import { stepText } from '../output.ts';
-import { askingIfDown } from '../primary-down.ts';
+import { failOverAsking } from '../primary-down.ts';
 import { durationMs } from '../options/times.ts';
 import { printable } from '../text/printable.ts';
 
@@ -83,13 +83,14 @@ async function changeRoles(
       const { ended, total, step } = report as BatchReport;
       showProgress(output, ended, total, step);
     });
-  const outcomes = await (request.kind === 'failover'
-    ? askingIfDown(request, run, all => all)
+  const outcomes = await (request.kind === 'failover' || request.kind === 'resume'
+    ? failOverAsking(request, run, all => all)
     : run(request)
   ).catch((error: unknown) => {
     if (!isObError(error) || error.kind !== 'unknown' || request.planOnly === true) throw error;
     if (error.code === 'OBS_ROLE_WAITS_FOR_SPACE') throw error;
-    const nextStep = 'When the site responds again, run obstandby resume --all, or obstandby rollback --all.';
+    const word = request.kind === 'failover' ? ' --primary-down' : '';
+    const nextStep = `When the site responds again, run obstandby resume --all${word}, or obstandby rollback --all.`;
     throw new ObError(error.code, { ...error.details, nextStep }, error);
   });
   return reportOutcomes(output, outcomes);
@@ -134,7 +135,10 @@ export interface FailoverFlags extends RoleOptions {
 export const withFailoverOptions = (command: ServerCommand): ServerCommand =>
   command
     .option('--max-lag <time>', 'refuse if more than this much data could be lost, e.g. 2s')
-    .option('--primary-down', 'assert that the primary has stopped, where this site cannot prove it')
+    .option(
+      '--primary-down',
+      'assert that the primary has stopped; without automatic failover, a script needs this, and a terminal asks',
+    )
     .option('--skip-archive', 'proceed even if the archive cannot be read or fenced')
     .option('--discard-unapplied', 'proceed even if received log could not be applied, and lose that log')
     .option(
@@ -262,7 +266,7 @@ export function addRoleChanges(program: CliCommand): void {
   withFailoverOptions(withSelection(withTarget(program.command('failover'))))
     .description('Promote this standby after the primary has failed, and report what was lost')
     .examples(
-      'failover orders --max-lag 2s --config site-b.yaml',
+      'failover orders --primary-down --max-lag 2s --config site-b.yaml',
       'failover --all --plan --config site-b.yaml',
     )
     .runOnServer(async ({ api, output }, tenant: string | undefined, options: FailoverFlags) => {
@@ -281,7 +285,7 @@ export function addRoleChanges(program: CliCommand): void {
         return exitCodes.done;
       }
       const request = { name, ...guardsOf(options), verify: planOnly };
-      const failover = askingIfDown(request, each => changeRole(api, 'failover', each, output.progress));
+      const failover = failOverAsking(request, each => changeRole(api, 'failover', each, output.progress));
       const outcome = await notingLeaseWait({ api, output }, failover);
       const text = planOnly ? stepsText(outcome.steps) : certificateText(outcome.certificate);
       output.result({ ok: true, tenant: name, ...outcome }, text);
@@ -304,7 +308,13 @@ export function addRoleChanges(program: CliCommand): void {
     });
 
   for (const operation of ['resume', 'rollback'] as const) {
-    withSelection(withTarget(program.command(operation)))
+    const command = withSelection(withTarget(program.command(operation)));
+    if (operation === 'resume')
+      command.option(
+        '--primary-down',
+        'with --all or a pattern: assert that the primary of an interrupted failover is still down',
+      );
+    command
       .option('--plan', 'with --all or a pattern: list the unfinished role changes without changing anything')
       .description(
         operation === 'resume'
@@ -312,13 +322,18 @@ export function addRoleChanges(program: CliCommand): void {
           : 'Undo a switchover whose new primary has not opened yet',
       )
       .examples(`${operation} orders --config site-b.yaml`)
-      .runOnServer(async ({ api, output }, tenant: string | undefined, options: RoleOptions) => {
+      .runOnServer(async ({ api, output }, tenant: string | undefined, options: FailoverFlags) => {
         const selection = selectionOf(tenant, options);
         const planOnly = options.plan === true;
         output.nameSites(await api.about());
         if (selection.kind === 'many')
-          return changeRoles({ api, output }, selection, { kind: operation, planOnly });
+          return changeRoles({ api, output }, selection, {
+            kind: operation,
+            planOnly,
+            ...overridesOf(options),
+          });
         if (planOnly) throw usageError('--plan requires --all or a pattern');
+        if (options.primaryDown === true) throw usageError('--primary-down requires --all or a pattern');
         const { name } = selection;
         const steps = await changeRole(api, operation, { name }, output.progress);
         output.result(

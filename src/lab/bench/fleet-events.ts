@@ -96,8 +96,7 @@ export class FleetEvents {
 
   async #roleChanges(secondMs: number): Promise<void> {
     const { cluster, standby } = this.#fleet;
-    // Without an archive, a killed site is not proved to have stopped.
-    const overrides = this.#fleet.hasArchive ? [] : (['primary'] as const);
+    const overrides = ['primary'] as const;
     const change = (site: LocalCluster, kind: 'switchover' | 'failover'): Promise<void> =>
       this.#timed(`${kind}Seconds`, () =>
         this.#finish(

@@ -220,7 +220,9 @@ function siteFinding(
     );
   if (core.remainingMs(now) === 0) {
     const takeOver =
-      promote.length + stay.length > 0 ? ' To take over its tenants, then run obstandby failover --all.' : '';
+      promote.length + stay.length > 0
+        ? ' To take over its tenants, then run obstandby failover --all --primary-down.'
+        : '';
     return finding(
       `this site has no lease, so its primaries ${stops} nothing`,
       `Restore the connection to the observer or to ${site}. If both are down and ${site} was not promoted, run obstandby auto-failover disable --force.${takeOver}`,

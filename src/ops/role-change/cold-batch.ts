@@ -7,6 +7,7 @@ import type { SiteRoleChange } from '../../api/site/site-types.ts';
 import { failedResult } from '../../api/tenant-batch.ts';
 import type { TenantInfo } from '../../api/tenant-types.ts';
 import { must } from '../../base/assert.ts';
+import { needsPrimaryDown } from '../../base/catalogue/failover.ts';
 import { isObError, ObError } from '../../base/errors.ts';
 import type { WallMicros } from '../../base/scalars.ts';
 import { breaksPromise } from '../../role/archive-failure.ts';
@@ -116,7 +117,11 @@ export class ColdBatch {
     // do not.
     const overrides = order.force ? (['primary', 'archive', 'unapplied'] as const) : order.overrides;
     const terms = { time: order.decidedAt, overrides };
-    const check = (): Promise<SiteVerdict> => this.#checkSite(standbys, turns);
+    let note = '';
+    const check = (): Promise<SiteVerdict> =>
+      this.#checkSite(standbys, turns, ({ detail }) => {
+        if (detail.includes(needsPrimaryDown)) note = `; ${needsPrimaryDown}`;
+      });
     const { rows, verdict } = order.planOnly
       ? { rows: others.map(each => cold.withOrder(each, terms)), verdict: await check() }
       : await cold.failOver(others, () => terms, check);
@@ -130,12 +135,16 @@ export class ColdBatch {
       });
     if (!verdict || rows.length === 0) return [];
     if (order.planOnly)
-      return rows.map(row => [row.tenant, { state: 'planned', detail: this.#lossText(row) }]);
+      return rows.map(row => [row.tenant, { state: 'planned', detail: this.#lossText(row) + note }]);
     return this.#deferred(others, rows);
   }
 
   /** Promotes one of the standbys, and returns what that shows about its primary's site. */
-  async #checkSite(standbys: readonly ColdStandby[], turns: Turns): Promise<SiteVerdict> {
+  async #checkSite(
+    standbys: readonly ColdStandby[],
+    turns: Turns,
+    onResult: (result: Result) => void,
+  ): Promise<SiteVerdict> {
     const { order, isSourceSilent, promote } = this.#options;
     // The orders may be decided only on a probe that began after they were stored (Z3). A tenant whose
     // promotion has already started may have probed earlier, so the check takes one that has not started.
@@ -148,7 +157,9 @@ export class ColdBatch {
     const promotion = silence.then(() => promote(name));
     turns.adopt(name, promotion);
     try {
-      const { state, certificate } = await promotion;
+      const result = await promotion;
+      onResult(result);
+      const { state, certificate } = result;
       const isPromoted = state === 'done' && certificate?.newEpoch === probed.request.epoch;
       return (await silence) && (isPromoted || state === 'planned');
     } catch (error) {

@@ -13,7 +13,6 @@ import { matchesGlob, whyNotFollowing } from '../../api/tenant-batch.ts';
 import type { SilentSite, StepReport, TenantInfo } from '../../api/tenant-types.ts';
 import { must } from '../../base/assert.ts';
 import { isObError, ObError } from '../../base/errors.ts';
-import { wasRefused } from '../../base/silence.ts';
 import type { Clock } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/logger.ts';
 import { FailureLog } from '../../platform/failure-log.ts';
@@ -314,9 +313,7 @@ export class SiteCommand implements Authority {
     let probe = this.#probes.get(addresses);
     if (probe === undefined || clock.now() - probe.startedAt >= validMs) {
       const since = clock.wall();
-      const silent = source
-        .probe()
-        .then(failure => failure && { addresses, since, isRefused: wasRefused(failure) });
+      const silent = source.probe().then(failure => failure && { addresses, since });
       probe = { startedAt: clock.now(), silent };
       this.#probes.set(addresses, probe);
     }
@@ -326,18 +323,21 @@ export class SiteCommand implements Authority {
 
 /**
  * Returns the interrupted command as `resume` repeats it. Its overrides reflect what the operator knew at the
- * time, so they expire after `overridesValidMs`. An operator's `resume` never keeps the `primary` override,
- * because the primary may have returned since. A command that only moves to the next root service keeps it,
- * as it would have at the first.
+ * time, so they expire after `overridesValidMs`. An operator's `resume` must give the `primary` override
+ * again, because the primary may have returned since. A command that only moves to the next root service
+ * keeps it, as it would have at the first.
  */
 function resumed(journal: BatchJournal, resume: Order): Order {
   const now = resume.decidedAt;
   const request = { ...journal.request, decidedAt: journal.startTime };
   const ageMs = Math.abs(now - journal.startTime) / 1_000;
-  if (ageMs > overridesValidMs) return { ...request, force: false, overrides: [], decidedAt: now };
-  if (continues(resume, journal)) return request;
-  if (request.force) return { ...request, force: false, overrides: ['archive', 'unapplied'], maxLagMs: null };
-  return { ...request, overrides: request.overrides.filter(guard => guard !== 'primary') };
+  const isMoved = continues(resume, journal);
+  const word = isMoved ? [] : resume.overrides.filter(guard => guard === 'primary');
+  if (ageMs > overridesValidMs) return { ...request, force: false, overrides: word, decidedAt: now };
+  if (isMoved) return request;
+  if (request.force)
+    return { ...request, force: false, overrides: [...word, 'archive', 'unapplied'], maxLagMs: null };
+  return { ...request, overrides: [...word, ...request.overrides.filter(guard => guard !== 'primary')] };
 }
 
 async function activate(

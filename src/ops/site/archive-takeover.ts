@@ -1,4 +1,5 @@
-/** The guard and the fence with which a restored site takes an archive over from the site that wrote it. */
+/** The guards and the fence with which a restored site takes an archive over from the site that wrote it. */
+import type { SiteRestoreRequest } from '../../api/site/site-types.ts';
 import { type Heads, readHeads } from '../../archive/catalogue/inventory.ts';
 import { EpochFence } from '../../archive/chain/epoch-fence.ts';
 import type { ArchiveAccess } from '../../archive/archive-format.ts';
@@ -7,9 +8,19 @@ import { QuietMarkers } from '../../archive/watermark/quiet-markers.ts';
 import { isObError, ObError } from '../../base/errors.ts';
 import { roleEpoch } from '../../base/scalars.ts';
 import { sleep } from '../../platform/clock.ts';
+import { isStopProved } from '../../role/failover/stop-proof.ts';
 import { archiveSignMsMax, archiveSignSlackMs } from '../../role/limits.ts';
 
 type SiteAccess = Omit<ArchiveAccess, 'tenant'>;
+
+/** Throws OBS_ROLE_STOP_UNPROVEN. A restored site shares no lease with the old one, and cannot ask it. */
+export function mustBeDeclaredDown({ primaryDown, force }: SiteRestoreRequest): void {
+  if (isStopProved({ isDeclaredDown: primaryDown || force })) return;
+  throw new ObError('OBS_ROLE_STOP_UNPROVEN', {
+    nextStep:
+      'Make sure that the old site has stopped, or that no client can reach it. Then repeat the command with --primary-down.',
+  });
+}
 
 /**
  * Throws OBS_SITE_ARCHIVE_IN_USE if another site has written since `heads` were read, at the monotonic time
@@ -43,7 +54,7 @@ export async function mustBeAbandoned(
 }
 
 /** A chain that does not fold takes no claim, and shows no sign of its primary's life. */
-export function hasBrokenChain(heads: Heads, incarnation: string): boolean {
+function hasBrokenChain(heads: Heads, incarnation: string): boolean {
   const head = heads.get(incarnation);
   return isObError(head) && head.kind === 'corrupt';
 }

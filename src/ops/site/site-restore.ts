@@ -3,8 +3,8 @@
  * and its takeover is a failover. A tenant that stops earlier becomes a copy with a new incarnation, so that
  * the later log stays restorable. That incarnation is marked with its origin, by which a later run knows it.
  *
- * Must never change a history before the guard of the takeover has passed, open a copy before its origin
- * is fenced or declared down, or report a tenant as restored that lacks archived log.
+ * Must never change a history before the guards of the takeover have passed (W42), or report a tenant as
+ * restored that lacks archived log.
  */
 import { awakeStatus } from '../../api/status/awake-status.ts';
 import type { ServerOperations } from '../../api/operations.ts';
@@ -24,7 +24,7 @@ import type { ObjectStore } from '../../platform/object-store.ts';
 import type { Random } from '../../platform/random.ts';
 import { parseArchiveDest } from '../../sys/archive-dest.ts';
 import type { SiteCatalogue } from '../catalogue/site-catalogue.ts';
-import { fenceHistory, hasBrokenChain, mustBeAbandoned } from './archive-takeover.ts';
+import { fenceHistory, mustBeAbandoned, mustBeDeclaredDown } from './archive-takeover.ts';
 import { standbyPollMs } from './limits.ts';
 import { isWanted, type PlannedTenant, planTenants, takeTenant } from './restore-plan.ts';
 import type { RestoreJournal, SiteStore } from './site-store.ts';
@@ -61,10 +61,10 @@ export class SiteRestore {
     this.#location = parseArchiveDest(`LOCATION=${request.from}`)?.location ?? request.from;
   }
 
-  /** Throws OBS_SITE_RESTORE_REFUSED, OBS_SITE_ARCHIVE_IN_USE, OBS_ARCHIVE_*. */
+  /** Throws OBS_SITE_RESTORE_REFUSED, OBS_ROLE_STOP_UNPROVEN, OBS_SITE_ARCHIVE_IN_USE, OBS_ARCHIVE_*. */
   async run(): Promise<SiteRestoreOutcome> {
     const { clock, catalogue, store: site, siteId } = this.#options;
-    const { pattern, except, sites, untilScn, takeOver, primaryDown } = this.#request;
+    const { pattern, except, sites, untilScn, takeOver, force } = this.#request;
     const journal = await this.#journal();
     return this.#withArchive('read', async store => {
       const inventory = (await Inventory.read(store, clock)).ofSites(sites, siteId);
@@ -89,6 +89,7 @@ export class SiteRestore {
       if (unknown !== undefined) throw new ObError('OBS_SITE_NO_MATCH', { pattern: unknown });
       const closed = await this.#closeErased(inventory, journal);
       const planned = await planTenants({ store, clock }, histories, pattern, untilScn);
+      if (takeOver) mustBeDeclaredDown(this.#request);
       const tenants = await this.#begin(
         journal,
         planned.filter(({ name }) => !except.includes(name)).map(each => this.#withDoubt(each)),
@@ -110,7 +111,7 @@ export class SiteRestore {
       if (untilScn !== null && !takeOver)
         warnings.push('Until the takeover, passwords and tenant tokens are as they were at that time.');
       if (!takeOver) return { tenants: [...restored, ...closed], warnings };
-      if (!primaryDown) await mustBeAbandoned({ ...this.#options, store }, this.#heads, readAt);
+      if (!force) await mustBeAbandoned({ ...this.#options, store }, this.#heads, readAt);
       const outcomes = await this.#withArchive('write', async writable => {
         await site.update(({ restore }) => ({ restore: restore && { ...restore, isTakenOver: true } }));
         return this.#takeOver(writable, tenants, restored);
@@ -305,7 +306,7 @@ export class SiteRestore {
     restored: readonly TenantOutcome[],
   ): Promise<{ tenants: TenantOutcome[]; settled: PlannedTenant[] }> {
     const { operations, catalogue } = this.#options;
-    const { untilScn, includeUncertain, primaryDown } = this.#request;
+    const { untilScn, includeUncertain } = this.#request;
     const before = new Map(tenants.map((tenant, index) => [tenant, restored[index]]));
     const failed = tenants.filter(tenant => before.get(tenant)?.state === 'failed');
     const failedGroups = new Set(failed.flatMap(({ record }) => record?.group ?? []));
@@ -313,12 +314,10 @@ export class SiteRestore {
     const settled: PlannedTenant[] = [];
     const fence = ({ incarnation }: PlannedTenant): Promise<void> =>
       fenceHistory({ ...this.#options, store }, this.#heads, incarnation);
-    const unfenced = primaryDown ? [] : tenants.filter(each => hasBrokenChain(this.#heads, each.incarnation));
     // These tenants were created after the chosen time, and one may have the name of a restored tenant.
     for (const tenant of tenants) {
       if (tenant.state !== 'dropped' || !this.#heads.has(tenant.incarnation) || failedNames.has(tenant.name))
         continue;
-      if (unfenced.includes(tenant)) continue;
       await fence(tenant);
       settled.push(tenant);
     }
@@ -335,14 +334,6 @@ export class SiteRestore {
       if (!isOpen && state === 'uncertain' && !includeUncertain)
         return result('incomplete', 'not opened without --include-uncertain');
       if (failedGroups.has(record?.group ?? '')) return result('incomplete', 'not opened without its group');
-      if (
-        !isOpen &&
-        unfenced.some(other => other.name === name || (record?.group && other.record?.group === record.group))
-      )
-        return result(
-          'incomplete',
-          'not opened without --primary-down, because a chain with a missing manifest cannot fence the old site',
-        );
       if (until !== null) await fence(tenant);
       const restoreUsers = async (): Promise<string | null> => {
         if (untilScn === null || info.incarnation === incarnation) return null;
@@ -354,8 +345,7 @@ export class SiteRestore {
       if (unread !== null && !includeUncertain)
         return result('incomplete', `not opened without --include-uncertain, because ${unread}`);
       if (!isOpen && record) await catalogue.openAbove(record);
-      // The failover skips its check of the old primary. `run` has already checked that the whole archive is
-      // abandoned, unless the operator declared the old site down.
+      // The failover skips its check of the old primary. `run` has made it for the whole archive.
       const options = { maxLagMs: null, force: false, overrides: ['primary'], verify: false } as const;
       const { steps, damage } = isOpen
         ? { steps: [], damage: info.damage }

@@ -32,8 +32,8 @@ export interface RolePeersOptions {
   /** Returns the routes to a site of this tenant, the likeliest first. Empty if no credential is known. */
   readonly routesTo: (address: string) => Promise<readonly PeerRoute[]>;
   readonly knownEpoch: () => RoleEpoch;
-  /** Returns a probe made for many tenants, if it can replace this tenant's own. */
-  readonly foundSilent?: (address: string) => { readonly isRefused?: boolean } | null;
+  /** Whether a failed probe that was made for many tenants can replace this tenant's own. */
+  readonly foundSilent?: (address: string) => boolean;
   readonly shareSilence?: (address: string, probe: () => Promise<ControlReply>) => Promise<ControlReply>;
   /** Runs a login that many tenants repeat until the site returns. */
   readonly redial?: (address: string, login: () => Promise<PeerLogin>) => Promise<PeerLogin>;
@@ -117,12 +117,10 @@ export class RolePeers implements Peers {
 
   async #send(link: PeerLink, address: string, request: ControlRequest): Promise<ControlReply> {
     const { connectMs, requestMs } = this.#options;
-    const shared = request.op === 'describe' ? this.#options.foundSilent?.(address) : null;
-    if (shared)
+    if (request.op === 'describe' && this.#options.foundSilent?.(address) === true)
       throw new ObError('OBS_PEER_UNREACHABLE', {
         address,
         why: 'it did not respond to the probe of its site',
-        isRefused: shared.isRefused,
       });
     this.hasChecked ||= request.op === 'vouch';
     const { op, ...body } = request;

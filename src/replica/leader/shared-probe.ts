@@ -48,11 +48,11 @@ export class SharedProbe {
     this.#lastLoginAt = this.#clock.wall();
   }
 
-  /** Returns the shared probe, if it holds for this site. */
-  foundSilent(site: string): SilentSite | null {
-    if (this.#silent === null || this.#lastLoginAt >= this.#silent.since - clockSkewMicrosMax) return null;
-    if ((this.#sourceHeardAt() ?? 0) > this.#silent.since) return null;
+  /** Whether the shared probe holds for this site. */
+  foundSilent(site: string): boolean {
+    if (this.#silent === null || this.#lastLoginAt >= this.#silent.since - clockSkewMicrosMax) return false;
+    if ((this.#sourceHeardAt() ?? 0) > this.#silent.since) return false;
     const probed = parseSiteAddress(this.#silent.addresses) ?? [];
-    return parseSiteAddress(site)?.every(address => isAmong(address, probed)) === true ? this.#silent : null;
+    return parseSiteAddress(site)?.every(address => isAmong(address, probed)) === true;
   }
 }

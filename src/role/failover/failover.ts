@@ -43,11 +43,12 @@ import {
   refuseAlive,
   refuseReturned,
   refuseSeenAlive,
+  refuseSiblings,
   refuseUnknownPrimary,
 } from './primary-probe.ts';
 import { knownPrimary } from '../fencing/primary-search.ts';
-import { isWrittenByPrimary, watchArchives } from './primary-watch.ts';
-import { stopUnproven, whyUnproven } from './stop-proof.ts';
+import { watchArchives } from './primary-watch.ts';
+import { isStopProved, stopUnproven } from './stop-proof.ts';
 import { call, type Procedure, type RoleContext } from '../procedure.ts';
 import { afterFailover, beforeFailover, protectionOf } from '../protection/record.ts';
 import { type ProtectionVerdict, verdictAtCut } from '../protection/verdict.ts';
@@ -88,8 +89,8 @@ export interface ActivateOrder {
 interface ActivateFinding {
   readonly source: SiteAddress | null;
   readonly isSourceFound: boolean;
-  /** Why the primary is not proved to have stopped. Null if it is, or need not be. */
-  readonly unproven: string | null;
+  /** There is a primary to replace, and nothing proves that it has stopped. */
+  readonly lacksProof: boolean;
   readonly isLeased: boolean;
   readonly local: LocalObservation;
   readonly protection: ProtectionVerdict | undefined;
@@ -158,8 +159,8 @@ export function* verifyActivation(context: RoleContext, order: ActivateOrder): P
   refuseNoActivation(context, yield* load(context), order.force);
   try {
     const finding = yield* checkActivation(context, order);
-    if (finding.unproven === null) return finding;
-    if (order.needsProof === true) throw stopUnproven(context.row().tenant, finding.unproven);
+    if (!finding.lacksProof) return finding;
+    if (order.needsProof === true) throw stopUnproven(context.row().tenant);
     return {
       ...finding,
       detail: `${finding.detail}; ${needsPrimaryDown}`,
@@ -198,7 +199,7 @@ function* lostSuccessor(context: RoleContext, { by }: FencedRecord): Procedure<S
  */
 function* checkActivation(context: RoleContext, order: ActivateOrder): Procedure<ActivateFinding> {
   const row = context.row();
-  const { found, addresses, waitedMs = 0, hasYielded = false, failures = [] } = yield* probe(context, order);
+  const { found, addresses, waitedMs = 0, ...probed } = yield* probe(context, order);
   const successor = row.fenced === null ? null : yield* lostSuccessor(context, row.fenced);
   let survey = yield* surveyArchives(context, order);
   // The watch would take the heartbeats of a source that only relays log for the primary's.
@@ -211,9 +212,7 @@ function* checkActivation(context: RoleContext, order: ActivateOrder): Procedure
   const waits =
     hasPrimary && !isSourceFound && looksForPrimary(context, order) ? yield* checkRevocable(context) : null;
   const isLeased = waits !== null;
-  const isArchiveSilent = survey.readable.some(({ head }) => isWrittenByPrimary(row, head));
-  const needsProof = looksForPrimary(context, order) && (hasPrimary || survey.isFollowed);
-  const unproven = needsProof ? whyUnproven({ isLeased, hasYielded, failures, isArchiveSilent }) : null;
+  const evidence = { ...probed, isLeased, isDeclaredDown: !looksForPrimary(context, order) };
   yield* call('local', 'stopPulling');
   const pulled = context.row();
   // The probe holds for a newer epoch of the same primary, which the standby may have read from an archive.
@@ -231,6 +230,7 @@ function* checkActivation(context: RoleContext, order: ActivateOrder): Procedure
   // Waits until the copied log is applied.
   yield* call('local', 'stopPulling');
   if (looksForPrimary(context, order)) yield* refuseUnknownPrimary(context, survey.readable);
+  else if (heedsSigns(context, order)) yield* refuseSiblings(context);
   const observed = yield* call('local', 'observe');
   const contact = withArchived(context, observed.contact, archived.end);
   const { local, now } = asOfDecision({ ...observed, contact }, order.decidedAt, context.now());
@@ -255,7 +255,7 @@ function* checkActivation(context: RoleContext, order: ActivateOrder): Procedure
   return {
     source: successor ?? row.sealed?.target ?? knownPrimary(row) ?? source,
     isSourceFound,
-    unproven,
+    lacksProof: (hasPrimary || survey.isFollowed) && !isStopProved(evidence),
     isLeased,
     local,
     protection,
@@ -329,8 +329,8 @@ function* isRecorded(context: RoleContext, operationId: string): Procedure<boole
 
 function* checkAndRecord(context: RoleContext, before: RoleRow, order: ActivateOrder): Procedure<RoleRow> {
   const finding = yield* checkActivation(context, order);
-  const { local, source, unproven } = finding;
-  if (unproven !== null) throw stopUnproven(before.tenant, unproven);
+  const { local, source } = finding;
+  if (finding.lacksProof) throw stopUnproven(before.tenant);
   const operation: RoleOperation = {
     ...newOperation(order.operationId, 'activate', context.now()),
     peer: source,
@@ -568,13 +568,11 @@ export function* claimAndActivate(context: RoleContext, row: RoleRow): Procedure
   });
 }
 
-/** The primary may have restarted behind a broken link since F1, which has watched the archive. */
+/** Judges the proof again, because the failover may have been recorded long ago. A restored copy needs none. */
 function* requireStopped(context: RoleContext, { restsOnLease }: RoleOperation): Procedure<void> {
-  const { hasYielded = false, failures = [] } = yield* refuseAlive(context);
-  // A restored copy has no primary to probe.
-  if (failures.length === 0) return;
-  const why = whyUnproven({ isLeased: restsOnLease === true, hasYielded, failures, isArchiveSilent: true });
-  if (why !== null) throw stopUnproven(context.row().tenant, why);
+  const probed = yield* refuseAlive(context);
+  if (probed.isUnanswered === true && !isStopProved({ ...probed, isLeased: restsOnLease === true }))
+    throw stopUnproven(context.row().tenant);
 }
 
 function oldPrimaryOf(operation: RoleOperation, site: string): RoleRow['unfenced'] {

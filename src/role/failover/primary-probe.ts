@@ -24,8 +24,10 @@ import {
   type Search,
 } from '../switchover/seal-search.ts';
 
-export interface Probe extends Pick<Search, 'found'>, Partial<Pick<StopEvidence, 'hasYielded' | 'failures'>> {
+export interface Probe extends Pick<Search, 'found'>, Pick<StopEvidence, 'hasYielded' | 'hasSilentTarget'> {
   readonly addresses: readonly string[];
+  /** A site that may be primary did not respond. */
+  readonly isUnanswered?: boolean;
   /** The time spent waiting for signs of life after the probe had failed. */
   readonly waitedMs?: number;
 }
@@ -41,20 +43,25 @@ export function* refuseAlive(context: RoleContext, beforeWatch?: Procedure<void>
   yield* refuseServing(context, source.found);
   const primary = yield* listen(context, () => describePrimary(context, source.addresses));
   yield* refuseServing(context, primary.found);
-  const failures = [source.failure, primary.failure];
+  let hasSilentTarget = false;
   for (const { address } of possibleTargets(context.row())) {
     const { found, failure } = yield* listen(context, () => describeSite(context, address));
     if (found !== null) refuseSuccessor(context, found);
-    failures.push(failure);
+    hasSilentTarget ||= failure !== null;
   }
-  failures.push(yield* refuseMoved(context, announced, source.addresses));
+  const failures = [
+    source.failure,
+    primary.failure,
+    yield* refuseMoved(context, announced, source.addresses),
+  ];
   if (beforeWatch !== undefined) yield* beforeWatch;
   // A site of this epoch that described itself and was let pass has stopped for this site's claim.
   const hasYielded = [source, primary].some(
     ({ found }) => (found?.description.epoch ?? 0) >= context.row().epoch,
   );
   const waitedMs = hasYielded ? 0 : yield* watchNetwork(context, since, source.addresses);
-  return { ...source, waitedMs, hasYielded, failures: failures.filter(failure => failure !== null) };
+  const isUnanswered = hasSilentTarget || failures.some(failure => failure !== null);
+  return { ...source, waitedMs, hasYielded, hasSilentTarget, isUnanswered };
 }
 
 /**
@@ -203,7 +210,7 @@ function isOnlyClaimed({ epoch, openings, log }: ChainHead): boolean {
 }
 
 /** Probes the primary's other standbys. A missing description is no evidence of a switchover (W15). */
-function* refuseSiblings(context: RoleContext): Procedure<void> {
+export function* refuseSiblings(context: RoleContext): Procedure<void> {
   const row = context.row();
   const probed = [knownPrimary(row), ...possibleTargets(row)].map(each => each?.site);
   for (const { address } of row.siblings?.filter(({ site }) => !probed.includes(site)) ?? []) {

@@ -65,7 +65,7 @@ export function* watchNetwork(
 }
 
 /** Whether a living primary would write to this archive. */
-export function isWrittenByPrimary(row: RoleRow, head: InspectedArchive['head']): boolean {
+function isWrittenByPrimary(row: RoleRow, head: InspectedArchive['head']): boolean {
   // A site that took the tenant over while it was cold has claimed nothing, but renews its watermark.
   const isTaken = head.isColdPair === true && primarySiteOf(row) !== null;
   return isTaken || (head.epoch >= row.epoch && head.site !== row.site);

@@ -1,38 +1,28 @@
 /**
- * Decides whether a primary that shows no sign of life is proved to have stopped. Pure.
+ * The rule by which a failover or a takeover may treat a primary as stopped. Pure.
  *
- * Must never take silence for that proof (W42). A primary behind a broken link is silent too, and goes on
- * acknowledging writes.
+ * Must never take a failed probe or a silent archive for proof (W42). A running primary whose uplink has
+ * failed gives both, and its closed tunnel refuses connections as a dead process does.
  */
 import { ObError } from '../../base/errors.ts';
-import { wasRefused } from '../../base/silence.ts';
 
 export interface StopEvidence {
+  /** The operator has said that the primary is down. */
+  readonly isDeclaredDown?: boolean;
   /** The lease of the primary's site has ended, or the failover waits until it has. */
-  readonly isLeased: boolean;
-  /** The primary has responded that it has stopped for this site's claim. */
-  readonly hasYielded: boolean;
-  /** How the probe failed at each site that may be primary. */
-  readonly failures: readonly ObError[];
-  /** The primary's archive could be read, and shows no new write. */
-  readonly isArchiveSilent: boolean;
+  readonly isLeased?: boolean;
+  /** The target of a switchover did not respond. It may be primary, and that lease does not bind it. */
+  readonly hasSilentTarget?: boolean;
+  /** The primary itself has responded that it has stopped for this site's claim. */
+  readonly hasYielded?: boolean;
 }
 
-/** Says why there is no proof, or returns null if there is one. */
-export function whyUnproven({
+export const isStopProved = ({
+  isDeclaredDown,
   isLeased,
+  hasSilentTarget,
   hasYielded,
-  failures,
-  isArchiveSilent,
-}: StopEvidence): string | null {
-  if (isLeased || hasYielded) return null;
-  if (failures.length === 0) return 'this site has no address at which to probe it';
-  const unclear = failures.find(failure => !wasRefused(failure));
-  if (unclear !== undefined) return `a broken network would give the same result (${unclear.message})`;
-  return isArchiveSilent
-    ? null
-    : 'its addresses refuse connections, but no shared archive confirms that it is down';
-}
+}: StopEvidence): boolean =>
+  isDeclaredDown === true || (isLeased === true && hasSilentTarget !== true) || hasYielded === true;
 
-export const stopUnproven = (tenant: string, why: string): ObError =>
-  new ObError('OBS_ROLE_STOP_UNPROVEN', { tenant, why });
+export const stopUnproven = (tenant: string): ObError => new ObError('OBS_ROLE_STOP_UNPROVEN', { tenant });

@@ -94,6 +94,7 @@ export function* beginReopen(context: RoleContext, targetCancelled: boolean): Pr
   const end = yield* refuseShorterLog(context, seal.position);
   if (published && context.owesRestartCheck()) {
     if (!targetCancelled) yield* refuseSilentTarget(context, seal);
+    yield* refuseUnwitnessed(context, seal);
     yield* confirmSeal(context, seal);
   }
   const consent = yield* askConsent(context, seal, published, targetCancelled);
@@ -138,6 +139,20 @@ function* refuseSilentTarget(context: RoleContext, seal: SealRecord): Procedure<
     if (!isObError(error)) throw error;
     throw unsafe(seal, target.site, error);
   }
+}
+
+/**
+ * After a restart, the row may be an older copy, from before the first standby connected and got the grant.
+ * Without a standby or an archive to ask, nothing rules that out.
+ */
+function* refuseUnwitnessed(context: RoleContext, seal: SealRecord): Procedure<void> {
+  if (seal.arbiter !== 'network' || seal.target !== null || (yield* call('peers', 'followers')).length > 0)
+    return;
+  throw new ObError('OBS_ROLE_ROLLBACK_REFUSED', {
+    operation: seal.operationId,
+    why: 'this site has restarted, and knows no standby or archive that could confirm that no other site was promoted',
+    nextStep: `Make sure that no other site is primary. Then run obstandby failover ${context.row().tenant} --force, which keeps every commit.`,
+  });
 }
 
 function* askConsent(

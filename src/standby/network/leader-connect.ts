@@ -7,12 +7,11 @@
 import type { NetAddress } from '../../base/address.ts';
 import { must } from '../../base/assert.ts';
 import { isObError, ObError } from '../../base/errors.ts';
-import { isLeaderless, isSilence, tellsMore, wasRefused } from '../../base/silence.ts';
+import { isLeaderless, isSilence, tellsMore } from '../../base/silence.ts';
 import { sleep } from '../../platform/clock.ts';
 import { leaderHopsMax, peerHandshakeTimeoutMs, wakingRetryMs } from '../limits.ts';
 import { isAmong, parseSiteAddress } from '../site-address.ts';
 import { connectPeer, type PeerConnectOptions } from './log-client.ts';
-import { shown } from './login-failure.ts';
 import type { PeerConnection } from './peer-connection.ts';
 
 export interface LeaderConnectOptions extends Omit<PeerConnectOptions, 'address'> {
@@ -80,9 +79,6 @@ async function tryEach(options: LeaderConnectOptions, timeoutMs: number): Promis
       waiting.unshift(...leaderHint(error));
     }
   }
-  const untried = addresses.find(address => !isAmong(address, asked));
-  if (untried !== undefined && failure !== null && wasRefused(failure))
-    throw new ObError('OBS_PEER_TIMEOUT', { address: shown(untried), what: 'the login', timeoutMs });
   throw failure ?? new ObError('OBS_PEER_UNREACHABLE', { address: '(none)', why: 'no address is known' });
 }
 

@@ -21,7 +21,6 @@ export function notConnected(address: NetAddress, error: unknown): ObError {
   const details = {
     address: shown(address),
     why: reasonOf(error),
-    ...(codes.every(each => each === 'ECONNREFUSED') && { isRefused: true }),
     ...(codes.includes('ECONNRESET') && { isReset: true }),
   };
   return new ObError(code, details, error);

@@ -214,7 +214,12 @@ export class ColdWorld extends ColdSites {
     this.tell('the primary site dies, and returns behind a partition after a failover');
     for (const server of this.a.servers) server.kill();
     await this.scheduler.sleep(5_000);
-    await this.call(this.b, 'site-role-change', { kind: 'failover', pattern: '*', maxLagMs: 30_000 });
+    await this.call(this.b, 'site-role-change', {
+      kind: 'failover',
+      overrides: ['primary'],
+      pattern: '*',
+      maxLagMs: 30_000,
+    });
     this.network.partition(this.a.hosts, this.b.hosts);
     if (!this.#hasStorm) this.archive.state = 'silent';
     await this.start(this.a);

@@ -153,7 +153,7 @@ export async function damagedStandbys(world: SiteRoles): Promise<void> {
   await scheduler.sleep(10_000);
   for (const [index, name] of names.entries()) {
     await untilOpen(world, b, name);
-    await world.call(b, 'failover', { name });
+    await world.call(b, 'failover', { name, overrides: ['primary'] });
     await world.mustWrite(b, name);
     const missing = await world.missing(b, name);
     if (missing.length !== (index < 2 ? 1 : 0))

@@ -45,7 +45,8 @@ export async function runDemand(
     const client = async (name: string): Promise<void> => {
       while (!(await world.write(b, name))) await scheduler.sleep(20);
     };
-    const command = () => world.changeRoles(b, { kind: 'failover', parallel: 1 }).then(mustSucceed);
+    const command = () =>
+      world.changeRoles(b, { kind: 'failover', overrides: ['primary'], parallel: 1 }).then(mustSucceed);
     const stopCosts = scheduler.costs.record();
     const together = await promotionsTogether(() => Promise.all([command(), ...names.map(client)]));
     commits = totals(stopCosts()).sysCommit;

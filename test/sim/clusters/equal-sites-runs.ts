@@ -55,7 +55,7 @@ async function loseAfterSignUp(world: SiteRoles, { primary, standby }: Roles, dr
 }
 
 async function mustTakeCustomer(world: SiteRoles, site: Site, dropped: readonly string[]): Promise<void> {
-  const outcomes = await world.changeRoles(site, { kind: 'failover' });
+  const outcomes = await world.changeRoles(site, { kind: 'failover', overrides: ['primary'] });
   const stateOf = (name: string) => outcomes.find(({ tenant }) => tenant === name)?.state;
   check(stateOf('acme') === 'done', 'W28: the failover has not taken a customer from the archive');
   check(stateOf('(new tenants)') === undefined, 'W28: the failover doubts an archive that it has read');
@@ -124,7 +124,7 @@ const earlySwitchBack =
   async (world, { primary, standby }) => {
     const { network, archive } = world;
     world.kill(primary);
-    await world.changeRoles(standby, { kind: 'failover' });
+    await world.changeRoles(standby, { kind: 'failover', overrides: ['primary'] });
     await world.mustWrite(standby, 't0');
     if (isCutOff) {
       network.partition(primary.hosts, standby.hosts);
@@ -173,7 +173,7 @@ const singleRollback: Script = async (world, { primary, standby }) => {
       () => Promise.reject(refusal),
     ),
   ]);
-  const { exitCode } = await run(standby, 'failover --all').finally(undo);
+  const { exitCode } = await run(standby, 'failover --all --primary-down').finally(undo);
   check(exitCode === 5, `W29: a failover that stopped at its claim has exited with ${exitCode}`);
   await world.call(standby, 'rollback', { name: 't0' });
   await mustReportTruly(world, standby, 'resume');

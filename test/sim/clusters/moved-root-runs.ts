@@ -51,9 +51,11 @@ async function begin(
       },
     ),
   ]);
-  const result = callAt<RoleChangeOutcome[]>(caller, 'site-role-change', { kind, parallel: 1 }).catch(
-    (error: unknown) => (isObError(error) ? error.code : Promise.reject(error)),
-  );
+  const result = callAt<RoleChangeOutcome[]>(caller, 'site-role-change', {
+    kind,
+    parallel: 1,
+    overrides: ['primary'],
+  }).catch((error: unknown) => (isObError(error) ? error.code : Promise.reject(error)));
   do await scheduler.sleep(2);
   while (countEnded() < ended);
   return { result };

@@ -54,7 +54,7 @@ export async function repeatedSignUps(world: SiteRoles): Promise<void> {
   archive.cutOff = [];
   await world.start(b);
   await world.eventually('the template is promoted', async () =>
-    (await world.changeRoles(b, { kind: 'failover', pattern: 't0' })).every(
+    (await world.changeRoles(b, { kind: 'failover', overrides: ['primary'], pattern: 't0' })).every(
       ({ state }) => state !== 'failed',
     ),
   );
@@ -62,7 +62,7 @@ export async function repeatedSignUps(world: SiteRoles): Promise<void> {
   const repeat = (name: string) =>
     world.eventually(`${name} signs up`, async () => !!(await signUp(world, b, name)));
   await Promise.all([
-    world.changeRoles(b, { kind: 'failover', parallel: 1 }),
+    world.changeRoles(b, { kind: 'failover', overrides: ['primary'], parallel: 1 }),
     repeat('archived'),
     repeat('lost'),
   ]);

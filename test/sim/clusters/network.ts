@@ -1,6 +1,7 @@
 /**
  * TCP between simulated hosts. A partition delays packets until it heals, as retransmission does, and makes
  * connection attempts time out. A killed process resets its connections, and its ports refuse new ones.
+ * A closed tunnel does the same to the hosts at its ends, which keep running.
  */
 import { addressText } from '../../../src/base/address.ts';
 import type { Connection, Net } from '../../../src/platform/net.ts';
@@ -20,6 +21,10 @@ export class Network {
   readonly #listeners = new Map<string, { process: SimProcess; accept: (connection: Connection) => void }>();
   /** Packets that wait for a partition to heal, by `from to`. */
   readonly #cuts = new Map<string, (() => void)[]>();
+  /** The links whose tunnel is closed, as `from to`. */
+  readonly #refusals = new Set<string>();
+  /** Both ends of each open connection, by its link. */
+  readonly #connections = new Map<readonly Socket[], string>();
 
   constructor(scheduler: Scheduler) {
     this.#scheduler = scheduler;
@@ -33,13 +38,22 @@ export class Network {
           if (one !== other && !this.#cuts.has(link)) this.#cuts.set(link, []);
   }
 
+  /** Closes the connections between the two groups, and refuses new ones. */
+  refuse(some: readonly string[], others: readonly string[]): void {
+    for (const one of some)
+      for (const other of others) this.#refusals.add(`${one} ${other}`).add(`${other} ${one}`);
+    for (const [ends, link] of this.#connections)
+      if (this.#refusals.has(link)) for (const end of ends) end.destroy();
+  }
+
   get isPartitioned(): boolean {
-    return this.#cuts.size > 0;
+    return this.#cuts.size > 0 || this.#refusals.size > 0;
   }
 
   heal(): void {
     const delayed = [...this.#cuts.values()].flat();
     this.#cuts.clear();
+    this.#refusals.clear();
     for (const arrive of delayed) arrive();
   }
 
@@ -65,13 +79,18 @@ export class Network {
             timer.cancel();
             const reached = this.misdirected.get(address.host) ?? address.host;
             const listener = this.#listeners.get(addressText({ ...address, host: reached }));
-            if (listener === undefined) return reject(systemError('ECONNREFUSED'));
+            const link = `${host} ${address.host}`;
+            if (listener === undefined || this.#refusals.has(link))
+              return reject(systemError('ECONNREFUSED'));
             const client = new Socket(process, addressText(address), act =>
               this.#send(host, address.host, () => act(server)),
             );
             const server: Socket = new Socket(listener.process, `${host}:0`, act =>
               this.#send(address.host, host, () => act(client)),
             );
+            const ends = [client, server];
+            this.#connections.set(ends, link);
+            for (const end of ends) end.onClose(() => this.#connections.delete(ends));
             listener.process.processor.run('connection', () => listener.accept(server));
             process.processor.run('connection', () => resolve(client));
           });

@@ -48,7 +48,7 @@ export async function coldWithoutSite(world: SiteRoles): Promise<void> {
   world.kill(a);
   await world.start(b);
   await scheduler.sleep(5_000);
-  await world.changeRoles(b, { kind: 'failover' });
+  await world.changeRoles(b, { kind: 'failover', overrides: ['primary'] });
   world.archive.state = 'silent';
   check((await world.missing(b, 't3')).length === 0, 'a failover takes a standby that lacks log for level');
   world.archive.state = 'available';

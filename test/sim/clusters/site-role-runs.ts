@@ -34,11 +34,7 @@ async function mustChange(world: SiteRoles, site: Site, request: Partial<SiteRol
   check(succeeded(await world.changeRoles(site, request)), `the ${request.kind} at ${site.name} failed`);
 }
 
-/** Without an archive, a killed primary is not proved to have stopped. */
-const failoverOf = ({ hasArchive }: SiteRoles): Partial<SiteRoleChange> => ({
-  kind: 'failover',
-  overrides: hasArchive ? [] : ['primary'],
-});
+const declaredFailover: Partial<SiteRoleChange> = { kind: 'failover', overrides: ['primary'] };
 
 async function mustServeAll(world: SiteRoles, site: Site, invariant: string): Promise<void> {
   for (const name of world.names) {
@@ -77,7 +73,12 @@ const longQueue: Script = async world => {
   await world.call(a, 'tenant-protection', { name: 't0', mode: 'maximum-performance' });
   world.kill(a);
   world.archive.latencyMs = 500;
-  const outcomes = await world.changeRoles(b, { kind: 'failover', parallel: 1, maxLagMs: 4_000 });
+  const outcomes = await world.changeRoles(b, {
+    kind: 'failover',
+    overrides: ['primary'],
+    parallel: 1,
+    maxLagMs: 4_000,
+  });
   const isCertified = outcomes
     .slice(1)
     .every(({ certificate }) => certificate?.protection?.verdict === 'certified');
@@ -132,7 +133,7 @@ const earlyReturn: Script = async (world, random) => {
   const { a, b, scheduler } = world;
   await world.untilCold();
   world.kill(a);
-  await mustChange(world, b, failoverOf(world));
+  await mustChange(world, b, declaredFailover);
   // Nothing is claimed while the archive stalls, so only the orders keep the old primaries closed.
   await scheduler.sleep(2_000);
   world.archive.cutOff = b.servers.map(({ serving }) => serving?.process);
@@ -211,7 +212,7 @@ const untouched: Script = async world => {
     'switchover back': () => mustChange(world, a, { kind: 'switchover' }),
     'refused failover': async () => check(!succeeded(await world.changeRoles(b, { kind: 'failover' })), 'W1'),
     loss: () => world.untilCold().then(() => world.kill(a)),
-    failover: () => mustChange(world, b, { kind: 'failover', maxLagMs: 20_000 }),
+    failover: () => mustChange(world, b, { kind: 'failover', overrides: ['primary'], maxLagMs: 20_000 }),
     'resume and rollback': async () => {
       for (const kind of ['resume', 'rollback'] as const) await mustChange(world, b, { kind });
     },
@@ -234,7 +235,7 @@ const interruptedOrder: Script = async (world, random) => {
   world.kill(a);
   await scheduler.sleep(10_000);
   const crash = scheduler.sleep(random.between(0, 300)).then(() => world.kill(b));
-  await Promise.all([unlessRefused(world.changeRoles(b, failoverOf(world))), crash]);
+  await Promise.all([unlessRefused(world.changeRoles(b, declaredFailover)), crash]);
   await world.start(b);
   if (b.servers.length > 1) world.count('clusters that take over');
   if (random.chance(1, 2)) {
@@ -248,7 +249,7 @@ const interruptedOrder: Script = async (world, random) => {
     world.kill(a);
   }
   await world.eventually('the failover succeeds', async () =>
-    succeeded(await world.changeRoles(b, failoverOf(world))),
+    succeeded(await world.changeRoles(b, declaredFailover)),
   );
   await mustServeAll(world, b, 'Z2');
 };

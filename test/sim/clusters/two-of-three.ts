@@ -246,14 +246,14 @@ const olderArchive: Script = async run => {
   const root = fileURLToPath(archive.location);
   const [stamp] = filesIn(root).filter(path => path.includes(`/stamps/${writer}.`));
   cpSync(must(stamp, 'a stamp'), stamp.replace(root, `${root}.older`));
-  const refusals = await world.changeRoles(b, { kind: 'failover' });
+  const refusals = await world.changeRoles(b, { kind: 'failover', overrides: ['primary'] });
   check(
     refusals.every(({ state }) => state === 'failed'),
     'W19: a failover claims its epoch in a copy',
   );
 
   archive.heal();
-  await world.changeRoles(b, { kind: 'failover' });
+  await world.changeRoles(b, { kind: 'failover', overrides: ['primary'] });
   await mustServe(world, b, 'the old primary');
   archive.fail('older', [a]);
   network.partition(a.hosts, b.hosts);
@@ -303,7 +303,7 @@ const damagedNotice: Script = async ({ world, isCold }) => {
   const { a, b, archive, network, scheduler } = world;
   world.kill(a);
   await scheduler.sleep(outageMs);
-  await world.changeRoles(b, { kind: 'failover' });
+  await world.changeRoles(b, { kind: 'failover', overrides: ['primary'] });
   const notices = filesIn(fileURLToPath(archive.location)).filter(path => path.includes('failover-'));
   check(!isCold || notices.length > 0, 'the failover of cold tenants has left no notice');
   for (const path of notices) writeFileSync(path, 'damaged');
@@ -329,7 +329,7 @@ const mirrorAt =
     world.kill(a);
     stopReplication();
     await scheduler.sleep(outageMs);
-    await world.changeRoles(b, { kind: 'failover' });
+    await world.changeRoles(b, { kind: 'failover', overrides: ['primary'] });
     await mustServe(world, b, 'the old primary');
     network.partition(a.hosts, b.hosts);
     await world.start(a);
@@ -371,7 +371,7 @@ const missedUndrop: Script = async ({ world, choose }) => {
   archive.fail(choose(['read-only', 'full']), [b]);
   await world.start(b);
   await scheduler.sleep(60_000);
-  await world.changeRoles(b, { kind: 'failover' });
+  await world.changeRoles(b, { kind: 'failover', overrides: ['primary'] });
   network.partition(a.hosts, b.hosts);
   await world.start(a);
   await world.mustWrite(a, 't0');

@@ -122,7 +122,7 @@ const failover: Script = async world => {
       },
     ),
   ]);
-  await world.changeRoles(world.b, { kind: 'failover' }).finally(undo);
+  await world.changeRoles(world.b, { kind: 'failover', overrides: ['primary'] }).finally(undo);
   if (rolesAtOrders.join() !== 'PRIMARY,PRIMARY')
     throw new Violation(`Z18: at the cold tenants' orders, the warm ones were [${rolesAtOrders.join()}]`);
   await world.start(world.a);

@@ -244,8 +244,7 @@ export class ClusterWorld extends SimSites {
       case 'command': {
         const [name = '', ...options] = step.line.split(' ');
         this.#trap = step.trap;
-        const lacksProof = this.network.isPartitioned || this.schedule.archive === 'none';
-        if (step.line === 'failover' && lacksProof) options.push('--primary-down');
+        if (step.line === 'failover') options.push('--primary-down');
         await this.command(site, [name, tenant, ...options]);
         this.#trap = null;
         return;

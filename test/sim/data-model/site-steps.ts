@@ -17,7 +17,7 @@ export async function failOver(world: Judge): Promise<void> {
   await world.scheduler.sleep(shippedMs);
   await world.kill(world.primary);
   world.primary = world.standby;
-  await world.repeat(world.primary, ['failover', '--all']);
+  await world.repeat(world.primary, ['failover', '--all', '--primary-down']);
   await world.start(world.standby);
 }
 
@@ -36,7 +36,7 @@ export async function restoreAll(world: Judge, moment: Moment): Promise<void> {
   await world.install(world.primary);
   await rehearse(world, words, moment);
   await world.install(world.primary);
-  await world.repeat(world.primary, [...words, '--take-over']);
+  await world.repeat(world.primary, [...words, '--take-over', '--primary-down']);
   await world.pair();
   await world.audit();
 }

@@ -72,7 +72,7 @@ async function failOver(world: HalfWorld): Promise<void> {
   const lostAt = scheduler.now;
   await world.kill(a);
   await scheduler.sleep(3_000);
-  const { exitCode, output, tenants = [] } = await world.type(b, 'failover --all');
+  const { exitCode, output, tenants = [] } = await world.type(b, 'failover --all --primary-down');
   for (const { tenant, certificate } of tenants as readonly {
     tenant: string;
     certificate?: LossCertificate;

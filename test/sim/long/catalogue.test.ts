@@ -49,7 +49,7 @@ test('a dropped tenant leaves both sites, and comes back with its last commit an
       );
       await world.scheduler.sleep(3_000);
       world.kill(a);
-      await succeed(b, 'failover --all');
+      await succeed(b, 'failover --all --primary-down');
       expect(await world.missing(b, 't0')).toEqual([]);
       await world.scheduler.sleep(3_000);
       const { jobs } = await world.call<JobList>(b, 'jobs', { tenant: 't0' });
@@ -79,7 +79,7 @@ test('a site that was away learns from the archive what was dropped, replaced an
     await world.start(b);
     expect((await run(b, 'failover t0 --primary-down')).output).toContain('OBS_SITE_TENANT_DROPPED');
     expect((await run(b, 'reinstate --all --plan')).output).toMatch(/new +incomplete/);
-    const outcomes = await world.changeRoles(b, { kind: 'failover' });
+    const outcomes = await world.changeRoles(b, { kind: 'failover', overrides: ['primary'] });
     expect(outcomes.map(({ tenant, state, error }) => `${tenant} ${error?.code ?? state}`).sort()).toEqual([
       'new done',
       't0 OBS_SITE_TENANT_DROPPED',
@@ -88,7 +88,7 @@ test('a site that was away learns from the archive what was dropped, replaced an
     // Only the archive says that the earlier t1 was dropped, so its copy waits for the operator.
     expect(outcomes.find(({ tenant }) => tenant === 't1')?.detail).toContain('tenant drop t1 --force');
     await succeed(b, 'tenant drop t1 --force');
-    await succeed(b, 'failover t1*');
+    await succeed(b, 'failover t1* --primary-down');
     expect(await show(world, b, 't1')).toMatchObject({ incarnation, role: 'PRIMARY' });
     await succeed(b, 'tenant undrop t0');
     expect(await world.missing(b, 't0')).toEqual([]);
@@ -109,7 +109,10 @@ test('an erase removes every file, and finishes at a server, a site and an archi
       world.kill(a);
       await world.archive.become('available');
       await world.start(b);
-      await world.eventually('b takes over', async () => (await run(b, 'failover --all')).exitCode === 0);
+      await world.eventually(
+        'b takes over',
+        async () => (await run(b, 'failover --all --primary-down')).exitCode === 0,
+      );
       await world.start(a);
       const tenant = await show(world, b, 't0');
       await world.eventually('a saves its commit', async () => {
@@ -143,7 +146,7 @@ test('a stale primary does not bring back what its successor has dropped or eras
     const { a, b } = world;
     const erased = await show(world, a, 't1');
     world.kill(a);
-    await succeed(b, 'failover --all');
+    await succeed(b, 'failover --all --primary-down');
     await succeed(b, 'tenant drop t0 --yes');
     await run(b, 'tenant erase t1 --yes');
     await world.start(a);
@@ -197,7 +200,7 @@ test('a paired standby crosses a gap through the archive, and fences that althou
     world.kill(a);
     const claims = vi.spyOn(EpochFence.prototype, 'claimEpoch');
     onTestFinished(() => claims.mockRestore());
-    expect(await succeed(b, 'failover t0')).toContain(`${world.archive.location} is fenced`);
+    expect(await succeed(b, 'failover t0 --primary-down')).toContain(`${world.archive.location} is fenced`);
     expect(claims.mock.settledResults[0]).toMatchObject({ value: { kind: 'claimed' } });
   });
   for (const { config } of sites.a.servers) Object.assign(config.log, { diskBytesMax: 2_097_152 });
@@ -213,7 +216,7 @@ test('cold tenants are dropped and erased like any other', () =>
     expect(traces(world, erased)).toEqual([]);
     await succeed(a, 'tenant drop t0 --force');
     world.kill(a);
-    expect((await run(b, 'failover --all')).output).toContain('OBS_SITE_TENANT_DROPPED');
+    expect((await run(b, 'failover --all --primary-down')).output).toContain('OBS_SITE_TENANT_DROPPED');
     await succeed(b, 'tenant undrop t0');
     expect(await world.missing(b, 't0')).toEqual([]);
   }).run());
@@ -228,9 +231,9 @@ test('tokens move with the whole site, and a revocation reaches both', () =>
     for (const name of ['kept', 'leaked']) await world.call(a, 'token-create', { name, scope: 'read' });
     await tokensAt(a);
     world.kill(a);
-    await succeed(b, 'failover t0');
+    await succeed(b, 'failover t0 --primary-down');
     expect(await tokensAt(b)).toEqual([]);
-    await succeed(b, 'failover --all');
+    await succeed(b, 'failover --all --primary-down');
     expect(await tokensAt(b)).toEqual(['kept', 'leaked']);
     await world.start(a);
     await world.call(a, 'token-revoke', { name: 'leaked' });
@@ -254,7 +257,7 @@ test('after an automatic failover, status leads to a tenant that only the archiv
     await scheduler.sleep(5_000);
     const finding = (await findings(world, b)).find(({ subject }) => subject === 'new');
     expect(finding?.nextStep).toContain('failover --all');
-    expect(await succeed(b, 'failover --all')).toMatch(/new +done/);
+    expect(await succeed(b, 'failover --all --primary-down')).toMatch(/new +done/);
   }));
 
 test('an erase removes only its own tenant from the replicas that a recovery has set aside', () =>
@@ -331,7 +334,7 @@ test('an ordinary operation logs few lines beside its audit records', () => {
     await check(a, 'tenant create shop');
     await check(b, 'switchover shop');
     world.kill(b);
-    await check(a, 'failover shop');
+    await check(a, 'failover shop --primary-down');
     await check(a, 'tenant drop shop --yes');
   }).run();
 });

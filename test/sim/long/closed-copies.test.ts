@@ -32,7 +32,9 @@ test('an erasure or an expiry in the archive alone closes a standby, which can s
     ];
     await writeRecords(store, records, () => 'unpaired');
     await eraseObjects(store, { ...erased, names: ['t0'] }, { planOnly: false });
-    expect((await run(b, 'failover --all')).output).toMatch(/t2 +done[^]*t0 +failed[^]*t1 +failed/);
+    expect((await run(b, 'failover --all --primary-down')).output).toMatch(
+      /t2 +done[^]*t0 +failed[^]*t1 +failed/,
+    );
     await scheduler.sleep(10_000);
     await takeStep(world, b, 't0', 'failover t0 --force');
     await world.mustWrite(b, 't0');

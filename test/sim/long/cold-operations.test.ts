@@ -2,6 +2,7 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import type { LossCertificate, TenantInfo } from '../../../src/api/tenant-types.ts';
 import { must } from '../../../src/base/assert.ts';
+import { needsPrimaryDown } from '../../../src/base/catalogue/failover.ts';
 import { ObError } from '../../../src/base/errors.ts';
 import { ColdRoles } from '../../../src/ops/role-change/cold-roles.ts';
 import { SiteStore } from '../../../src/ops/site/site-store.ts';
@@ -26,7 +27,7 @@ describe.for(['switchover', 'failover'] as const)('after a %s', kind => {
       await scheduler.sleep(watermarkLostMs);
       await world.untilCold();
       if (kind === 'failover') world.kill(other);
-      await world.changeRoles(site, { kind });
+      await world.changeRoles(site, { kind, overrides: ['primary'] });
       world.kill(other);
       await scheduler.sleep(5_000);
       const { syncScn } = await show(world, site, 't0');
@@ -80,13 +81,13 @@ test('a failover reports the same loss and last contact, however late the tenant
     world.kill(a);
     await scheduler.sleep(2_000);
     const lastContact = must((await show(world, b, 't0')).standby?.lag.datumTime, 'the last site poll');
-    const planned = { detail: 'no acknowledged commit is missing' };
+    const planned = { detail: `no acknowledged commit is missing; ${needsPrimaryDown}` };
     expect(await world.changeRoles(b, { kind: 'failover', planOnly: true })).toMatchObject([
       planned,
       planned,
       planned,
     ]);
-    const outcomes = await world.changeRoles(b, { kind: 'failover' });
+    const outcomes = await world.changeRoles(b, { kind: 'failover', overrides: ['primary'] });
     expect(outcomes.find(({ tenant }) => tenant === 't0')).toMatchObject({
       detail: 'primary here, epoch 2; no acknowledged commit is missing',
       certificate: { lastContact },
@@ -103,7 +104,7 @@ test('a drop that arrives while the tenant opens after its failover is recorded'
     const { a, b, scheduler } = world;
     await world.untilCold();
     world.kill(a);
-    await world.changeRoles(b, { kind: 'failover' });
+    await world.changeRoles(b, { kind: 'failover', overrides: ['primary'] });
     await scheduler.sleep(3_000);
     const opening = Promise.withResolvers<void>();
     const slow = vi.spyOn(RoleTarget.prototype, 'changeMode');
@@ -134,13 +135,13 @@ test('a repeated failover can skip an archive that the site has not read since i
     const { a, b, scheduler } = world;
     await world.untilCold();
     world.kill(a);
-    await world.changeRoles(b, { kind: 'failover' });
+    await world.changeRoles(b, { kind: 'failover', overrides: ['primary'] });
     await scheduler.sleep(3_000);
     world.kill(b);
     scheduler.block(world.archive.become('unmounted'));
     await world.start(b);
     expect(await world.write(b, 't0')).toBe(false);
-    await world.changeRoles(b, { kind: 'failover', overrides: ['archive'] });
+    await world.changeRoles(b, { kind: 'failover', overrides: ['primary', 'archive'] });
     // The first failover has opened the third tenant, which now owes an ordinary restart check.
     for (const name of ['t0', 't1']) {
       await world.mustWrite(b, name);
@@ -201,7 +202,7 @@ test.for(['switchover', 'failover'] as const)('a %s outlasts lapses of the sys l
       );
     const patches = [lapse(ColdTable, 'standing'), lapse(ColdTable, 'rewrite')];
     onTestFinished(applyPatches([...patches, lapse(SiteStore, 'roles'), lapse(SiteStore, 'update')]));
-    const outcomes = await world.changeRoles(b, { kind });
+    const outcomes = await world.changeRoles(b, { kind, overrides: ['primary'] });
     expect([outcomes.map(({ state }) => state), refused.size]).toEqual([['done', 'done', 'done'], 4]);
     for (const name of world.names) await world.mustWrite(b, name);
   }).run(),
@@ -227,7 +228,7 @@ test('Z6: an order that is stored after the lease has ended has the verdict of i
     await scheduler.sleep(20_000);
     world.kill(a);
     delayPages(world, 15_000);
-    const outcomes = await world.changeRoles(b, { kind: 'failover' });
+    const outcomes = await world.changeRoles(b, { kind: 'failover', overrides: ['primary'] });
     expect(outcomes.map(each => each.certificate?.protection?.verdict)).toEqual(['certified', 'certified']);
   }).run());
 
@@ -240,7 +241,7 @@ test('a tenant in demand does not wait for the orders of the others', () =>
     world.kill(a);
     await scheduler.sleep(15_000);
     delayPages(world, 20_000);
-    const failover = world.changeRoles(b, { kind: 'failover' });
+    const failover = world.changeRoles(b, { kind: 'failover', overrides: ['primary'] });
     await scheduler.sleep(3_000);
     // No order is stored yet. This tenant has the latest write, so it would have checked the old site.
     expect(await world.write(b, 't3')).toBe(true);

@@ -65,7 +65,7 @@ test('a role entry that a read wrote after a handover keeps the old primary fenc
     await archive.become('available');
     await world.start(a);
     await scheduler.sleep(10_000);
-    await succeed(a, 'failover --all');
+    await succeed(a, 'failover --all --primary-down');
     await world.start(b);
     await scheduler.sleep(30_000);
     expect(await succeed(a, 'failover t0 --certificate')).toContain('lost: nothing');

@@ -177,7 +177,7 @@ test('W1: a primary that keeps a probe waiting runs the whole restart check when
       },
     );
     onTestFinished(applyPatches([slow]));
-    const failover = unlessFailed(sites.call(b, 'failover', { name: 't0' }));
+    const failover = unlessFailed(sites.call(b, 'failover', { name: 't0', overrides: ['primary'] }));
     await scheduler.sleep(14_000);
     sites.network.partition(a.hosts, b.hosts);
     // The archive may answer the check, because a failover must claim it.

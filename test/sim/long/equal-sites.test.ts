@@ -40,7 +40,7 @@ test.for(['ended', 'kept'])(
       await untilBackedUp(world, b, 'globex');
       world.kill(b);
       await world.start(c);
-      await succeed(c, 'failover --all');
+      await succeed(c, 'failover --all --primary-down');
       expect(await world.missing(c, 'globex')).toEqual([]);
       await signUp(world, c, 'initech');
       await untilBackedUp(world, c, 'initech');
@@ -108,7 +108,7 @@ test('a tenant that is created at an invited site before any role change is prot
     expect(await show(world, a, 'acme')).toMatchObject({ role: 'STANDBY' });
     expect((await show(world, b, 'acme')).archive?.dest).toBe(archive.location);
     world.kill(b);
-    await succeed(a, 'failover --all');
+    await succeed(a, 'failover --all --primary-down');
     expect(await show(world, a, 'acme')).toMatchObject({ role: 'PRIMARY' });
   }).run();
 });
@@ -126,10 +126,10 @@ test('when a name was dropped and signed up again, the advice leads to the new c
     await scheduler.sleep(60_000);
     const missing = (await findings(world, a)).find(({ problem }) => problem.includes('has no copy here'));
     expect.soft(missing?.nextStep).toMatch(/tenant drop t0 --force.*failover --all/);
-    const { output } = await run(a, 'failover --all');
+    const { output } = await run(a, 'failover --all --primary-down');
     expect.soft(output).not.toContain('failover t0 --force');
     expect(output).toContain('tenant drop t0 --force');
     await succeed(a, 'tenant drop t0 --force');
-    await succeed(a, 'failover --all');
+    await succeed(a, 'failover --all --primary-down');
     expect(await show(world, a, 't0')).toMatchObject({ incarnation, role: 'PRIMARY' });
   }));

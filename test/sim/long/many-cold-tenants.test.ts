@@ -30,7 +30,10 @@ async function disasters(world: SiteRoles, count: number): Promise<object> {
       return entries.length === count && entries.every(each => each.isPending !== true && isMet(each));
     });
   const change = async (site: Site, kind: 'switchover' | 'failover'): Promise<void> => {
-    const outcomes = await world.call<{ state: string }[]>(site, 'site-role-change', { kind });
+    const outcomes = await world.call<{ state: string }[]>(site, 'site-role-change', {
+      kind,
+      overrides: ['primary'],
+    });
     expect(outcomes.filter(({ state }) => state !== 'done').slice(0, 3)).toEqual([]);
   };
   const events: [string, Site, () => Promise<unknown>][] = [

@@ -30,7 +30,7 @@ test('a lost tenant is superseded, closed and replaced by a standby', () =>
     const table = routeTableOf([routesAt(a), routesAt(b)]);
     expect(findTarget(table, 'lost', null)).toEqual({ identity: incarnation, copy: null });
     expect((await findings(world, b)).filter(({ subject }) => subject === 'lost')).toEqual([]);
-    await succeed(b, 'failover --all');
+    await succeed(b, 'failover --all --primary-down');
     // It has its own row, and lacks that of its successor.
     expect(await world.missing(a, 'lost')).toHaveLength(1);
     expect((await run(a, 'reinstate lost')).output).toContain('tenant export lost');
@@ -99,7 +99,7 @@ test('a tenant whose archive has no backup yet can be created again', () =>
     await world.start(b);
     expect((await run(b, 'failover --all --primary-down')).output).toMatch(/acme +failed/);
     await signUp(world, b, 'acme');
-    await succeed(b, 'failover --all');
+    await succeed(b, 'failover --all --primary-down');
   }));
 
 test('a tenant that is created again supersedes the routes of a standby site that is down', () =>

@@ -125,7 +125,7 @@ describe.for([
     play({ tenants: 2, cools }, async world => {
       const { a, b, archive } = world;
       world.kill(a);
-      await world.changeRoles(b, { kind: 'failover' });
+      await world.changeRoles(b, { kind: 'failover', overrides: ['primary'] });
       world.kill(b);
       archive.fail('silent', [a]);
       await restart(world);
@@ -235,7 +235,7 @@ test('cold tenants that a failover has left at a site open by its decision', () 
   play({ tenants: 3, cools: true }, async world => {
     const { a, b, archive, scheduler } = world;
     world.kill(a);
-    await world.changeRoles(b, { kind: 'failover' });
+    await world.changeRoles(b, { kind: 'failover', overrides: ['primary'] });
     await scheduler.sleep(15_000);
     archive.fail('silent', [b]);
     await scheduler.sleep(30_000);

@@ -42,7 +42,7 @@ test('a standby keeps the log that the archive lacks, and archives it after a fa
     world.kill(a);
     scheduler.block(archive.become('available'));
     await scheduler.sleep(15_000);
-    await world.changeRoles(b, { kind: 'failover' });
+    await world.changeRoles(b, { kind: 'failover', overrides: ['primary'] });
     await fillLog(world, b, 't0');
     await scheduler.sleep(70_000);
     await mustKeep(world, b, 't0', 'the old primary');

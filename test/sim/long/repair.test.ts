@@ -92,7 +92,7 @@ test('standbys are repaired from the archive while their primary is down', () =>
     await damageAll(world, b, () => world.kill(a));
     for (const name of world.names)
       await world.eventually(`${name} is repaired`, async () => (await world.missing(b, name)).length === 0);
-    await world.changeRoles(b, { kind: 'failover' });
+    await world.changeRoles(b, { kind: 'failover', overrides: ['primary'] });
     for (const name of world.names) await mustServeAll(world, b, name);
   }).run());
 
@@ -129,7 +129,7 @@ test('a synchronous tenant is repaired at either site while it runs', () =>
     await mustBeWhole(world, a, b, 't0');
     await world.scheduler.sleep(3_000);
     world.kill(a);
-    await succeed(b, 'failover t0');
+    await succeed(b, 'failover t0 --primary-down');
     await mustServeAll(world, b, 't0');
     expect(await world.call(b, 'certificate', { name: 't0' })).toMatchObject({
       protection: { verdict: 'certified' },

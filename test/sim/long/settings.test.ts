@@ -123,7 +123,7 @@ test('after a failover, a dropped tenant keeps its window, also once it is back'
     const { a, b } = world;
     await run(world, a, 'tenant drop t1 --yes');
     world.kill(a);
-    await run(world, b, 'failover --all');
+    await run(world, b, 'failover --all --primary-down');
     const [dropped] = await must(b.servers[0].serving, 'a server')
       .parts.site.control()
       .catalogue.operations.droppedTenants('t1');

@@ -48,7 +48,7 @@ test('a command changes a group once, and refuses to change a part of it', () =>
     await expectAllRows(world, b);
     await scheduler.sleep(3_000);
     world.kill(b);
-    expect(await states(a, { kind: 'failover' })).toEqual(Array(3).fill('done'));
+    expect(await states(a, { kind: 'failover', overrides: ['primary'] })).toEqual(Array(3).fill('done'));
     await expectAllRows(world, a);
     for (const kind of ['resume', 'rollback'])
       expect(await states(a, { kind })).toEqual(Array(3).fill('skipped'));

@@ -73,7 +73,7 @@ test('a rehearsal only reads, and a takeover waits for the end of production', (
     const costs = vi.spyOn(scheduler.costs, 'add');
     onTestFinished(() => costs.mockRestore());
     await restore(world);
-    expect(await restore(world, '--take-over', 3)).toContain('OBS_SITE_ARCHIVE_IN_USE');
+    expect(await restore(world, '--take-over --primary-down', 3)).toContain('OBS_SITE_ARCHIVE_IN_USE');
     const calls = costs.mock.calls.flatMap(([kind, who, what]) =>
       kind === 'archive' && who === 'b1' ? what : [],
     );
@@ -85,7 +85,7 @@ test('a rehearsal only reads, and a takeover waits for the end of production', (
     await run(a, 'tenant drop t2 --force');
     await lose(world);
     for (let repeats = 0; repeats < 2; repeats += 1) {
-      expect(await restore(world, '--take-over')).not.toContain('not restored');
+      expect(await restore(world, '--take-over --primary-down')).not.toContain('not restored');
       expect(await rolesOf(world)).toEqual(['t0 PRIMARY', 't1 PRIMARY']);
       await scheduler.sleep(25_000);
     }
@@ -130,22 +130,24 @@ test('a takeover at an earlier time gives the tenants of that time, also to the 
       await run(a, `tenant ${line}`);
     await lose(world);
     await restore(world, `--until-scn ${untilScn}`);
-    expect(await restore(world, '--take-over', 3)).toContain(`to SCN ${untilScn}`);
+    expect(await restore(world, '--take-over --primary-down', 3)).toContain(`to SCN ${untilScn}`);
     const unreadable = vi.spyOn(ArchiveReader.prototype, 'currentHead');
     onTestFinished(() => unreadable.mockRestore());
     unreadable.mockRejectedValue(new ObError('OBS_ARCHIVE_UNAVAILABLE', { dest: 'it', why: 'it is down' }));
-    expect(await restore(world, `--until-scn ${untilScn} --take-over`, 4)).toContain('its passwords');
+    expect(await restore(world, `--until-scn ${untilScn} --take-over --primary-down`, 4)).toContain(
+      'its passwords',
+    );
     expect(await world.write(b, 't0')).toBe(false);
     unreadable.mockRestore();
     for (const tokens of [['first', 'second'], ['second']]) {
-      await restore(world, `--until-scn ${untilScn} --take-over`);
+      await restore(world, `--until-scn ${untilScn} --take-over --primary-down`);
       expect((await run(b, 'token list --tenant t0')).match(/leaked|first|second/g)).toEqual(tokens);
       await run(b, `token revoke ${tokens[0]} --tenant t0`);
       await world.mustWrite(b, 't1');
       await scheduler.sleep(25_000);
     }
     await empty(world);
-    await restore(world, '--take-over');
+    await restore(world, '--take-over --primary-down');
     expect(await rolesOf(world)).toEqual(primaries);
     const missing = await Promise.all(world.names.map(name => world.missing(b, name)));
     expect(missing.map(({ length }) => length)).toEqual([1, 0, 0]);
@@ -155,7 +157,7 @@ test('a cluster that is killed again and again finishes the takeover', () =>
   play(async world => {
     const { b, scheduler } = world;
     await lose(world);
-    const request = { from: world.archive.location, takeOver: true, primaryDown: true, parallel: 1 };
+    const request = { from: world.archive.location, takeOver: true, force: true, parallel: 1 };
     const isAtWork = async (stage: (tenant: TenantInfo) => boolean) => (await tenantsOf(world)).some(stage);
     for (const stage of [
       ({ name }: TenantInfo) => name === 't1',
@@ -168,7 +170,7 @@ test('a cluster that is killed again and again finishes the takeover', () =>
       await world.start(b);
       await scheduler.sleep(5_000);
     }
-    await restore(world, '--take-over');
+    await restore(world, '--take-over --primary-down');
     expect(await rolesOf(world)).toEqual(primaries);
     for (const name of world.names) expect(await world.missing(b, name)).toEqual([]);
   }, 3));
@@ -183,8 +185,10 @@ test('without a catalogue, the last history of a name is restored, and opened on
     rmSync(join(archivePath(world), 'catalogue'), { recursive: true });
     expect(await restore(world, '', 4)).toContain('needs --include-uncertain');
     await restore(world, '--include-uncertain');
-    expect(await restore(world, '--take-over', 4)).toMatch(/presumably replaced[^]*no catalogue/);
-    await restore(world, '--take-over --include-uncertain --except t1');
+    expect(await restore(world, '--take-over --primary-down', 4)).toMatch(
+      /presumably replaced[^]*no catalogue/,
+    );
+    await restore(world, '--take-over --primary-down --include-uncertain --except t1');
     expect(await rolesOf(world)).toEqual(['t0 PRIMARY', 't1 STANDBY', 't2 PRIMARY']);
     expect(await tenantsOf(world)).toContainEqual(expect.objectContaining({ incarnation }));
   }));
@@ -198,7 +202,7 @@ test('a tenant whose data the archive has lost is named, and does not stop the o
       join(archivePath(world), `{tenants/t0,tenants/t1,${t1},${t2}/{round-*,backup,manifest}}`),
     ))
       rmSync(path, { recursive: true });
-    expect(await restore(world, '--take-over', 4)).toMatch(/t1 +failed[^]*t2 +failed/);
+    expect(await restore(world, '--take-over --primary-down', 4)).toMatch(/t1 +failed[^]*t2 +failed/);
     expect(await rolesOf(world)).toEqual(['t0 PRIMARY']);
   }));
 
@@ -230,22 +234,24 @@ test('a copy with holes is opened at its whole prefixes on request, and continue
     const { b, scheduler, archive } = world;
     const [t0, t1, t2] = await loseAfterWrites(world);
     for (const path of [t0.manifest, t1.segment, t2.manifest]) renameSync(path, `${path}.away`);
-    expect(await restore(world, '--take-over', 4)).toMatch(/t0 .*include-uncertain.*manifest.*whole up to/);
+    expect(await restore(world, '--take-over --primary-down', 4)).toMatch(
+      /t0 .*include-uncertain.*manifest.*whole up to/,
+    );
     expect(await lostRows(world)).toEqual([2, 2, 2]);
     expect(await run(b, `restore alone --from ${archive.location}?tenant=t0`, 4)).toContain('whole up to');
     await run(b, 'tenant drop alone --force');
 
     renameSync(`${t2.manifest}.away`, t2.manifest);
-    expect(await restore(world, '--take-over --include-uncertain', 4)).toMatch(/t0 .*without --primary-down/);
+    expect(await restore(world, '--take-over --include-uncertain', 3)).toContain('OBS_ROLE_STOP_UNPROVEN');
     expect(await world.write(b, 't0')).toBe(false);
     for (let repeats = 0; repeats < 2; repeats += 1) {
-      await restore(world, '--take-over --include-uncertain --primary-down');
+      await restore(world, '--take-over --primary-down --include-uncertain');
       for (const name of world.names) await world.mustWrite(b, name);
       await scheduler.sleep(25_000);
     }
     expect(globSync(t0.manifest)).toEqual([]);
     await empty(world);
-    await restore(world, '--take-over');
+    await restore(world, '--take-over --primary-down');
     expect([await rolesOf(world), await lostRows(world)]).toEqual([primaries, [2, 2, 0]]);
   }));
 
@@ -258,7 +264,7 @@ test('a group stops at the hole of one member, and a rehearsal keeps log that is
     rmSync(t0.manifest);
     await restore(world, '', 4);
     rmSync(t2.manifest);
-    await restore(world, '--take-over --include-uncertain --primary-down', 4);
+    await restore(world, '--take-over --primary-down --include-uncertain', 4);
     await run(world.b, 'failover t2 --force');
     expect([await rolesOf(world), await lostRows(world)]).toEqual([primaries, [2, 2, 0]]);
 
@@ -304,7 +310,7 @@ test('a site that took over a copy of the archive leaves the original alone', ()
     await scheduler.sleep(25_000);
     const [original, copy] = [archivePath(world), `${archivePath(world)}-copy`];
     cpSync(original, copy, { recursive: true });
-    await run(b, `restore --all --from ${copy} --take-over`);
+    await run(b, `restore --all --from ${copy} --take-over --primary-down`);
     await scheduler.sleep(10_000);
     for (const line of [
       'group drop pair',
@@ -326,14 +332,14 @@ test('tenants that have left the archive are opened only on request', () =>
     await run(a, 'archive stop t0');
     await run(b, 'switchover t1');
     await lose(world);
-    await run(b, 'failover t2');
+    await run(b, 'failover t2 --primary-down');
     await world.scheduler.sleep(10_000);
     await empty(world);
-    expect(await restore(world, '--take-over', 4)).toMatch(
+    expect(await restore(world, '--take-over --primary-down', 4)).toMatch(
       /t0 .*no longer archived.*\nt1 .*took it over.*\nt2 .*took it over/,
     );
     expect(await rolesOf(world)).toEqual(['t0 STANDBY', 't1 STANDBY', 't2 STANDBY', 't3 PRIMARY']);
-    await restore(world, '--take-over --include-uncertain');
+    await restore(world, '--take-over --primary-down --include-uncertain');
     expect(await rolesOf(world)).toEqual([...primaries, 't3 PRIMARY']);
   }).run());
 
@@ -346,7 +352,7 @@ test('a takeover opens above the epochs of cold handovers, so its drops count', 
     }
     await lose(world);
     await empty(world);
-    await restore(world, '--take-over');
+    await restore(world, '--take-over --primary-down');
     expect((await tenantsOf(world)).map(({ roleEpoch }) => roleEpoch)).toEqual([50, 50]);
     await world.start(a);
     expect(await world.write(a, 't1')).toBe(false);
@@ -355,7 +361,7 @@ test('a takeover opens above the epochs of cold handovers, so its drops count', 
     await run(b, 'tenant drop t0 --yes');
     await world.scheduler.sleep(15_000);
     await empty(world);
-    await restore(world, '--take-over');
+    await restore(world, '--take-over --primary-down');
     expect(await rolesOf(world)).toEqual(['t1 PRIMARY']);
     expect(await world.missing(b, 't1')).toEqual([]);
   }).run());

@@ -34,7 +34,9 @@ test.for([3, 20])(
       ] as const) {
         await world.untilCold();
         if (kind === 'failover') world.kill(b);
-        const change = totals(await scheduler.costs.during(() => world.changeRoles(site, { kind })));
+        const change = totals(
+          await scheduler.costs.during(() => world.changeRoles(site, { kind, overrides: ['primary'] })),
+        );
         expect(change.open, kind).toBe(kind === 'failover' ? 1 : 0);
         expect(change.sysCommit, kind).toBeLessThanOrEqual(16);
         await scheduler.sleep(15_000);
@@ -78,7 +80,7 @@ test.for(['switchover', 'failover'] as const)(
       await world.untilCold();
       await world.changeRoles(b, { kind: 'switchover' });
       if (kind === 'failover') world.kill(b);
-      await world.changeRoles(a, { kind });
+      await world.changeRoles(a, { kind, overrides: ['primary'] });
       expect(await world.call(a, 'tenant-show', { name: 't0' })).toMatchObject({ roleEpoch: 3 });
       const fence = await world.claimAsThirdSite(a, 't0');
       expect([await world.write(a, 't0'), await world.write(a, 't1')]).toEqual([false, true]);

@@ -28,7 +28,7 @@ test.for(['switchover', 'failover'])('a tenant that a %s has left cold does not 
     const { a, b, archive, scheduler } = world;
     if (kind === 'failover') world.kill(a);
     await scheduler.sleep(15_000);
-    await world.changeRoles(b, { kind });
+    await world.changeRoles(b, { kind, overrides: ['primary'] });
     await world.claimAsThirdSite(b, 't1');
     archive.latencyMs = latencyMs;
     expect(await world.write(b, 't1')).toBe(false);
@@ -47,7 +47,7 @@ test('a sign-up and a failover learn of a customer that only the archive has', (
     archive.latencyMs = latencyMs;
     await world.start(b);
     expect(await codeOf(world.call(b, 'tenant-create', { name: 'acme' }))).toBe('OBS_SERVER_TENANT_EXISTS');
-    const outcomes = await world.changeRoles(b, { kind: 'failover' });
+    const outcomes = await world.changeRoles(b, { kind: 'failover', overrides: ['primary'] });
     expect(Object.fromEntries(outcomes.map(({ tenant, state }) => [tenant, state]))).toEqual({
       acme: 'done',
       t0: 'done',

@@ -51,7 +51,7 @@ test('a server without its data names the tenants in its archive, until it has r
     const { exitCode, output } = await run(a, 'status');
     expect(output).toMatch(/2 living tenants of another site.*t0, t1.*restore --all/s);
     expect(exitCode).toBe(4);
-    for (const options of ['', ' --take-over']) {
+    for (const options of ['', ' --take-over --primary-down']) {
       await succeed(a, `restore --all --except t1 --from ${location}${options}`);
       await world.scheduler.sleep(2 * strangerRecheckMs);
       expect(await report(world, a)).toBe('none');
@@ -128,11 +128,11 @@ test('a restore chooses between rivals and their tokens only when it is told', (
     const restore = options => run(b, `restore --all --from ${location} ${options}`);
     expect((await run(b, `restore t0 --from ${location}?tenant=t0`)).output).toContain('TENANT_AMBIGUOUS');
     expect((await restore('--site nobody')).output).toMatch(new RegExp(`NO_SUCH_SITE.*${real}`));
-    const { exitCode, output } = await restore('--take-over');
+    const { exitCode, output } = await restore('--take-over --primary-down');
     for (const id of [real, stray]) expect(output).toContain(`add --site ${id}`);
     expect([exitCode, await namesAt(world, b), await tokensAt(b)]).toEqual([4, ['t1'], []]);
     for (let repeats = 0; repeats < 2; repeats += 1) {
-      expect(await restore('--take-over --site a')).toMatchObject({ exitCode: 0 });
+      expect(await restore('--take-over --primary-down --site a')).toMatchObject({ exitCode: 0 });
       await world.scheduler.sleep(10_000);
     }
     expect(await show(world, b, 't0')).toMatchObject({ incarnation: tenant, role: 'PRIMARY' });

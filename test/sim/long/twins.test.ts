@@ -152,7 +152,7 @@ test.for([0, 30_000])('reinstate --all passes cold and dropped tenants, %i ms af
     const { a, b, scheduler } = world;
     await world.untilCold();
     world.kill(a);
-    await world.changeRoles(b, { kind: 'failover' });
+    await world.changeRoles(b, { kind: 'failover', overrides: ['primary'] });
     await world.mustWrite(b, 't1');
     await world.call(b, 'tenant-drop', { name: 't2' });
     await world.call(b, 'tenant-drop', { name: 't3', withStandbys: true });

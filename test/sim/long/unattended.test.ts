@@ -221,7 +221,7 @@ test(`day ${lastDay} costs what day ${levelDay} did, and ends with a failover an
 
     primary.servers[0].kill();
     await scheduler.sleep(20_000);
-    await succeed(standby, 'failover --all');
+    await succeed(standby, 'failover --all --primary-down');
     for (const name of names) await year.mustHave(standby, name);
 
     await scheduler.sleep(5_000);
@@ -229,7 +229,7 @@ test(`day ${lastDay} costs what day ${levelDay} did, and ends with a failover an
     rmSync(primary.servers[0].config.dataDirectory, { recursive: true });
     mkdirSync(primary.servers[0].config.dataDirectory);
     await sites.start(primary);
-    await succeed(primary, `restore --all --from ${archive.location} --take-over`);
+    await succeed(primary, `restore --all --from ${archive.location} --take-over --primary-down`);
     for (const name of names) await year.mustHave(primary, name);
   }).run());
 

@@ -71,11 +71,11 @@ test.for(['drop', 'erase'])('a new tenant supersedes an undropped one after its 
 );
 
 test.for([
-  { command: 'failover t0', cools: false, undrops: 1, writes: true },
-  { command: 'failover --all', cools: false, undrops: 2, writes: false },
-  { command: 'failover --all', cools: true, undrops: 1, writes: true },
-  { command: 'failover --all', cools: false, undrops: 2, writes: true, waitsMs: 60_000 },
-  { command: 'failover t0', cools: true, undrops: 1, writes: false },
+  { command: 'failover t0 --primary-down', cools: false, undrops: 1, writes: true },
+  { command: 'failover --all --primary-down', cools: false, undrops: 2, writes: false },
+  { command: 'failover --all --primary-down', cools: true, undrops: 1, writes: true },
+  { command: 'failover --all --primary-down', cools: false, undrops: 2, writes: true, waitsMs: 60_000 },
+  { command: 'failover t0 --primary-down', cools: true, undrops: 1, writes: false },
 ])('a standby that missed an undrop fails over: %o', ({ command, cools, undrops, writes, waitsMs = 0 }) =>
   play({ cools }, async world => {
     const { a, b, scheduler } = world;
@@ -134,7 +134,7 @@ test('a standby that has read an undrop from the archive keeps its promise to cl
     await world.start(b);
     await scheduler.sleep(60_000);
     expect((await show(world, b, 't0')).roleEpoch).toBe(world.firstEpoch + 1);
-    const { output } = await run(b, 'failover t0');
+    const { output } = await run(b, 'failover t0 --primary-down');
     world.network.partition(a.hosts, b.hosts);
     await world.start(a);
     await world.mustWrite(a, 't0');
@@ -159,6 +159,6 @@ test('a standby that has not yet learned its primary fails over after a missed u
     network.heal();
     await world.start(b);
     // The failover's checks outlast the wait after which a standby begins to read its primary's archive.
-    await succeed(b, 'failover --all');
+    await succeed(b, 'failover --all --primary-down');
     expect(await show(world, b, 'new')).toMatchObject({ role: 'PRIMARY', roleEpoch: 3 });
   }));

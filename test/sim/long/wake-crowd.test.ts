@@ -133,7 +133,7 @@ async function failBack(sites: ColdSites): Promise<string[]> {
   await sites.call(b, 'site-role-change', { kind: 'switchover' });
   await sites.untilCold();
   for (const server of b.servers) server.kill();
-  await sites.call(a, 'site-role-change', { kind: 'failover' });
+  await sites.call(a, 'site-role-change', { kind: 'failover', overrides: ['primary'] });
   return sites.names.filter(name => servingAt(a)[0].parts.registry.replica(name).kind === 'cold');
 }
 

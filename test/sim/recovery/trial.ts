@@ -116,9 +116,9 @@ const restart = (sysDelayMs: number): Script => ({
 /** Unlike a killed server, a lost site refuses no connection. Each attempt runs into its timeout. */
 const separateSites = ({ network, a, b }: Fleet): void => network.partition(a.hosts, b.hosts);
 
-function failOver(scene: Scene, from: Site, to: Site, overrides: readonly string[] = []): void {
+function failOver(scene: Scene, from: Site, to: Site): void {
   for (const server of from.servers) server.kill();
-  const request = { kind: 'failover', overrides };
+  const request = { kind: 'failover', overrides: ['primary'] };
   const command = scene.fleet.call<RoleChangeOutcome[]>(to, 'site-role-change', request);
   const noteFailure = (error: unknown): void => {
     if (!isObError(error)) throw error;
@@ -143,11 +143,10 @@ const scripts = {
     },
     losesSite: true,
   },
-  /** Silence does not prove that the cluster has stopped, so the operator says so. */
   'lost-primary': {
     inflict(scene) {
       separateSites(scene.fleet);
-      failOver(scene, scene.fleet.a, scene.fleet.b, ['primary']);
+      failOver(scene, scene.fleet.a, scene.fleet.b);
     },
     primary: 'b',
     losesSite: true,

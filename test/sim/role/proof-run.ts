@@ -1,5 +1,5 @@
 /**
- * One failover without an override, whose primary is killed, or cut off in any way, at any moment. Checks W42:
+ * One failover without an override, whose primary is killed, or cut off in any way. Checks W42:
  * no site acknowledges a write after the site that replaced it has.
  */
 import { must } from '../../../src/base/assert.ts';
@@ -12,12 +12,13 @@ import { type Transport, World } from './world.ts';
 const cuts = {
   dropped: ['A>B', 'B>A'],
   reset: ['A>B', 'B>A'],
+  refused: ['A>B', 'B>A'],
   'one-way to the primary': ['B>A'],
   'one-way to the standby': ['A>B'],
 } as const;
 
-/** With `restarted`, the primary is killed, and runs again behind a cut before the failover has stored anything. */
-const fates = [...(Object.keys(cuts) as (keyof typeof cuts)[]), 'killed', 'restarted'] as const;
+/** Only with `leased` does the primary's site have a lease, which ends because the site is killed. */
+const fates = [...(Object.keys(cuts) as (keyof typeof cuts)[]), 'killed', 'leased'] as const;
 const transports: readonly Transport[] = ['both', 'one archive', 'network', 'archive'];
 
 function checkWriters(world: World): void {
@@ -39,48 +40,36 @@ export function runProof({ seed, mutant }: OverrideRun): Record<string, number> 
     sites: 2,
     transport,
     random,
-    needsProof: true,
+    needsProof: fate !== 'leased',
     check: checkWriters,
     ...(mutant && { mutant }),
   });
   const [primary, standby] = [world.site('A'), world.site('B')];
-  const cutOff = (links: readonly string[]): void => {
-    for (const link of links) world.cut.add(link);
-    // The worst case: the primary does not find the failover's claim.
-    primary.archiveName = null;
-  };
   world.write();
   world.settle();
-  world.cutsReset = fate === 'reset' || (fate === 'restarted' && random() < 0.5);
-  if (fate === 'killed' || fate === 'restarted') world.crash('A');
-  else cutOff(cuts[fate]);
+  if (fate === 'reset' || fate === 'refused') world.cutKind = fate;
+  if (fate === 'killed' || fate === 'leased') world.crash('A');
+  else {
+    for (const link of cuts[fate]) world.cut.add(link);
+    // The worst case: the primary does not find the failover's claim.
+    primary.archiveName = null;
+  }
 
   world.writeBudget = 1_000;
   const token = world.command('B', freshCommand(world, 'activate'));
-  if (fate === 'restarted') {
-    // The standby confirms the restart check, because its row does not show the failover yet.
-    const isRecording = (): boolean =>
-      standby.pending.some(({ effect }) => effect.kind === 'store.compareAndSet');
-    while (!isRecording() && !world.replies.has(token)) world.event();
-    const held = standby.pending.splice(0);
-    restart(world, 'A');
-    cutOff(cuts.dropped);
-    standby.pending.push(...held);
-  }
   for (let round = 0; round < 3; round += 1) restart(world);
   for (let write = 0; write < 2; write += 1) world.write();
   checkWriters(world);
 
-  const isProved = fate === 'killed' && (transport === 'both' || transport === 'one archive');
+  const isProved = fate === 'leased' && transport !== 'archive';
   const refusal = refusalOf(world, token);
   if (isProved ? !standby.writable : refusal !== 'OBS_ROLE_STOP_UNPROVEN')
     throw new InvariantBroken(`W13: the primary was ${fate} (${transport}), and the outcome ${refusal}`);
   if (isProved) return { proved: 1 };
 
-  const step = standby.row.step ?? 'F1';
   if (primary.up) world.crash('A');
   world.command('B', primaryDown(world));
   restart(world);
   if (!standby.writable) throw new InvariantBroken(`W10: the operator's word did not pass a stopped primary`);
-  return { [`${fate}, refused at ${step}`]: 1 };
+  return { [`${fate}, refused`]: 1 };
 }

@@ -74,7 +74,7 @@ interface Call {
 }
 
 const emptyLog = { lsn: lsn(0), scn: scn(0), checksum: 0 };
-const endedLease = { leftMs: 0, thresholdMs: 30_000, obstacle: null, hasEnded: true };
+export const endedLease = { leftMs: 0, thresholdMs: 30_000, obstacle: null, hasEnded: true };
 const sleepTriesMax = 6;
 const wouldWait = Symbol('would wait');
 
@@ -88,8 +88,8 @@ export class World {
   readonly chain = new ModelChain({ epoch: roleEpoch(1), site: 'A', operationId: null, start: emptyLog });
   /** Pairs `a>b` that do not hear each other. */
   readonly cut = new Set<string>();
-  /** A cut link resets connections, as a relay does, instead of dropping packets. */
-  cutsReset = false;
+  /** A cut link drops packets, resets connections as a relay does, or refuses them as a closed tunnel does. */
+  cutKind: keyof typeof cutErrors = 'dropped';
   readonly channels = new ModelSignChannels();
   /** Sites that reach their source and get no log from it. */
   readonly stalled = new Set<string>();
@@ -146,7 +146,7 @@ export class World {
           fenceRetryMs: 5_000,
           recoverMs: options.recovers === true ? 5_000 : 0,
           wasJustServed: false,
-          isEnrolled: options.needsProof !== true,
+          isEnrolled: true,
         },
         mode: index === 0 ? 'APPEND' : 'RAW_WRITE',
         restoreSource: index === 0 ? null : options.transport === 'archive' ? 'archive' : 'A:2882',
@@ -582,7 +582,7 @@ export class World {
         return this.channels.archiveProgress();
 
       case 'lease.revoke':
-        return effect.parameters[0].planOnly ? endedLease : null;
+        return effect.parameters[0].planOnly && this.options.needsProof !== true ? endedLease : null;
       case 'lease.waiveEpoch':
         return undefined;
       case 'lease.confirm':
@@ -597,7 +597,7 @@ export class World {
   #unreachable(from: ModelSite, to: ModelSite | undefined): ObError {
     if (to === undefined) return timedOut;
     if ([`${from.name}>${to.name}`, `${to.name}>${from.name}`].some(link => this.cut.has(link)))
-      return this.cutsReset ? reset : timedOut;
+      return cutErrors[this.cutKind];
     return to.up ? timedOut : refused;
   }
 
@@ -724,8 +724,8 @@ const timedOut = new ObError('OBS_PEER_TIMEOUT', { address: 'the site', what: 'a
 
 const notConnected = (details: object): ObError =>
   new ObError('OBS_PEER_UNREACHABLE', { address: 'the site', why: 'no connection', ...details });
-const reset = notConnected({ isReset: true });
-export const refused = notConnected({ isRefused: true });
+const refused = notConnected({});
+const cutErrors = { dropped: timedOut, reset: notConnected({ isReset: true }), refused };
 
 const overTheWire = (outcome: Outcome<CommandResult | ControlReply>): Outcome<unknown> =>
   outcome.kind === 'failed'

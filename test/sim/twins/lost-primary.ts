@@ -37,6 +37,8 @@ async function losePrimary(world: SiteRoles): Promise<void> {
   await world.scheduler.sleep(30_000);
 }
 
+const down = { overrides: ['primary'] };
+
 const thereAndBack =
   (command: Command): Story =>
   async stage => {
@@ -45,8 +47,9 @@ const thereAndBack =
     await losePrimary(world);
     for (const kind of ['rollback', 'resume', 'switchover']) await command(stage, kind);
     await command(stage, 'failover', { planOnly: true });
-    await command(stage, 'failover', { maxLagMs: 0 });
-    for (const kind of ['failover', 'failover', 'rollback', 'resume']) await command(stage, kind);
+    await command(stage, 'failover', { ...down, maxLagMs: 0 });
+    for (const options of [{}, down, down]) await command(stage, 'failover', options);
+    for (const kind of ['rollback', 'resume']) await command(stage, kind);
     for (const name of world.names) await run('certificate', { name });
     await use(b);
     await world.start(a);
@@ -71,10 +74,10 @@ const rolledBack =
         () => Promise.reject(away),
       ),
     ]);
-    await command(stage, 'failover').finally(undo);
+    await command(stage, 'failover', down).finally(undo);
     for (const kind of ['rollback', 'resume']) await command(stage, kind);
     await use(world.b);
-    await command(stage, 'failover');
+    await command(stage, 'failover', down);
     await use(world.b);
   };
 
@@ -84,7 +87,7 @@ const withoutArchive =
     const { world, use } = stage;
     await losePrimary(world);
     world.archive.fail('denied', [world.b]);
-    await command(stage, 'failover');
+    await command(stage, 'failover', down);
     await command(stage, 'rollback');
     await command(stage, 'failover', { overrides: ['primary', 'archive'] });
     await use(world.b);
@@ -104,7 +107,7 @@ const afterLastCommits =
     await losePrimary(world);
     network.heal();
     archive.heal();
-    await command(stage, 'failover');
+    await command(stage, 'failover', down);
     await use(b);
     await world.start(a);
     await scheduler.sleep(30_000);

@@ -137,7 +137,7 @@ test('a standby that was promoted under the epoch of the last switchover, of whi
   world.cut.add('C>A');
   command(world, 'B', 'switchover');
   for (const name of ['A', 'B']) world.crash(name);
-  command(world, 'C', 'activate');
+  failOverConfirmed(world, 'C');
   expect(world.sites.map(site => site.row.epoch)).toEqual([2, 2, 2]);
 
   world.cut.clear();

@@ -85,16 +85,23 @@ test('its archive has to answer for standbys that are known there alone', () => 
   expect(refusalOf(world, command(world, 'A', 'rollback'))).toBe('OBS_ROLE_CLAIM_LOST');
 });
 
-test.each([
-  ['answers', (world: World) => restart(world, 'B')],
-  ['is forgotten', (world: World) => world.site('A').followers.clear()],
-])('it rolls back once the standby that was silent %s', (_, cure) => {
+test('without a standby or an archive to ask, only a forced failover opens it', () => {
+  const world = sealed(2);
+  for (const name of ['A', 'B']) world.crash(name);
+  restart(world, 'A');
+  world.site('A').followers.clear();
+  expect(refusalOf(world, command(world, 'A', 'rollback'))).toBe('OBS_ROLE_ROLLBACK_REFUSED');
+  command(world, 'A', 'activate', true);
+  expect(primaries(world)).toEqual(['A']);
+});
+
+test('it rolls back once the standby that was silent answers', () => {
   const world = sealed(2);
   for (const name of ['A', 'B']) world.crash(name);
   restart(world, 'A');
   command(world, 'A', 'rollback');
   expect(primaries(world)).toEqual([]);
-  cure(world);
+  restart(world, 'B');
   command(world, 'A', 'rollback');
   expect(primaries(world)).toEqual(['A']);
 });
@@ -159,7 +166,7 @@ test('a target that has restarted asks the standbys that follow it', () => {
   world.site('C').restoreSource = 'B:2882';
   world.site('B').followers.add('C:2882');
   world.cut.add('C>A').add('C>B');
-  command(world, 'C', 'activate');
+  failOverConfirmed(world, 'C');
   restart(world, 'B');
   expect(refusalOf(world, command(world, 'B', 'resume'))).toBe('OBS_ROLE_SEAL_UNCONFIRMED');
   expect(primaries(world)).toEqual(['C']);
@@ -208,7 +215,7 @@ test('a rollback that is refused for a silent site has not cancelled the target'
 test('a failover past a seal whose target never opened certifies that nothing was lost', () => {
   const world = targetDeadAt('O4', 3);
   world.crash('A');
-  command(world, 'C', 'activate');
+  failOverConfirmed(world, 'C');
   restart(world, 'A', 'B');
   expect(world.site('C').row.certificate?.lostTransactions).toBe(0);
 });
@@ -456,12 +463,9 @@ test('of two standbys that ask a restarted site at once, one opens', () => {
   }
 });
 
-test.each([
-  ['network', ['A', 'B']],
-  ['both', ['B']],
-] as const)(
-  'only an archive stops the rollback of a copy that never knew the target: %s',
-  (transport, open) => {
+test.each(['network', 'both'] as const)(
+  'a copy that never knew the target does not roll back: %s',
+  transport => {
     const world = new World({ sites: 2, transport });
     const a = world.site('A');
     sealA(world);
@@ -473,6 +477,6 @@ test.each([
     a.followers.clear();
     restart(world, 'A');
     command(world, 'A', 'rollback');
-    expect(primaries(world)).toEqual(open);
+    expect(primaries(world)).toEqual(['B']);
   },
 );

@@ -32,9 +32,7 @@ function site(names, isSilent = false) {
     resume: async () => [],
     rollback: tenant => Promise.reject(new ObError('OBS_ROLE_NOTHING_TO_DO', { tenant })),
   };
-  const isSourceSilent = vi.fn(async () =>
-    isSilent ? new ObError('OBS_PEER_UNREACHABLE', { isRefused: true }) : null,
-  );
+  const isSourceSilent = vi.fn(async () => (isSilent ? new ObError('OBS_PEER_UNREACHABLE') : null));
   let now = 0;
   const after = (ms, callback) => {
     now += ms;
@@ -155,7 +153,7 @@ test('a dead site is probed once', async () => {
   expect(isSourceSilent).toHaveBeenCalledOnce();
   expect(promote).toHaveBeenLastCalledWith(
     'c',
-    expect.objectContaining({ silent: { addresses: 'a:1', since: 7, isRefused: true } }),
+    expect.objectContaining({ silent: { addresses: 'a:1', since: 7 } }),
   );
 });
 
@@ -174,21 +172,21 @@ test('a shared probe covers only its own addresses and command, and ends when a 
   wall = 5e6;
   const silent = { addresses: 'a:1;a:2', since: wall };
   await probe.during(silent, async () => {
-    expect(['a:2', 'a:1;c:1'].map(address => probe.foundSilent(address))).toEqual([silent, null]);
+    expect(['a:2', 'a:1;c:1'].map(address => probe.foundSilent(address))).toEqual([true, false]);
   });
-  expect(probe.foundSilent('a:1')).toBeNull();
+  expect(probe.foundSilent('a:1')).toBe(false);
   probe.noteLogin();
   wall = 9e6;
-  expect(await probe.during(silent, async () => probe.foundSilent('a:1'))).toBeNull();
+  expect(await probe.during(silent, async () => probe.foundSilent('a:1'))).toBe(false);
 });
 
 test('a shared probe does not cover a tenant that has heard from its source since', async () => {
   let heardAt = 4e6;
   const probe = new SharedProbe({ wall: () => 0 }, () => heardAt);
   await probe.during({ addresses: 'a:1', since: 5e6 }, async () => {
-    expect(probe.foundSilent('a:1')).not.toBeNull();
+    expect(probe.foundSilent('a:1')).toBe(true);
     heardAt = 6e6;
-    expect(probe.foundSilent('a:1')).toBeNull();
+    expect(probe.foundSilent('a:1')).toBe(false);
   });
 });
 

@@ -37,12 +37,35 @@ test('a plan says that proof is missing, and only the failover itself is refused
   expect(world.site('B')).toMatchObject({ pulling: true, row: { operation: null } });
 });
 
-test('an archive that is skipped has not confirmed that the primary is down', () => {
+test('the archive override does not say that the primary is down', () => {
   const world = new World({ sites: 2, transport: 'both', needsProof: true });
   world.crash('A');
   world.chain.up = false;
   expect(failOver(world, { overrides: ['archive'] })).toBe('OBS_ROLE_STOP_UNPROVEN');
   expect(failOver(world, { overrides: ['primary', 'archive'] })).toBe('ok');
+});
+
+test("the primary's ended lease proves nothing about the silent target of its switchover", () => {
+  const world = new World({ sites: 3, transport: 'network' });
+  world.write();
+  world.settle();
+  world.command('C', freshCommand(world, 'switchover'));
+  runUntil(world, () => world.site('A').row.sealed !== null);
+  for (const site of ['A', 'C']) world.cut.add(`${site}>B`).add(`B>${site}`);
+  world.settle();
+  world.crash('A');
+  expect(failOver(world, {})).toBe('OBS_ROLE_STOP_UNPROVEN');
+  expect(primaries(world)).toEqual(['C']);
+});
+
+test("the operator's word does not pass another standby that has become primary", () => {
+  const world = new World({ sites: 3, transport: 'network' });
+  for (const site of world.sites.slice(1)) world.standbySeen(site);
+  world.settle();
+  world.crash('A');
+  command(world, 'C', 'activate');
+  expect(failOver(world, { overrides: ['primary'] })).toBe('OBS_ROLE_HEIR_ALIVE');
+  expect(primaries(world)).toEqual(['C']);
 });
 
 test('no override lifts the lag limit', () => {

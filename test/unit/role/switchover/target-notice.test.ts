@@ -7,6 +7,7 @@ import { ObError } from '../../../../src/base/errors.ts';
 import { checkAll, checkAtRest } from '../../../sim/role/invariants/all.ts';
 import {
   command,
+  failOverConfirmed,
   freshCommand,
   primaries,
   refusalOf,
@@ -88,10 +89,10 @@ test('a target that refuses the question is not taken for dead', () => {
   expect(refusalOf(world, command(world, 'C', 'activate'))).toBe('OBS_ROLE_PRIMARY_UNCLEAR');
 });
 
-test('a target that is dead too stands in the way of nobody', () => {
+test("a target that is dead too is passed on the operator's word", () => {
   const world = primaryDeadAt('O6');
   world.crash('B');
-  command(world, 'C', 'activate');
+  failOverConfirmed(world, 'C');
   expect(primaries(world)).toEqual(['C']);
 });
 
