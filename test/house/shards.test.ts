@@ -2,9 +2,9 @@ import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { shardsOf } from '../support/shards.ts';
 
-test('each file is in one shard, and the shards of one kind differ by at most its longest file', () => {
+test('each file is in one shard, and the shards of one kind differ by at most its longest file', async () => {
   const files = fc.array(fc.tuple(fc.constantFrom('test/sim/', 'test/process/'), fc.nat(600)));
-  fc.assert(
+  await fc.assert(
     fc.property(files, fc.integer({ min: 1, max: 8 }), (drawn, count) => {
       const times = new Map(drawn.map(([kind, seconds], index) => [`${kind}${index}`, seconds]));
       const shards = shardsOf(times, count);

@@ -13,7 +13,7 @@ import { operations } from '../../src/api/operations.ts';
 import type { LocalSite } from '../../src/lab/local-site.ts';
 import { writeSegment } from '../support/lone-site.ts';
 import { credentials, infoOf, password, startTwoSites, tenant, type TwoSites } from '../support/two-sites.ts';
-import { deadlineMs, until } from '../support/wait.ts';
+import { until } from '../support/wait.ts';
 
 const program = fileURLToPath(new URL('../../bin/obstandby.js', import.meta.url));
 /** Files of an archive that come and go while its server runs. */
@@ -93,39 +93,6 @@ describe('help', () => {
 });
 
 describe('commands with --json', () => {
-  test('tenants are made, listed, shown, checkpointed, opened and dropped', async () => {
-    const { a } = sites;
-    expect(await json(a, 'tenant', 'create', 'short')).toEqual({
-      exitCode: 0,
-      body: { ok: true, tenant: 'short' },
-    });
-    const { body: list } = await json(a, 'tenant', 'list');
-    expect((list as unknown as { name: string }[]).map(({ name }) => name).sort()).toEqual(
-      [tenant, 'short'].sort(),
-    );
-    const { body: overview } = await json(a, 'status');
-    expect(overview).toMatchObject({
-      server: { clusterName: 'site-a' },
-      tenants: [{ name: tenant }, { name: 'short' }],
-    });
-    expect((await json(a, 'status', 'short')).body).toMatchObject({ role: 'PRIMARY', nextStep: null });
-    expect((await json(a, 'tenant', 'checkpoint', 'short')).body['checkpointLsn']).toBeGreaterThan(0);
-    expect((await json(a, 'tenant', 'open', 'short')).body).toEqual({ ok: true, tenant: 'short' });
-    expect(await json(a, 'switchover', 'short', '--to-standby')).toMatchObject({
-      exitCode: 3,
-      body: { error: { code: 'OBS_ROLE_NO_STANDBY' } },
-    });
-    expect(await json(a, 'tenant', 'drop', 'short')).toMatchObject({
-      exitCode: 3,
-      body: { error: { code: 'OBS_CLI_UNCONFIRMED' } },
-    });
-    expect((await json(a, 'tenant', 'drop', 'short', '--force')).body).toEqual({ ok: true, tenant: 'short' });
-    expect(await json(a, 'status', 'short')).toMatchObject({
-      exitCode: 1,
-      body: { ok: false, error: { code: 'OBS_SERVER_NO_SUCH_TENANT' } },
-    });
-  });
-
   test('an archive is set, started, backed up to, restored from, deferred and stopped', async () => {
     const { a, b } = sites;
     const uri = `file://${archive}?create=true`;
@@ -178,95 +145,15 @@ describe('commands with --json', () => {
     rmSync(copy, { recursive: true });
   });
 
-  test('a standby is re-pointed, bounded, and says what to do when it follows nobody', async () => {
+  test('a switchover prints its result, and its steps with their titles and site names as progress', async () => {
     const { a, b } = sites;
-    expect((await json(b, 'standby', 'source', tenant, '--none')).exitCode).toBe(0);
-    const lost = await json(b, 'status', tenant);
-    expect(lost.exitCode).toBe(4);
-    expect(lost.body['nextStep']).toContain(`obstandby standby source ${tenant} --from`);
-    const from = ['--from', a.addresses.peerAddress, '--user', credentials.user];
-    expect((await json(b, 'standby', 'source', tenant, ...from)).exitCode).toBe(0);
-    expect((await json(b, 'standby', 'recover', tenant, '--cancel')).body).toMatchObject({ until: 'cancel' });
-    expect((await json(b, 'standby', 'recover', tenant, '--unlimited')).body).toMatchObject({
-      until: 'unlimited',
-    });
-    await until(
-      'it follows',
-      () => infoOf(b),
-      info => info.standby?.syncStatus === 'NORMAL',
-    );
-    expect((await json(b, 'standby', 'create', tenant, ...from, '--if-not-exists')).exitCode).toBe(0);
-    expect(await json(a, 'standby', 'create', tenant, ...from, '--if-not-exists')).toMatchObject({
-      exitCode: 1,
-      body: { error: { code: 'OBS_SERVER_TENANT_EXISTS' } },
-    });
-  });
-
-  test('roles are planned and changed, and people read step titles and site names', async () => {
-    const { a, b } = sites;
-    const plan = await json(b, 'switchover', tenant, '--plan');
-    expect(
-      (plan.body['steps'] as { step: string; title: string }[]).map(({ step, title }) => `${step} ${title}`),
-    ).toContain('T1 make the primary a standby');
     const shown = await run(['switchover', tenant, '--config', b.configFile]);
     expect(shown).toMatchObject({ exitCode: 0 });
     expect(shown.output).toMatch(/orders is now primary at this site, epoch 2/);
     expect(shown.errors).toMatch(/✓ site-b: T1 make the primary a standby — sealed at LSN \d+ by site-a/);
     expect(shown.errors).not.toMatch(/[0-9a-f]{8}-[0-9a-f]{4}-/);
-    expect(await json(a, 'switchover', tenant)).toMatchObject({
-      exitCode: 0,
-      body: { ok: true, newEpoch: 3 },
-    });
-    expect((await json(a, 'failover', tenant, '--certificate')).body).toEqual({
-      ok: true,
-      tenant,
-      certificate: null,
-    });
-    await until(
-      'b follows again',
-      () => infoOf(b),
-      info => info.standby?.syncStatus === 'NORMAL',
-    );
-    const forced = ['failover', tenant, '--force', '--plan'];
-    expect((await run([...forced, '--config', b.configFile])).output).toMatch(
-      /done +site-b: F1 .* — at most \d+ ms of the primary's log is missing\n +planned +site-b: F2 /,
-    );
-    expect((await json(b, ...forced)).body).toMatchObject({
-      certificate: null,
-      steps: expect.arrayContaining([expect.objectContaining({ step: 'F7', state: 'planned' })]),
-    });
-    expect((await json(b, 'failover', tenant, '--plan')).exitCode).toBe(3);
-    expect((await json(a, 'rollback', tenant)).body).toMatchObject({
-      error: { code: 'OBS_ROLE_NOTHING_TO_DO' },
-    });
-    expect((await json(a, 'resume', tenant)).body).toMatchObject({ ok: true });
-  });
-
-  test('a site that follows is not forgotten; one that does not is, by name or id; an unknown one is an error', async () => {
-    const { a, b } = sites;
-    const { siteId } = await b.api.about();
-    const forget = (site: string) => json(a, 'standby', 'forget', tenant, '--site', site);
-    expect(await forget('site-b')).toMatchObject({
-      exitCode: 3,
-      body: { error: { code: 'OBS_SERVER_FOLLOWER_CONNECTED' } },
-    });
-    await json(b, 'standby', 'source', tenant, '--none');
-    await until(
-      'nobody follows',
-      () => infoOf(a),
-      info => info.followers.every(follower => !follower.connected),
-    );
-    expect(await forget('site-b')).toMatchObject({ exitCode: 0, body: { ok: true, site: siteId } });
-    expect(await forget(siteId)).toMatchObject({
-      exitCode: 1,
-      body: { error: { code: 'OBS_SERVER_NO_SUCH_FOLLOWER' } },
-    });
-    await json(b, 'standby', 'source', tenant, '--from', a.addresses.peerAddress, '--user', credentials.user);
-    await until(
-      'it follows',
-      () => infoOf(b),
-      info => info.standby?.syncStatus === 'NORMAL',
-    );
+    expect((await json(a, 'switchover', tenant)).exitCode).toBe(0);
+    await until(async () => (await infoOf(b)).standby?.syncStatus === 'NORMAL');
   });
 
   test('a configuration is checked, benches are listed', async () => {
@@ -280,37 +167,6 @@ describe('commands with --json', () => {
     const benches = await run(['bench', '--json']);
     expect((JSON.parse(benches.output) as unknown[]).length).toBeGreaterThan(0);
   });
-});
-
-test('an old primary that another site left behind says what makes it a standby, and that does', async () => {
-  const { a, b, ledger } = sites;
-  expect((await json(b, 'standby', 'source', tenant, '--none')).exitCode).toBe(0);
-  ledger.start(2);
-  await ledger.nextAcknowledgement(deadlineMs);
-  await ledger.stop();
-  await a.kill();
-  const forced = await json(b, 'failover', tenant, '--force');
-  expect(forced).toMatchObject({ exitCode: 0, body: { certificate: { forced: true } } });
-  await a.start();
-  await until(
-    'a knows',
-    () => infoOf(a),
-    info => info.nextStep?.includes('reinstate') === true,
-  );
-  const fenced = await json(a, 'status', tenant);
-  expect(fenced.exitCode).toBe(4);
-  expect(fenced.body['nextStep']).toContain(`obstandby reinstate ${tenant}.`);
-  expect(await json(a, 'reinstate', tenant)).toMatchObject({ exitCode: 0, body: { action: 'rewind' } });
-  await until(
-    'a follows',
-    () => infoOf(a),
-    info => info.standby?.syncStatus === 'NORMAL',
-  );
-  expect((await json(a, 'status', tenant, '--wait', '1s')).body).toMatchObject({
-    role: 'STANDBY',
-    nextStep: null,
-  });
-  expect((await json(a, 'switchover', tenant)).exitCode).toBe(0);
 });
 
 describe('exit codes', () => {

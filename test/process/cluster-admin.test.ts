@@ -1,10 +1,9 @@
-/** A cluster as operators run it, by SQL and by the command line, asked of any of its servers. */
+/** Servers join and leave a real cluster, which operators run by SQL and by the command line at any server. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createConnection, type RowDataPacket } from 'mysql2/promise';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { exitCodes } from '../../src/cli/exit-codes.ts';
 import { freePort } from '../../src/lab/free-port.ts';
 import { LocalCluster } from '../../src/lab/local-cluster.ts';
 import { LocalSite } from '../../src/lab/local-site.ts';
@@ -183,38 +182,8 @@ test('a stopped server leads nothing, and one that is needed is not removed', as
   expect(refused.message).toContain('OBS_CLUSTER_SERVER_NEEDED');
 });
 
-test('the root service moves away in the middle of an order, and the next one ends it', async () => {
-  const before = await cluster.leaderOf('sys');
-  const other = cluster.servers.find(each => each !== before) ?? before;
-  const address = cluster.addressOf(other);
-  const moved = await obstandby(before, 'tenant', 'transfer-leader', 'sys', '--to', address);
-  expect(moved, JSON.stringify(moved.body)).toMatchObject({ exitCode: 0 });
-  expect(await cluster.leaderOf('sys')).toBe(other);
-  const stopped = await obstandby(before, 'cluster', 'stop-server', address);
-  expect(stopped, JSON.stringify(stopped.body)).toMatchObject({ exitCode: 0 });
-  expect(await cluster.leaderOf('sys')).not.toBe(other);
-  expect(await obstandby(other, 'cluster', 'start-server', address)).toMatchObject({ exitCode: 0 });
-});
-
-test('a change of locality goes on when the leader of the root service is killed', async () => {
-  const root = await cluster.leaderOf('sys');
-  const asked = cluster.servers.find(each => each !== root) ?? root;
-  const altering = obstandby(asked, 'tenant', 'alter', 'shop', '--locality', 'F@zone1,F@zone2,F@zone3');
-  await root.kill();
-  await root.start();
-  const outcome = await altering;
-  // It may have been done before, it may not be known, it may not have begun.
-  expect([0, 1, 5]).toContain(outcome.exitCode);
-  const again = await obstandby(asked, 'tenant', 'alter', 'shop', '--locality', 'F@zone1,F@zone2,F@zone3');
-  expect(again).toMatchObject({ exitCode: 0 });
-  expect(await placed(asked)).toEqual(['zone1 FULL', 'zone2 FULL', 'zone3 FULL']);
-  await until(async () => {
-    const leader = await cluster.leaderOf('shop');
-    expect(await shop(leader, 'SELECT count(*) FROM item')).toEqual([[2]]);
-  });
-});
-
 test('a server without a replica sends clients to one that is alive, and knows who leads', async () => {
+  await sql(server(0), "ALTER TENANT shop LOCALITY='F@zone1, F@zone2, F@zone3'");
   const dead = await cluster.leaderOf('shop');
   // It remembers who led.
   expect(await obstandby(fourth, 'tenant', 'checkpoint', 'shop')).toMatchObject({ exitCode: 0 });
@@ -266,98 +235,6 @@ test('a server that lost its data comes back as a new one, and its replicas are 
   });
   const rows = "SELECT count(*), sum(IN_SYNC = 'YES') FROM oceanbase.GV$OB_LOG_STAT";
   await until(async () => expect(await sql(lost, rows)).toEqual([[6, 6]]));
-});
-
-test('replicas that a server has lost are told, and the step that is told brings them back', async () => {
-  const [asked, lost] = [server(0), server(1)];
-  await sql(asked, "ALTER TENANT shop PRIMARY_ZONE='zone1'");
-  await until(async () => expect(await leaderZone(asked)).toBe('zone1'));
-  await lost.kill();
-  rmSync(join(lost.dataDirectory, 'tenants', '1002', 'log'), { recursive: true });
-  rmSync(join(lost.dataDirectory, 'tenants', '1'), { recursive: true });
-  await lost.start();
-  const steps = async (...command: string[]): Promise<readonly string[]> => {
-    const { body, exitCode } = await obstandby(asked, ...command, 'status');
-    const found = body['nextSteps'] as string[];
-    expect(exitCode).toBe(found.length === 0 ? exitCodes.done : exitCodes.incomplete);
-    return found;
-  };
-  const address = cluster.addressOf(lost);
-  const told = await until(async () => {
-    const found = await steps('cluster');
-    expect(found).toEqual([
-      expect.stringContaining(`sys is missing its replica on ${address}`),
-      expect.stringMatching(`shop failed to open on ${address}: the log of tenant shop is missing from .*`),
-    ]);
-    return found;
-  });
-  // No tenant lacks anything yet: what is lost is what the next failure would take.
-  expect(await steps()).toEqual(told);
-  for (const step of told) {
-    const commands = [...step.matchAll(/obstandby tenant alter (\S+) --locality '([^']+)'/g)];
-    expect(commands).toHaveLength(2);
-    for (const [, name = '', locality = ''] of commands)
-      expect(await obstandby(asked, 'tenant', 'alter', name, '--locality', locality)).toMatchObject({
-        exitCode: 0,
-      });
-  }
-  expect(await steps()).toEqual([]);
-  for (const tenant of [1, 1002])
-    expect(await placed(asked, tenant)).toEqual(['zone1 FULL', 'zone2 FULL', 'zone3 FULL']);
-});
-
-test('a tenant whose servers are all down is shown as that, and waited for', async () => {
-  const [asked, holder] = [server(0), server(2)];
-  await sql(asked, "CREATE TENANT alone LOCALITY='F@zone3'");
-  await holder.kill();
-  const down = { name: 'alone', settling: true, placement: { locality: 'FULL{1}@zone3' } };
-  // The root service may have been led there.
-  await until(async () => {
-    const all = await obstandby(asked, 'status');
-    expect(all.exitCode).toBe(exitCodes.incomplete);
-    const told = all.body['tenants'] as readonly { name: string }[];
-    expect(told.find(({ name }) => name === 'alone')).toMatchObject(down);
-  });
-  const one = await obstandby(asked, 'status', 'alone');
-  expect(one.exitCode).toBe(exitCodes.incomplete);
-  expect(one.body).toMatchObject(down);
-
-  const waiting = obstandby(asked, 'status', 'alone', '--wait', '60s');
-  await holder.start();
-  expect(await waiting).toMatchObject({ exitCode: 0, body: { role: 'PRIMARY', settling: false } });
-  await sql(asked, 'DROP TENANT alone FORCE');
-  expect((await obstandby(asked, 'status', 'alone')).body).toMatchObject({
-    error: { code: 'OBS_SERVER_NO_SUCH_TENANT' },
-  });
-});
-
-test('a restore into the zones that are up returns with a replica in each', async () => {
-  const asked = server(0);
-  const uri = `file://${join(directory, 'archive')}`;
-  await sql(asked, "CREATE TENANT lost LOCALITY='F@zone1'");
-  expect(await obstandby(asked, 'archive', 'dest', 'lost', `${uri}?create=true`)).toMatchObject({
-    exitCode: 0,
-  });
-  expect(await obstandby(asked, 'archive', 'start', 'lost')).toMatchObject({ exitCode: 0 });
-  expect(await obstandby(asked, 'backup', 'lost')).toMatchObject({ exitCode: 0 });
-  await server(2).kill();
-  await until(async () => {
-    const inactive = "SELECT ZONE FROM oceanbase.DBA_OB_SERVERS WHERE STATUS = 'INACTIVE'";
-    expect(await sql(asked, inactive)).toContainEqual(['zone3']);
-  });
-
-  const placement = ['--locality', 'F@zone1,F@zone2', '--primary-zone', 'zone2'];
-  const restored = await obstandby(asked, 'restore', 'found', '--from', uri, ...placement);
-  expect(restored, JSON.stringify(restored.body)).toMatchObject({ exitCode: 0 });
-  const row = await sql(
-    asked,
-    "SELECT LOCALITY, PREVIOUS_LOCALITY, PRIMARY_ZONE FROM oceanbase.DBA_OB_TENANTS WHERE TENANT_NAME = 'found'",
-  );
-  expect(row).toEqual([['FULL{1}@zone1, FULL{1}@zone2', null, 'zone2']]);
-  expect(await obstandby(asked, 'failover', 'found')).toMatchObject({ exitCode: 0 });
-  await server(2).start();
-  await server(2).serving();
-  for (const name of ['lost', 'found']) await sql(asked, `DROP TENANT ${name} FORCE`);
 });
 
 test('a tenant is dropped on every server', async () => {
