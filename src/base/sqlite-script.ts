@@ -64,6 +64,16 @@ export function tokenName(sql: string, token: SqliteToken | undefined): string {
   return quote === '[' ? name : name.replaceAll(quote + quote, quote);
 }
 
+/** The names of tables and columns, and some keywords, in lower case. */
+export function namesIn(sql: string): Set<string> {
+  const tokens = [...sqliteTokens(sql)];
+  return new Set(
+    tokens.flatMap((token, at) =>
+      token.text === "'" || tokens[at + 1]?.text === '(' ? [] : tokenName(sql, token),
+    ),
+  );
+}
+
 /** Undefined for a text of spaces and comments. */
 export function firstToken(sql: string): string | undefined {
   return sqliteTokens(sql).next().value?.text;

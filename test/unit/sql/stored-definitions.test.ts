@@ -172,6 +172,15 @@ const cases: Record<string, readonly Step[]> = {
     ["INSERT INTO t VALUES ('ac') ON DUPLICATE KEY UPDATE s = 'b'", refused],
     ["REPLACE INTO t VALUES ('ac')", refused],
   ],
+  'a check is known to read a column whose name is not ASCII': [
+    'CREATE TABLE t (id INT PRIMARY KEY, menge INT, größe INT, CHECK (menge > 0 AND größe > 0))',
+    ['ALTER TABLE t DROP COLUMN menge', { errno: 1054 }],
+    ['INSERT INTO t VALUES (1, 1, -5)', { errno: 3819 }],
+    'CREATE TRIGGER g BEFORE INSERT ON t FOR EACH ROW SET NEW.größe = 1',
+    ['INSERT IGNORE INTO t VALUES (1, 1, -5)', refused],
+    'CREATE TABLE u (id INT PRIMARY KEY, Größe INT, CHECK (Größe > 0)); ALTER TABLE u DROP COLUMN Größe',
+    ['INSERT INTO u VALUES (1)', 1],
+  ],
   'an orphan that a trigger would skip is refused': [
     `CREATE TABLE log (n INT); CREATE TABLE o (n INT); CREATE TABLE p (id INT PRIMARY KEY);
       CREATE TABLE tree (id INT PRIMARY KEY, up INT, FOREIGN KEY (up) REFERENCES tree (id) ON DELETE CASCADE);

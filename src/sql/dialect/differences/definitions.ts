@@ -4,7 +4,7 @@
  * again, and the translation is discarded. Definitions of the SQLite dialect keep SQLite's meaning.
  */
 import { isObError } from '../../../base/errors.ts';
-import { sqliteTokens, tokenName } from '../../../base/sqlite-script.ts';
+import { namesIn } from '../../../base/sqlite-script.ts';
 import { declarationOf } from '../../../base/stored-schema.ts';
 import { withoutCollated } from '../../../base/collations.ts';
 import { functionPrefix } from '../../../builtins/functions/definition.ts';
@@ -60,16 +60,6 @@ function checkView(shape: TableShape, { by }: Use, isUtc: boolean, shapeOf: Shap
       "write the view's query into the trigger",
     );
   return byTrigger(query);
-}
-
-/** The names of tables and columns, and some keywords. */
-function namesIn(sql: string): Set<string> {
-  const tokens = [...sqliteTokens(sql)];
-  return new Set(
-    tokens.flatMap((token, at) =>
-      token.text === "'" || tokens[at + 1]?.text === '(' ? [] : tokenName(sql, token),
-    ),
-  );
 }
 
 /** Whether the trigger names a column that its stored text no longer has, because SQLite renamed it there. */

@@ -1,5 +1,6 @@
 /** Expresses ALTER TABLE as edits to a table's definition. Pure; `table-rebuild.ts` applies the result. */
 import { ObError } from '../../../base/errors.ts';
+import { namesIn } from '../../../base/sqlite-script.ts';
 import { type ColumnDefinition, defaultClause } from './column-definition.ts';
 import { isText, type TableDefinition, withCollation } from './create-table.ts';
 import { beginsWith, type KeyDefinition } from './indexes.ts';
@@ -60,10 +61,7 @@ export function dropColumn(draft: TableDefinition, name: string): void {
   draft.keys = without(draft.keys);
   draft.primaryKey = without(draft.primaryKey === null ? [] : [draft.primaryKey])[0] ?? null;
   // As in MySQL, a check goes with the only column that it reads.
-  const reads = (sql: string, column: string): boolean =>
-    (sql.replaceAll(/\/\*[^*]*\*\/|'[^']*'/g, '').match(/"[^"]*"|[\w$]+/g) ?? []).some(word =>
-      sameName(word.replaceAll('"', ''), column),
-    );
+  const reads = (sql: string, column: string): boolean => namesIn(sql).has(column.toLowerCase());
   draft.constraints = draft.constraints.filter(
     ({ key, sql }) =>
       key !== undefined ||

@@ -1,4 +1,5 @@
 /** Makes a write fire its table's triggers as MySQL does. */
+import { namesIn } from '../../../base/sqlite-script.ts';
 import { type Declaration, declarationOf, storedTable } from '../../../base/stored-schema.ts';
 import { triggerContextComment } from '../../../builtins/values/trigger-context.ts';
 import type { TableShape } from '../../plan.ts';
@@ -38,7 +39,7 @@ export function refuseLateKeys({ binder }: Printer, shape: TableShape | null, ev
   const constrained = [
     ...shape.primaryKey,
     ...shape.keys.flatMap(key => (key.unique ? key.columns.map(({ name }) => name) : [])),
-    ...storedTable(shape.name, shape.sql).checks.flatMap(({ sql }) => sql.match(/[\w$]+/g) ?? []),
+    ...storedTable(shape.name, shape.sql).checks.flatMap(({ sql }) => [...namesIn(sql)]),
   ];
   const column = assigned.find(name => constrained.some(other => other?.toLowerCase() === name));
   if (column !== undefined)
