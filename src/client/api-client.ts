@@ -27,6 +27,15 @@ export interface ApiTarget {
   readonly signal?: AbortSignal;
 }
 
+export interface HttpRequest {
+  readonly method?: string;
+  readonly headers?: Readonly<Record<string, string>>;
+  readonly body?: string | Uint8Array<ArrayBuffer>;
+  readonly signal?: AbortSignal;
+}
+
+type Fetch = (url: string, init: HttpRequest) => Promise<Response>;
+
 interface ApiLine {
   readonly kind: 'progress' | 'alive' | 'result' | 'error';
   readonly report?: StepReport;
@@ -64,13 +73,22 @@ export interface AboutServer {
   readonly httpAddress: string;
 }
 
-/** Failures that occur before any byte is sent. The last one comes from a malformed `--server`. */
-const notSent = new Set(['ECONNREFUSED', 'ENOTFOUND', 'EHOSTUNREACH', 'ERR_INVALID_URL']);
+/** The system's error, where the runtime gives one. A browser does not. */
+interface Failure {
+  readonly code?: string;
+  readonly syscall?: string;
+  readonly message?: string;
+}
 
-const hungUp = new Set(['ECONNRESET', 'UND_ERR_SOCKET']);
+const causeOf = (error: unknown): Failure => (error as { cause?: Failure }).cause ?? {};
+
+/** Failures that occur before any byte is sent. An invalid URL comes from a malformed `--server`. */
+export const isUnsent = ({ code = '', syscall }: Failure): boolean =>
+  syscall === 'connect' ||
+  syscall === 'getaddrinfo' ||
+  /^(ECONNREFUSED|ENOTFOUND|EHOSTUNREACH|ERR_INVALID_(URL|PROTOCOL))$/.test(code);
+
 const tlsProbeMs = 2_000;
-
-const causeOf = (error: unknown): string | undefined => (error as { cause?: { code?: string } }).cause?.code;
 
 export const isUntrusted = (code = ''): boolean => /CERT|^UNABLE_TO_VERIFY|^INVALID_(CA|PURPOSE)$/.test(code);
 
@@ -87,17 +105,18 @@ export function untrustedError(url: string, why: string, cause: unknown): ObErro
   return new ObError('OBS_API_TLS', { url, why, ...(nextStep === undefined ? {} : { nextStep }) }, cause);
 }
 
-const isNotTls = (code = ''): boolean => /^ERR_SSL_(WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG)$/.test(code);
+const isNotTls = ({ message = '' }: Failure): boolean =>
+  /wrong version number|packet length too long/.test(message);
 
 /** A TLS listener hangs up on plain HTTP, which looks like a crash during the request. */
-async function expectsTls(url: string): Promise<boolean> {
+async function expectsTls(send: Fetch, url: string): Promise<boolean> {
   if (!url.startsWith('http:')) return false;
-  return fetch(`${url.replace('http', 'https')}/health`, {
+  return send(`${url.replace('http', 'https')}/health`, {
     method: 'HEAD',
     signal: AbortSignal.timeout(tlsProbeMs),
   }).then(
     () => true,
-    (error: unknown) => isUntrusted(causeOf(error)),
+    (error: unknown) => isUntrusted(causeOf(error).code),
   );
 }
 
@@ -111,9 +130,12 @@ const outcomeUnknown = (path: string, cause?: unknown, nextStep?: string): ObErr
 
 export class ApiClient {
   readonly #target: ApiTarget;
+  readonly #send: Fetch;
 
-  constructor(target: ApiTarget) {
+  /** Outside a browser, use `connectApi`, which keeps the token from web proxies. */
+  constructor(target: ApiTarget, send: Fetch = (url, init) => fetch(url, init)) {
     this.#target = target;
+    this.#send = send;
   }
 
   get url(): string {
@@ -170,14 +192,7 @@ export class ApiClient {
 
   async uploadChunk(id: string, offset: number, chunk: Uint8Array<ArrayBuffer>): Promise<void> {
     const headers = { 'content-type': 'application/octet-stream', 'content-length': String(chunk.length) };
-    // `fetch` would copy an array twice.
-    const body = new ReadableStream({
-      start(controller) {
-        controller.enqueue(chunk);
-        controller.close();
-      },
-    });
-    const request = { method: 'PUT', headers, body, duplex: 'half' } as const;
+    const request = { method: 'PUT', headers, body: chunk };
     try {
       await (await this.#request(`/api/v1/files/uploads/${id}/${offset}`, request)).text();
     } catch (error) {
@@ -246,26 +261,26 @@ export class ApiClient {
     return this.#request(path, { method: 'POST', headers: { 'content-type': 'application/json' }, body });
   }
 
-  async #request(path: string, init: RequestInit): Promise<Response> {
-    const { token, signal = null } = this.#target;
+  async #request(path: string, init: HttpRequest): Promise<Response> {
+    const { token, signal } = this.#target;
     const headers = {
-      ...(init.headers as Record<string, string>),
+      ...init.headers,
       ...(token === null ? {} : { authorization: `Bearer ${token}` }),
     };
     let response: Response;
     try {
-      response = await fetch(this.#target.url + path, { ...init, headers, signal });
+      response = await this.#send(this.#target.url + path, { ...init, headers, ...(signal && { signal }) });
     } catch (error) {
       const cause = causeOf(error);
       const { url } = this.#target;
-      if (cause !== undefined && isUntrusted(cause)) throw untrustedError(url, cause, error);
+      const why = cause.code ?? cause.message ?? String(error);
+      if (isUntrusted(cause.code)) throw untrustedError(url, why, error);
       if (isNotTls(cause))
         throw new ObError('OBS_API_TLS', { url, why: 'the server accepts only http://' }, error);
-      if (cause !== undefined && hungUp.has(cause) && (await expectsTls(url)))
+      if (cause.code === 'ECONNRESET' && (await expectsTls(this.#send, url)))
         throw new ObError('OBS_API_TLS', { url, why: 'the server accepts only https://' }, error);
-      if (init.method === 'GET' || (cause !== undefined && notSent.has(cause))) {
-        throw new ObError('OBS_API_UNREACHABLE', { url, why: cause ?? String(error) }, error);
-      }
+      if (init.method === 'GET' || isUnsent(cause))
+        throw new ObError('OBS_API_UNREACHABLE', { url, why }, error);
       throw outcomeUnknown(path, error);
     }
     if (!response.ok) {

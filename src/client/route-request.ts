@@ -1,16 +1,12 @@
 /** One request to a config server: for routes, or for a sign-up that a proxy passes on. */
-import http, { type IncomingMessage } from 'node:http';
-import https from 'node:https';
+import type { IncomingMessage } from 'node:http';
 import { z } from 'zod';
 import { isObError, ObError, reviveError } from '../base/errors.ts';
 import { signUpPath } from '../base/sign-up-path.ts';
-import { names } from '../platform/name-cache.ts';
-import { connectService } from '../platform/pinned-tls.ts';
-import { pinOfUrl } from './pinned-url.ts';
+import { isUnsent } from './api-client.ts';
+import { sendRequest } from './http-request.ts';
 
 const responseBytesMax = 4_194_304;
-const handshakeMs = 10_000;
-const idleMs = 5_000;
 const refusalSchema = z.object({
   error: z.object({
     // A gateway's own JSON may have an `error` too.
@@ -28,34 +24,12 @@ export interface ConfigServerRequest {
   readonly signal: AbortSignal;
 }
 
-/** Keeps connections by pin and address, and gives a request only one whose key has been verified. */
-const pinnedAgent = new https.Agent({ keepAlive: true, timeout: idleMs });
-pinnedAgent.createConnection = ({ host, port, servername: pin = '' }: https.RequestOptions, done) => {
-  const settle = (error: Error | null): void => {
-    clearTimeout(timer);
-    done?.(error, socket.off('error', settle));
-  };
-  const address = { host: host ?? '', port: Number(port) };
-  const socket = connectService(address, pin, 'obstandby-routes', () => settle(null)).on('error', settle);
-  const timer = setTimeout(() => socket.destroy(new Error('ETIMEDOUT')), handshakeMs);
-  return undefined;
-};
-
-/** Unlike `fetch`, this can use the name cache inside an application too. */
 function post({ url, path, token, body, signal }: ConfigServerRequest): Promise<IncomingMessage> {
-  const target = new URL(url + path);
   const headers = {
     'content-type': 'application/json',
     ...(token === null ? {} : { authorization: `Bearer ${token}` }),
   };
-  const pin = pinOfUrl(url);
-  const pinned = pin === undefined ? {} : { agent: pinnedAgent, servername: pin, auth: null };
-  return new Promise((resolve, reject) => {
-    (target.protocol === 'https:' ? https : http)
-      .request(target, { method: 'POST', headers, signal, lookup: names.lookup, ...pinned }, resolve)
-      .on('error', reject)
-      .end(JSON.stringify(body));
-  });
+  return sendRequest(url + path, { method: 'POST', headers, body: JSON.stringify(body), signal });
 }
 
 async function textOf(response: IncomingMessage): Promise<string> {
@@ -81,11 +55,12 @@ export async function askForSignUp(request: Omit<ConfigServerRequest, 'path'>): 
     const lines = (await textOf(await post({ ...request, path: signUpPath }))).trimEnd();
     last = signedUpSchema.parse(JSON.parse(lines.slice(lines.lastIndexOf('\n') + 1)));
   } catch (error) {
-    const { syscall, code: why } = error as NodeJS.ErrnoException;
-    if (syscall !== 'connect' && syscall !== 'getaddrinfo') {
+    const failure = error as NodeJS.ErrnoException;
+    if (!isUnsent(failure)) {
       const nextStep = 'The tenant may exist or appear later. Repeat the call with the same secret.';
       throw new ObError('OBS_API_OUTCOME_UNKNOWN', { verb: 'tenant-sign-up', nextStep }, error);
     }
+    const why = failure.code ?? failure.message;
     const nextStep = 'No tenant was created. Try again. If that site is lost, fail over first.';
     throw new ObError('OBS_API_UNREACHABLE', { url: "the template's site", why, nextStep }, error);
   }

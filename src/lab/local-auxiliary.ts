@@ -3,6 +3,7 @@ import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { stringify } from 'yaml';
 import { must } from '../base/assert.ts';
+import { fetchSafely } from '../client/http-request.ts';
 import { freePort } from './free-port.ts';
 import { LocalProcess } from './local-process.ts';
 
@@ -78,7 +79,7 @@ export class LocalAuxiliary<Announced = unknown> extends LocalProcess {
 
   async get(path: string): Promise<string> {
     const token = readFileSync(join(this.dataDirectory, 'http.token'), 'utf8').trim();
-    const answer = await fetch(`http://${this.ready.httpAddress}${path}`, {
+    const answer = await fetchSafely(`http://${this.ready.httpAddress}${path}`, {
       headers: { authorization: `Bearer ${token}` },
     });
     return answer.text();

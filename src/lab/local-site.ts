@@ -6,7 +6,8 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync
 import { join } from 'node:path';
 import { stringify } from 'yaml';
 import { ObError } from '../base/errors.ts';
-import { ApiClient } from '../client/api-client.ts';
+import type { ApiClient } from '../client/api-client.ts';
+import { connectApi } from '../client/http-request.ts';
 import { freePort } from './free-port.ts';
 import { LocalProcess } from './local-process.ts';
 
@@ -71,7 +72,7 @@ export class LocalSite extends LocalProcess {
   }
 
   get api(): ApiClient {
-    return new ApiClient({ token: this.token, url: `http://${this.addresses.httpAddress}` });
+    return connectApi({ token: this.token, url: `http://${this.addresses.httpAddress}` });
   }
 
   /** Starts the server; resolves when it is ready. A later start takes the same ports again. */

@@ -3,6 +3,7 @@ import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
 import { ObError } from '../base/errors.ts';
+import { fetchSafely } from '../client/http-request.ts';
 import { freePort } from './free-port.ts';
 import { endProcess } from './local-process.ts';
 import { holdsWithin } from './wait.ts';
@@ -42,7 +43,7 @@ export async function startMinio(directory: string): Promise<Minio> {
   });
   const stop = (): Promise<void> => endProcess(child);
   const isHealthy = async (): Promise<boolean> =>
-    (await fetch(`${endpoint}/minio/health/cluster`).catch(() => null))?.ok === true;
+    (await fetchSafely(`${endpoint}/minio/health/cluster`).catch(() => null))?.ok === true;
   await once(child, 'spawn');
   const hasSettled = await holdsWithin(startMs, () => child.exitCode !== null || isHealthy(), 100);
   if (!hasSettled || child.exitCode !== null) {

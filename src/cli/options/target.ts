@@ -10,7 +10,8 @@ import { getCACertificates, setDefaultCACertificates } from 'node:tls';
 import { z } from 'zod';
 import { isObError, ObError } from '../../base/errors.ts';
 import { decodeTextFile, whyUnreadable } from '../../base/text-file.ts';
-import { ApiClient } from '../../client/api-client.ts';
+import type { ApiClient } from '../../client/api-client.ts';
+import { connectApi } from '../../client/http-request.ts';
 import { noEnvironment } from '../../server/config/file.ts';
 import { readConfig } from '../../server/config/server-config.ts';
 import { readValue } from '../../server/config/variables.ts';
@@ -48,7 +49,7 @@ export function connectTarget(options: TargetOptions, hasOtherTls = false): ApiC
   if (!/^[ -~]+$/.test(token.trim())) throw usageError('a token must be one line of ASCII text');
   if (hasOtherTls || /^https:/i.test(url)) trustAuthorities(options, httpCaFile);
   else if (options.caFile !== undefined) throw usageError(`--ca-file was given, but ${url} does not use TLS`);
-  return new ApiClient({ url, token: token.trim() });
+  return connectApi({ url, token: token.trim() }, options.server === undefined);
 }
 
 interface Target {

@@ -1,7 +1,7 @@
 /** `signUp`: creates a tenant from a template, through a proxy or at the template's primary site. */
 import { randomUUID } from 'node:crypto';
 import { z } from 'zod';
-import { ApiClient } from '../api-client.ts';
+import { connectApi } from '../http-request.ts';
 import { attemptSignUp } from '../sign-up-attempts.ts';
 import { checked, milliseconds, sitesSchema } from './options.ts';
 
@@ -52,7 +52,7 @@ export async function signUp(options: SignUpOptions): Promise<SignedUp> {
   return attemptSignUp({
     servers: () => servers,
     async send({ url, token }, signal) {
-      const made = await new ApiClient({ url, token, signal }).call('tenant-sign-up', request);
+      const made = await connectApi({ url, token, signal }).call('tenant-sign-up', request);
       lastUrl = url;
       return made;
     },

@@ -10,6 +10,7 @@ import { type WatchResponse, watchPath } from '../../api/proxy/route-protocol.ts
 import type { TenantRoute } from '../../api/proxy/route-types.ts';
 import { must } from '../../base/assert.ts';
 import { unlessFailed } from '../../base/errors.ts';
+import { fetchSafely } from '../../client/http-request.ts';
 import { warmMaxDefault } from '../../server/config/schema.ts';
 import { type ClusterLayout, LocalCluster } from '../local-cluster.ts';
 import { LocalObserver } from '../local-observer.ts';
@@ -317,7 +318,7 @@ export class Fleet {
   async readRoutes(waitMs = 0): Promise<void> {
     const server = must(this.cluster.running[0], 'a running server');
     const token = readFileSync(join(server.dataDirectory, 'http.token'), 'utf8').trim();
-    const response = await fetch(`http://${server.addresses.httpAddress}${watchPath}`, {
+    const response = await fetchSafely(`http://${server.addresses.httpAddress}${watchPath}`, {
       method: 'POST',
       headers: { authorization: `Bearer ${token}`, 'content-type': 'application/json' },
       body: JSON.stringify({ cursor: this.#cursors.get(server) ?? null, waitMs }),

@@ -2,6 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { gzipSync } from 'node:zlib';
 import { must } from '../../base/assert.ts';
+import { fetchSafely } from '../../client/http-request.ts';
 import { sampleMsWithoutViewers } from '../../ops/limits.ts';
 import type { LocalSite } from '../local-site.ts';
 import { type Bench, type BenchContext, type Figures, measureRounds, median } from './bench.ts';
@@ -38,7 +39,7 @@ async function createTenants({ api }: LocalSite, count: number, context: BenchCo
 }
 
 async function get(site: LocalSite, path: string): Promise<Response> {
-  const response = await fetch(new URL(path, `http://${site.addresses.httpAddress}`), {
+  const response = await fetchSafely(`http://${site.addresses.httpAddress}${path}`, {
     headers: { authorization: `Bearer ${site.token}` },
   });
   if (!response.ok) throw new Error(`GET ${path} returned ${response.status}`);

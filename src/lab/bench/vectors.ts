@@ -2,6 +2,7 @@
 import { join } from 'node:path';
 import Database from 'better-sqlite3';
 import { load } from 'sqlite-vec';
+import { fetchSafely } from '../../client/http-request.ts';
 import { freePort } from '../free-port.ts';
 import { LocalSite } from '../local-site.ts';
 import {
@@ -37,7 +38,7 @@ function fill(database: Database.Database, count: number): void {
 /** Returns the first column. */
 async function ask(port: number, token: string, sql: string, vector?: Buffer): Promise<number[]> {
   const args = vector === undefined ? [] : [{ type: 'blob', base64: vector.toString('base64') }];
-  const response = await fetch(`http://127.0.0.1:${port}/v1/execute`, {
+  const response = await fetchSafely(`http://127.0.0.1:${port}/v1/execute`, {
     method: 'POST',
     headers: { authorization: `Bearer ${token}` },
     body: JSON.stringify({ stmt: { sql, args } }),

@@ -10,14 +10,14 @@ export const createFleetService = (
     seal: text => sealForFleet(options.proxyKey, text),
     open: sealed => openFromFleet(options.proxyKey, sealed),
     async findCluster(url, adminToken) {
-      const { ApiClient } = await import('../../client/api-client.ts');
+      const { connectApi } = await import('../../client/http-request.ts');
       const { describeSite } = await import('../../client/site-description.ts');
       const { id, clusterName, urls } = await describeSite(url, adminToken);
       return {
         id,
         name: clusterName,
         async access() {
-          const api = new ApiClient({ url, token: adminToken });
+          const api = connectApi({ url, token: adminToken });
           const name = `proxy-${Buffer.from(options.random.bytes(4)).toString('hex')}`;
           const { key } = await api.call('proxy-key', {});
           const { token } = await api.call('token-create', { name, scope: 'read' });

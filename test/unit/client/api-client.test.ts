@@ -1,10 +1,10 @@
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { expect, onTestFinished, test } from 'vitest';
-import { ApiClient } from '../../../src/client/api-client.ts';
+import { connectApi } from '../../../src/client/http-request.ts';
 
 test('nothing was sent to what is no address, so nobody has to ask what came of it', async () => {
-  const api = new ApiClient({ url: 'http://::1:2883', token: 'token' });
+  const api = connectApi({ url: 'http://::1:2883', token: 'token' });
   await expect(api.call('tenant-list', {})).rejects.toMatchObject({ code: 'OBS_API_UNREACHABLE' });
 });
 
@@ -18,7 +18,7 @@ test.each([
   const gateway = createServer((_, response) => response.writeHead(status).end(JSON.stringify(body)));
   await once(gateway.listen(0, '127.0.0.1'), 'listening');
   onTestFinished(() => gateway.close().closeAllConnections());
-  const api = new ApiClient({ url: `http://127.0.0.1:${gateway.address().port}`, token: 'token' });
+  const api = connectApi({ url: `http://127.0.0.1:${gateway.address().port}`, token: 'token' });
   const error = await api.call('tenant-list', {}).catch(thrown => thrown);
   expect(error.code).toBe(code);
   expect(`${error.message} ${error.hint}`).toContain(
@@ -27,7 +27,7 @@ test.each([
 });
 
 test('a request that the server would cut off is not sent', async () => {
-  const api = new ApiClient({ url: 'http://::1:2883', token: 'token' });
+  const api = connectApi({ url: 'http://::1:2883', token: 'token' });
   await expect(api.call('tenant-sql', { name: 'shop', sql: 'é'.repeat(600_000) })).rejects.toMatchObject({
     code: 'OBS_API_BAD_REQUEST',
   });

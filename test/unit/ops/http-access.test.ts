@@ -4,7 +4,7 @@ import { connect } from 'node:net';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { operations } from '../../../src/api/operations.ts';
 import { ObError } from '../../../src/base/errors.ts';
-import { ApiClient } from '../../../src/client/api-client.ts';
+import { connectApi } from '../../../src/client/http-request.ts';
 import { hashToken } from '../../../src/ops/api-tokens.ts';
 import { HttpApi } from '../../../src/ops/http-api.ts';
 import { anonymousBodiesBytesMax } from '../../../src/ops/limits.ts';
@@ -61,7 +61,7 @@ async function outcome(...request) {
   const text = await response.text();
   return response.ok ? 'OK' : `${response.status} ${JSON.parse(text).error.code}`;
 }
-const codeFor = async token => (await new ApiClient({ url, token }).loginUrl()).url.split('#login=')[1];
+const codeFor = async token => (await connectApi({ url, token }).loginUrl()).url.split('#login=')[1];
 async function sessionOf(token) {
   const response = await send('/dashboard/session', {}, { code: await codeFor(token) });
   return { cookie: response.headers.get('set-cookie').split(';')[0] };
@@ -149,7 +149,7 @@ test('malformed requests get a catalogued error and run nothing', async () => {
 });
 
 test('a client that expects TLS is told that the server has none', async () => {
-  const client = new ApiClient({ url: url.replace('http', 'https'), token: 'own' });
+  const client = connectApi({ url: url.replace('http', 'https'), token: 'own' });
   await expect(client.call('resume', { name: 'shop' })).rejects.toMatchObject({ code: 'OBS_API_TLS' });
 });
 
