@@ -2,7 +2,6 @@
 import { statSync } from 'node:fs';
 import { Option } from 'commander';
 import { batchParallelDefault } from '../../api/tenant-batch.ts';
-import { ObError } from '../../base/errors.ts';
 import type { AdoptOptions } from '../batch/adoption.ts';
 import { parallelOf, type SelectionOptions } from '../batch/batch.ts';
 import type { CliCommand } from '../cli-command.ts';
@@ -47,7 +46,7 @@ export function addAdopt(program: CliCommand): void {
     )
     .option('--parallel <count>', `files to work on at a time (default: ${batchParallelDefault})`)
     .option('--wait <duration>', 'first wait this long for a server that is starting')
-    .description('Create a tenant from every SQLite database in a folder; run it again to continue')
+    .description('Create a tenant from every SQLite database and dump in a folder; run it again to continue')
     .examples('adopt /srv/customers --plan', "adopt /srv/customers --foreign-keys on --exclude '*.bak'")
     .runOnServer(async (context, folder: string, options: FolderOptions) => {
       const parallel = parallelOf(options);
@@ -59,8 +58,6 @@ export function addAdopt(program: CliCommand): void {
       const { filesBelow } = await import('../../server/sqlite/sqlite-folder.ts');
       const { adoptAll } = await import('../batch/adoption.ts');
       const files = filesBelow(folder, options.prefix ?? '', options.exclude ?? []);
-      if (files.length === 0)
-        throw new ObError('OBS_ADOPT_SOURCE', { path: folder, why: 'it has no database' });
       return adoptAll(context, files, options, { ifExists: 'compare', parallel, plan: options.plan });
     });
 }

@@ -16,7 +16,7 @@ export function addDev(program: CliCommand): void {
     .command('dev')
     .argument(
       '[folder]',
-      'SQLite databases to adopt, or one database or dump; they are not changed (default: an empty tenant named dev)',
+      'SQLite databases and dumps to adopt, or one of them; they are not changed (default: an empty tenant named dev)',
     )
     .option(
       '--data <dir>',

@@ -38,7 +38,7 @@ export async function adoptFiles(
     const ifExists = options.ifNotExists === true ? 'skip' : 'refuse';
     return adoptAll(context, files, options, { ifExists, parallel: batchParallelDefault });
   }
-  const tenant = given ?? tenantNameOf(basename(source, '.gz'));
+  const tenant = given ?? tenantNameOf(basename(source));
   const settings = { name: tenant, ...tenantSettings(context, options) };
   const exists = (await takenNames(context)).has(tenant);
   if (exists && options.ifNotExists !== true) throw new ObError('OBS_SERVER_TENANT_EXISTS', { tenant });

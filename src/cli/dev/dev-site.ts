@@ -58,8 +58,8 @@ const emptyTenant = 'dev';
 export function devFiles(source: string, { exclude = [] }: DevOptions): FolderFile[] {
   const stats = statSync(source, { throwIfNoEntry: false });
   if (stats === undefined) throw usageError(`${source} does not exist`);
-  if (stats.isDirectory()) return filesBelow(source, '', exclude);
-  return [{ name: tenantNameOf(basename(source, '.gz')), file: source, relative: basename(source) }];
+  if (stats.isDirectory()) return filesBelow(source, '', exclude, 'adopted');
+  return [{ name: tenantNameOf(basename(source)), file: source, relative: basename(source) }];
 }
 
 /** Checks the options at once, before there is a directory. */

@@ -6,6 +6,7 @@ import { createReadStream } from 'node:fs';
 import { DatabaseSync } from 'node:sqlite';
 import { isObError, ObError } from '../../base/errors.ts';
 import { firstToken, sqliteTokens, tokenName } from '../../base/sqlite-script.ts';
+import { notUtf8 } from '../../base/text-file.ts';
 import { registerVectorFunctions } from '../../builtins/vectors/functions.ts';
 import { loadSqliteVec } from '../../builtins/vectors/sqlite-vec.ts';
 import { decodeScript } from '../../sql/scripts/script-decoder.ts';
@@ -102,7 +103,7 @@ async function* statementsOf(path: string): AsyncGenerator<readonly string[]> {
     yield [...reader.end()];
   } catch (error) {
     if (!isObError(error)) throw error;
-    const notText = 'it is neither a SQLite database nor SQL in UTF-8; it may be compressed or encrypted';
+    const notText = `it is no SQLite database, and it is ${notUtf8}, unless it is compressed or encrypted`;
     throw new Error(error.code === 'OBS_SCRIPT_TEXT' ? error.message : notText, { cause: error });
   }
 }

@@ -1,11 +1,11 @@
-/** Finds a folder's databases and names their tenants. A name depends only on the file's path. */
-import { type Dirent, existsSync, readdirSync, statSync } from 'node:fs';
+/** Finds a folder's databases and dumps, and names their tenants. A name depends only on the file's path. */
+import { closeSync, type Dirent, existsSync, openSync, readdirSync, readSync, statSync } from 'node:fs';
 import { join, parse } from 'node:path';
+import { constants, gunzipSync } from 'node:zlib';
 import { matchesGlob } from '../../api/tenant-batch.ts';
 import { ObError } from '../../base/errors.ts';
 import { isTenantName } from '../../base/tenant-name.ts';
 import { codeOf } from '../../platform/disk.ts';
-import { headerOf } from './sqlite-source.ts';
 
 export interface FolderFile {
   readonly name: string;
@@ -16,22 +16,52 @@ export interface FolderFile {
   readonly refusal?: ObError | undefined;
 }
 
-const databaseExtension = /\.(db3?|sqlite3?)$/i;
+const databaseExtension = /\.(db3?|sqlite3?)(\.(gz|bz2|xz|zst|zip))?$/i;
+const scriptExtension = /\.(sql|dump)(\.(gz|bz2|xz|zst|zip))?$/i;
+/** The start of a database, and that of a dump by the sqlite3 shell or by Python. */
+const sourceStart = /^(SQLite format 3\0|(\/\*.*\*\/\s+)?(PRAGMA foreign_keys=OFF;\s+)?BEGIN TRANSACTION;)/;
+const startBytes = 1_024;
 const filesMax = 100_000;
 
-export const tenantNameOf = (path: string): string =>
-  join(parse(path).dir, parse(path).name).replaceAll(/[^\w-]/g, '_');
+export function tenantNameOf(path: string): string {
+  const { dir, name } = parse(path.replace(/\.gz$/i, ''));
+  return join(dir, name).replaceAll(/[^\w-]/g, '_');
+}
 
-/** A file that cannot be read counts, so that its error is reported. */
-function isDatabase(path: string): boolean {
+/** The first bytes, unpacked if they are gzip's. */
+function startOf(path: string): string {
+  const fd = openSync(path, 'r');
   try {
-    const stats = statSync(path, { throwIfNoEntry: false });
-    if (stats === undefined) return databaseExtension.test(path);
-    return stats.isFile() && (databaseExtension.test(path) || headerOf(path) !== null);
-  } catch {
-    return true;
+    const buffer = Buffer.alloc(startBytes);
+    const start = buffer.subarray(0, readSync(fd, buffer));
+    const isGzip = start.toString('hex', 0, 2) === '1f8b';
+    return new TextDecoder().decode(
+      isGzip ? gunzipSync(start, { finishFlush: constants.Z_SYNC_FLUSH }) : start,
+    );
+  } finally {
+    closeSync(fd);
   }
 }
+
+/** A script is SQL that may not be a dump. A file that cannot be read is a source, so that it is reported. */
+function kindOf(path: string): 'source' | 'script' | 'other' {
+  try {
+    const stats = statSync(path, { throwIfNoEntry: false });
+    if (stats?.isFile() === false) return 'other';
+    if (databaseExtension.test(path) || (stats !== undefined && sourceStart.test(startOf(path))))
+      return 'source';
+    return scriptExtension.test(path) ? 'script' : 'other';
+  } catch {
+    return 'source';
+  }
+}
+
+const scriptRefusal = (path: string): ObError =>
+  new ObError('OBS_ADOPT_SOURCE', {
+    path,
+    why: 'it does not begin like a dump, and may be a migration or another script',
+    nextStep: "Leave it out with --exclude '*.sql', or adopt it with obstandby tenant create --from-sqlite.",
+  });
 
 /** The databases and dumps directly in a directory. Of two files with one name, the first gets it. */
 export function filesIn(directory: string, prefix: string): FolderFile[] {
@@ -40,7 +70,7 @@ export function filesIn(directory: string, prefix: string): FolderFile[] {
     .sort()
     .map(relative => ({ name: prefix + tenantNameOf(relative), file: join(directory, relative), relative }))
     .filter(({ file }) => statSync(file, { throwIfNoEntry: false })?.isFile() === true)
-    .filter(({ file }) => /\.sql$/i.test(file) || isDatabase(file))
+    .filter(({ file }) => kindOf(file) !== 'other')
     .map(each => {
       const isTaken = taken.has(each.name);
       taken.add(each.name);
@@ -50,8 +80,13 @@ export function filesIn(directory: string, prefix: string): FolderFile[] {
     });
 }
 
-/** The databases in a folder and its subfolders, for `adopt`. Throws OBS_ADOPT_SOURCE. */
-export function filesBelow(folder: string, prefix: string, excluded: readonly string[]): FolderFile[] {
+/** The databases, dumps and scripts in a folder and its subfolders. Throws OBS_ADOPT_SOURCE. */
+export function filesBelow(
+  folder: string,
+  prefix: string,
+  excluded: readonly string[],
+  scripts: 'adopted' | 'refused' = 'refused',
+): FolderFile[] {
   const found: FolderFile[] = [];
   const add = (relative: string, refusal?: ObError): void => {
     const name = prefix + tenantNameOf(relative.normalize()).replace(/^[_-]+/, '');
@@ -67,11 +102,18 @@ export function filesBelow(folder: string, prefix: string, excluded: readonly st
     for (const entry of entriesIn(join(folder, parent), refusal => add(parent, refusal))) {
       const relative = join(parent, entry.name);
       if (isIgnored(entry.name) || excluded.some(pattern => matchesGlob(pattern, relative))) continue;
+      const path = join(folder, relative);
+      const kind = kindOf(path);
       if (entry.isDirectory()) folders.push(relative);
-      else if (isDatabase(join(folder, relative))) add(relative);
+      else if (kind === 'script' && scripts === 'refused') add(relative, scriptRefusal(path));
+      else if (kind !== 'other') add(relative);
     }
   }
-  const byName = Map.groupBy(found, ({ name }) => name);
+  if (found.length === 0) throw new ObError('OBS_ADOPT_SOURCE', { path: folder, why: 'it has no database' });
+  const byName = Map.groupBy(
+    found.filter(({ refusal }) => refusal === undefined),
+    ({ name }) => name,
+  );
   return found
     .toSorted((one, other) => (one.relative < other.relative ? -1 : 1))
     .map(each => {

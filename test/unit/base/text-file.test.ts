@@ -9,6 +9,7 @@ import { readClusterSecret } from '../../../src/cluster/cluster-secret.ts';
 import { readSource } from '../../../src/server/config/file.ts';
 import { readValue } from '../../../src/server/config/variables.ts';
 import { readText } from '../../../src/server/joining/private-file.ts';
+import { loadDump } from '../../../src/server/sqlite/sqlite-dump.ts';
 import { endAll, temporaryDirectory } from '../../support/lone-site.ts';
 
 const path = join(temporaryDirectory(), 'file');
@@ -32,6 +33,7 @@ describe.each([
   test.each([
     ['Latin-1', Buffer.from(text, 'latin1')],
     ['UTF-16', Buffer.from(`\uFEFF${text}`, 'utf16le')],
+    ['UTF-16 without a mark', Buffer.from('walnut'.repeat(8), 'utf16le')],
   ])('is refused in %s', async (_, bytes) => {
     writeFileSync(path, bytes, { mode: 0o600 });
     await expect(read()).rejects.toThrow('it is not UTF-8 text');
@@ -41,6 +43,11 @@ describe.each([
 test('an archive key in UTF-16 is refused for its encoding', async () => {
   writeFileSync(path, `\uFEFF${'ab'.repeat(32)}`, 'utf16le');
   await expect(ArchiveKey.read(path)).rejects.toThrow('it is not UTF-8 text');
+});
+
+test.each(['', '\uFEFF'])('a dump in UTF-16 that begins with %j is refused for its encoding', async mark => {
+  writeFileSync(path, `${mark}CREATE TABLE t (n);`, 'utf16le');
+  await expect(loadDump(path, ':memory:')).rejects.toThrow('it is not UTF-8 text; save it as UTF-8');
 });
 
 test('a password in the environment is refused if Node has replaced one of its bytes', () => {

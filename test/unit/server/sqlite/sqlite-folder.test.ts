@@ -1,5 +1,6 @@
 import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { gzipSync } from 'node:zlib';
 import { afterAll, expect, test } from 'vitest';
 import { type FolderFile, filesBelow, filesIn } from '../../../../src/server/sqlite/sqlite-folder.ts';
 import { endAll, temporaryDirectory } from '../../../support/lone-site.ts';
@@ -47,7 +48,6 @@ test('side files, side directories, data directories and excluded paths are left
     'a.db-litestream/x.db',
     '._a.db',
     'notes.txt',
-    'migrations/1.sql',
     'old/b.db',
     'sub/c.db.bak',
     'data/site.json',
@@ -62,6 +62,44 @@ test('side files, side directories, data directories and excluded paths are left
     'broken.db': 'eu-broken',
     'link.db': 'eu-link',
   });
+});
+
+test('dumps and compressed files are found by their name or their content', () => {
+  const folder = folderWith('a.db', 'a.sql', 'migrations/1.sql', 'notes.txt');
+  const dump = 'PRAGMA foreign_keys=OFF;\r\nBEGIN TRANSACTION;\r\nCOMMIT;';
+  const files = {
+    'b.sql': `\uFEFF${dump}`,
+    'c.sql.gz': gzipSync(dump),
+    'd.db.gz': gzipSync('SQLite format 3\0'),
+    'e.bak': dump,
+    'f.gz': gzipSync(dump),
+    'g.db.zst': 'packed',
+    'log.gz': gzipSync('text'),
+  };
+  for (const [name, content] of Object.entries(files)) writeFileSync(join(folder, name), content);
+  const sources = {
+    'b.sql': 'b',
+    'c.sql.gz': 'c',
+    'd.db.gz': 'd',
+    'e.bak': 'e',
+    'f.gz': 'f',
+    'g.db.zst': 'g_db',
+  };
+  expect(names(filesBelow(folder, '', []))).toEqual({
+    ...sources,
+    'a.db': 'a',
+    'a.sql': 'OBS_ADOPT_SOURCE',
+    'migrations/1.sql': 'OBS_ADOPT_SOURCE',
+  });
+  expect(names(filesBelow(folder, '', ['a.db'], 'adopted'))).toEqual({
+    ...sources,
+    'a.sql': 'a',
+    'migrations/1.sql': 'migrations_1',
+  });
+});
+
+test('a folder with nothing to adopt is an error', () => {
+  expect(() => filesBelow(folderWith('notes.txt'), '', [], 'adopted')).toThrow('it has no database');
 });
 
 test('tenant create takes the databases and scripts of one directory, and the first of two with one name', () => {
