@@ -96,14 +96,18 @@ async function createUsers(
   const made: StoredUser[] = [];
   for (const { password, ...account } of statement.users) {
     mustBeCreatable(account.name);
-    made.push({ ...(await credentialsOf(password, context.random)), ...account, privileges: new Set() });
+    const credentials = await credentialsOf(password, context.random);
+    made.push({ ...credentials, ...account, privileges: new Set(), isHostKnown: true });
   }
   await inWriteTransaction(context.session, async () => {
     const held = await heldBy(context);
     mustHold(held, 'CREATE USER');
+    const names = made.map(({ name }) => name);
     for (const user of made) {
       const namesakes = await findAccounts(context.session, accountOf(user.name).name);
       if (!namesakes.some(({ name }) => name === user.name)) {
+        if (statement.ifNotExists)
+          await mustNotMeanOldAccount(context.session, user.name, 'CREATE USER', names);
         // The new account takes their place for its hosts.
         for (const { privileges } of namesakes) mustCover(held, privileges);
         await storeUser(context.session, user);
@@ -126,11 +130,12 @@ async function alterUsers(
   }
   await inWriteTransaction(context.session, async () => {
     const held = await heldBy(context);
+    const names = changes.map(({ name }) => name);
     for (const { name, oldPassword, change } of changes) {
       // Users may change their own password without any privilege, but not their restrictions.
       if (name !== context.user || change.locked !== undefined || change.requiresTls !== undefined)
         mustHold(held, 'CREATE USER');
-      const found = await existing(context.session, name, 'ALTER USER', statement.ifExists);
+      const found = await existing(context.session, name, 'ALTER USER', statement.ifExists, names);
       if (found === undefined) continue;
       if (name !== context.user) mustCover(held, found.privileges);
       if (name === rootUser && change.locked === true) throw invalid('root cannot be locked');
@@ -160,7 +165,7 @@ async function dropUsers(
     const held = await heldBy(context);
     mustHold(held, 'CREATE USER');
     for (const name of statement.names) {
-      const found = await existing(context.session, name, 'DROP USER', statement.ifExists);
+      const found = await existing(context.session, name, 'DROP USER', statement.ifExists, statement.names);
       if (found === undefined) continue;
       if (name === rootUser) throw invalid('root cannot be dropped');
       mustCover(held, found.privileges);
@@ -217,10 +222,30 @@ async function existing(
   account: string,
   operation: string,
   mayLack: boolean,
+  named: readonly string[] = [],
 ): Promise<StoredUser | undefined> {
   const found = await findUser(session, account);
-  if (found !== undefined || mayLack) return found;
+  if (found !== undefined) return found;
+  if (mayLack) return mustNotMeanOldAccount(session, account, operation, named);
   const [namesake] = await findAccounts(session, accountOf(account).name);
   const other = namesake === undefined ? '' : `, but '${accountText(namesake.name)}' does`;
   throw new ObError('OBS_SQL_NO_SUCH_USER', { operation, user: accountText(account), other });
+}
+
+/**
+ * For an account that does not exist. An old account of its name may have been created with its host, and
+ * would keep its access unnoticed, unless the statement has `named` it too. Throws OBS_SQL_NO_SUCH_USER.
+ */
+async function mustNotMeanOldAccount(
+  session: EngineSession,
+  account: string,
+  operation: string,
+  named: readonly string[],
+): Promise<undefined> {
+  const { name } = accountOf(account);
+  const old = named.includes(name) ? undefined : await findUser(session, name);
+  if (old === undefined || old.isHostKnown === true) return;
+  const other = `, but '${accountText(name)}' does, and may be that account, because releases before 0.8 stored no host`;
+  const nextStep = `Name '${accountText(name)}' in the statement. To give it a host, drop it and create it again.`;
+  throw new ObError('OBS_SQL_NO_SUCH_USER', { operation, user: accountText(account), other, nextStep });
 }

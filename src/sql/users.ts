@@ -34,7 +34,12 @@ export interface StoredUser extends Credentials {
   readonly privileges: PrivilegeSet;
   readonly locked: boolean;
   readonly requiresTls?: boolean;
+  /** Otherwise an account of the host `%` may be from 0.7 or earlier, which dropped the host that was given. */
+  readonly isHostKnown?: boolean;
 }
+
+/** It is stored among the privileges, where other releases ignore an unknown name. */
+const hostKnownMark = ',HOST KNOWN';
 
 /** The bits of the column `locked`. A release that does not know a bit takes the user for locked. */
 const lockBits = { always: 1, withoutTls: 2 };
@@ -60,6 +65,9 @@ export const createUserTable = `CREATE TABLE IF NOT EXISTS __obs_user (
 
 export const selectUsers = `SELECT name, native_hash, sha2_hash, scram_salt, scram_iterations, scram_stored_key, scram_server_key,
   privileges, locked FROM __obs_user`;
+
+/** The rows of `selectUsers`. */
+export type UserRows = readonly (readonly Cell[])[];
 
 export const upsertUser = `INSERT INTO __obs_user (name, native_hash, sha2_hash, scram_salt, scram_iterations, scram_stored_key,
   scram_server_key, privileges, locked) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)
@@ -167,7 +175,7 @@ export const rowOfUser = (user: StoredUser): Cell[] => [
   user.scram.iterations,
   user.scram.storedKey,
   user.scram.serverKey,
-  privilegesText(user.privileges),
+  privilegesText(user.privileges) + (user.isHostKnown === true ? hostKnownMark : ''),
   (user.locked ? lockBits.always : 0) | (user.requiresTls === true ? lockBits.withoutTls : 0),
 ];
 
@@ -175,12 +183,15 @@ export async function removeUser(session: EngineSession, name: string): Promise<
   await run(session, 'DELETE FROM __obs_user WHERE name = ?', [name]);
 }
 
+export const readUserRows = (engine: TenantEngine): Promise<UserRows> =>
+  withInternalSession(engine, { weak: true }, session => rows(session, selectUsers, [], usersMax));
+
 export const hasUsersOf = async (session: EngineSession, origin: string): Promise<boolean> =>
   (await hasTable(session, '__obs_user_origin')) &&
   (await rows(session, 'SELECT 1 FROM __obs_user_origin WHERE incarnation = ?', [origin])).length > 0;
 
 /** Replaces all users with the rows of `selectUsers` from the incarnation `origin`, at most once. */
-export async function replaceUsers(session: EngineSession, origin: string, users: Cell[][]): Promise<void> {
+export async function replaceUsers(session: EngineSession, origin: string, users: UserRows): Promise<void> {
   if (await hasUsersOf(session, origin)) return;
   await run(session, 'CREATE TABLE IF NOT EXISTS __obs_user_origin (incarnation TEXT)', []);
   await run(session, 'INSERT INTO __obs_user_origin VALUES (?)', [origin]);
@@ -276,6 +287,7 @@ const userOfRow = (row: readonly Cell[]): StoredUser => ({
     serverKey: bytesOf(row[6]),
   },
   privileges: parsePrivileges(String(row[7])),
+  isHostKnown: String(row[7]).endsWith(hostKnownMark),
   locked: (Number(row[8]) & ~lockBits.withoutTls) !== 0,
   requiresTls: (Number(row[8]) & lockBits.withoutTls) !== 0,
 });

@@ -17,6 +17,7 @@ import { smallUploadBytesMax } from '../limits.ts';
 import type { ReplicaSpec } from '../lifecycle/local-replicas.ts';
 import type { CopyRequest, FinishOrder, ProtectOrder, Provisioner, SmallUpload } from './provisioner.ts';
 import { mustNotBeFull, whileSpaceLasts } from './restore-space.ts';
+import type { PlanEdit } from './restored-state.ts';
 import { type CopyBound, createFromArchive, createFromNetwork } from './standby-creation.ts';
 import type { TenantRegistry } from '../lifecycle/tenant-registry.ts';
 import { createFromUpload, geometryOf, loadPages } from '../transfer/adoption.ts';
@@ -36,6 +37,8 @@ export interface LocalProvisionerOptions {
     rootPassword: string,
     defaults: TenantDefaults,
   ) => Promise<void>;
+  /** Gives a restored copy the newest users of its origin. */
+  readonly planEdit: PlanEdit;
 }
 
 export interface TenantDefaults {
@@ -116,7 +119,7 @@ export class LocalProvisioner implements Provisioner {
     request: CopyRequest,
     progress: Progress,
   ): Promise<Pick<StoredTenant, 'incarnation' | 'pageBytes'>> {
-    const { host, registry } = this.#options;
+    const { host, registry, planEdit } = this.#options;
     const { settings, siteId, store } = host;
     host.pool.budget?.admitTenant();
     const spec = {
@@ -139,7 +142,7 @@ export class LocalProvisioner implements Provisioner {
               record,
               locationOf(plan, record.name),
               plan.bound,
-              { progress, signal },
+              { progress, signal, ...(request.kind === 'restore' && { planEdit }) },
               record.incarnation,
             ),
       );

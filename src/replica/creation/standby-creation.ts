@@ -39,6 +39,7 @@ import { openingsOf } from '../leader/archive-epochs.ts';
 import { standbyPullMs } from '../limits.ts';
 import { openUserLog } from '../storage/replica-log.ts';
 import { mustHaveSpace, mustNotBeFull, noSpace } from './restore-space.ts';
+import { editRestoredState, type PlanEdit } from './restored-state.ts';
 import { type TenantPaths, tenantPaths } from '../storage/tenant-paths.ts';
 
 /** Describes a new standby's files. Its log is open, and contains everything that its copy needs. */
@@ -64,6 +65,8 @@ export interface CopyCourse {
   readonly signal: AbortSignal;
   /** Fails at a damaged base backup instead of using an older one. */
   readonly strict?: boolean;
+  /** For a restore whose copy clients will reach. */
+  readonly planEdit?: PlanEdit | undefined;
 }
 
 const pullPollMs = 20;
@@ -192,6 +195,17 @@ export async function createFromArchive(
       : openForRestore(archive, until));
     // A restored copy that is opened is a new tenant. Under the old identity it would fence the original.
     const incarnation = bound.kind === 'whole' ? head.tenant.incarnation : (newIncarnation ?? random.uuid());
+    const warn = (detail: string): void =>
+      course.progress({ step: 'warning', site: '', state: 'done', detail, ms: 0 });
+    const origin = {
+      store,
+      incarnation: head.tenant.incarnation,
+      until,
+      endScn: head.end?.scn ?? scn(0),
+      readableUntil: salvage?.loss === 'end' ? head.checkpointScn : null,
+    };
+    // This may need disk space for a while, so it comes before the copy.
+    const edit = await course.planEdit?.(origin, warn);
     const paths = makeDirectories(host, tenant);
     let first: FirstState = { lsn: lsn(0), pageBytes: null };
     const backup = await restoreBase({
@@ -215,7 +229,7 @@ export async function createFromArchive(
       },
     });
     for (const warning of [salvage?.text ?? [], (await reader.clockWarning(until)) ?? []].flat())
-      course.progress({ step: 'warning', site: '', state: 'done', detail: warning, ms: 0 });
+      warn(warning);
     const start = backup?.start ?? { lsn: lsn(0), scn: scn(0), checksum: 0 };
     const blockBytes = backup?.blockBytes ?? host.settings.blockBytes;
     log = await openUserLog(
@@ -245,9 +259,15 @@ export async function createFromArchive(
     );
     // A failover may have abandoned the backup's history since it was chosen.
     if (backup !== null) await reader.confirm(backup.minimum);
+    const pageBytes = first.pageBytes ?? host.settings.pageBytes;
+    if (edit) {
+      const databasePages = (backup?.fileBytes ?? 0) / pageBytes;
+      const copy = { log, position: start, databasePages, pageBytes, blockBytes };
+      log = await editRestoredState(host, { ...tenant, incarnation }, copy, edit, course.signal);
+    }
     return {
       incarnation,
-      pageBytes: first.pageBytes ?? host.settings.pageBytes,
+      pageBytes,
       epoch: roleEpoch(Math.max(1, head.epoch)),
       openings: openingsOf(head),
       log,

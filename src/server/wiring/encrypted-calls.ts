@@ -102,6 +102,10 @@ const table = {
   },
   'site.keys': { request: anything, response: keyState },
   'site.storeKeys': { request: keyState, response: plain(z.object({ isSaved: z.boolean() })) },
+  'tenant.users': {
+    request: wrapped('users', trusted<TenantId>()),
+    response: wrapped('users', trusted<{ scn: number; users: (string | number | { hex: string })[][] }>()),
+  },
   'catalogue.keys': { request: location, response: location },
   'catalogue.backup': { request: withLocation(ofIncarnation), response: anything },
   'catalogue.users': {

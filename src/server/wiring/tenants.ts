@@ -52,6 +52,7 @@ import { GroupComponents } from './groups.ts';
 import type { ProcessHost } from './process-host.ts';
 import { ReplicaCalls } from './replica-calls.ts';
 import { Services, type StepDown } from './services.ts';
+import { planNewestUsers } from './live-users.ts';
 import { createHost } from './tenant-host.ts';
 import { createTransfers } from './transfers.ts';
 import { SiteComponents } from './site.ts';
@@ -364,6 +365,13 @@ export class TenantComponents {
         host: this.host,
         registry: this.registry,
         createUsers,
+        planEdit: planNewestUsers({
+          host: this.host,
+          calls,
+          box: this.box,
+          node: () => this.control.node,
+          whileAwake: this.local.whileAwake,
+        }),
       }),
       local: this.local,
       jobs: config.jobs,

@@ -9,7 +9,14 @@ import { judgeLogin } from '../../../src/sql/login-core.ts';
 import type { Privilege, UserStatement } from '../../../src/sql/plan.ts';
 import { tenantTokens } from '../../../src/sql/libsql/tokens.ts';
 import { executeUserStatement } from '../../../src/sql/user-statements.ts';
-import { createInitialUsers, findUser, readUser, verifierFor } from '../../../src/sql/users.ts';
+import {
+  createInitialUsers,
+  credentialsOf,
+  findUser,
+  readUser,
+  storeUser,
+  verifierFor,
+} from '../../../src/sql/users.ts';
 import type { EngineSession } from '../../../src/tenant/engine.ts';
 import { DirectEngine } from '../../support/direct-engine.ts';
 
@@ -180,6 +187,27 @@ test('only unrestricted users with a password and REPLICATION SLAVE have a verif
   await root(create('open', ''));
   await root(grant('ALL', 'open'));
   expect(await verifierFor(engine.engine, 'open')).toBeUndefined();
+});
+
+test('a statement that misses its host is refused while an old account may be the one it means', async () => {
+  const old = { ...(await credentialsOf('leaked', nodeRandom)), privileges: new Set(), locked: false };
+  await storeUser(session, { ...old, name: 'old' });
+  await root(grant('SELECT', 'old'));
+  await root(create('new', 'pw'));
+  await root(grant('ALL', 'new'));
+  const statements = (name: string): UserStatement[] => [
+    { kind: 'drop', names: [name], ifExists: true },
+    { kind: 'alter', users: [{ name, password: 'other' }], ifExists: true },
+    { kind: 'alter', users: [{ name, locked: true }], ifExists: true },
+    { ...create(name, 'other'), ifNotExists: true },
+  ];
+  const local = accountKey('old', 'localhost');
+  for (const statement of [...statements(local), { ...grant('SELECT', local), kind: 'revoke' }])
+    await expect(root(statement)).rejects.toThrow("but 'old'@'%' does");
+  for (const statement of statements(accountKey('new', 'localhost'))) await root(statement);
+  expect(await verdictOn('new', 'pw')).toBe('allowed');
+  await root({ kind: 'drop', names: [local, 'old'], ifExists: true });
+  expect(await verdictOn('old', 'leaked')).toBe('denied');
 });
 
 test('a client is asked again in the way it knows', () => {

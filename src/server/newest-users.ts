@@ -1,0 +1,146 @@
+/**
+ * Finds the newest users and tokens of an archived tenant, so that a credential that it has revoked does not
+ * open a restored copy. They come from the tenant itself if this site has it, and otherwise from its archive.
+ */
+import { rm } from 'node:fs/promises';
+import { isDeepStrictEqual } from 'node:util';
+import Database from 'better-sqlite3';
+import { batchParallelDefault } from '../api/tenant-batch.ts';
+import { readNewRecords } from '../archive/catalogue/objects.ts';
+import { Catalogue } from '../archive/catalogue/records.ts';
+import { isCold } from '../archive/store/cold-storage.ts';
+import type { Cell } from '../base/cell.ts';
+import { isObError, ObError } from '../base/errors.ts';
+import { momentText } from '../base/moment.ts';
+import type { Scn } from '../base/scalars.ts';
+import { TaskLimiter } from '../base/task-limiter.ts';
+import { tokenUserPrefix } from '../base/tenant-token.ts';
+import { withoutExpiry } from '../base/token-expiry.ts';
+import type { ObjectStore } from '../platform/object-store.ts';
+import type { RestoredOrigin, StateEdit } from '../replica/creation/restored-state.ts';
+import type { TenantHost } from '../replica/host.ts';
+import { copyArchive } from '../replica/transfer/database-copy.ts';
+import { Staging } from '../replica/transfer/staging.ts';
+import { selectUsers, type UserRows, upsertUser } from '../sql/users.ts';
+
+export interface LiveUsers {
+  /** They include every change up to this SCN. */
+  readonly scn: Scn;
+  readonly users: UserRows;
+}
+
+export class NewestUsers {
+  readonly #host: TenantHost;
+  readonly #staging: Staging;
+  readonly #turns = new TaskLimiter(batchParallelDefault);
+  /** The catalogue that was read last, so that the restore of a whole site reads it once. */
+  #known = { place: '', keys: new Set() as ReadonlySet<string>, catalogue: new Catalogue() };
+
+  constructor(host: TenantHost) {
+    this.#host = host;
+    this.#staging = new Staging(host);
+  }
+
+  /**
+   * `live` is null if this site lacks the tenant, or cannot read it. Returns null if the copy has the newest
+   * users without an edit. Throws OBS_ARCHIVE_*, OBS_EXPORT_FAILED.
+   */
+  async editFor(
+    origin: RestoredOrigin,
+    live: LiveUsers | null,
+    warn: (text: string) => void,
+  ): Promise<StateEdit | null> {
+    const { store, incarnation, until, endScn, readableUntil } = origin;
+    const copyScn = Math.min(until ?? endScn, endScn);
+    if (live !== null && live.scn >= endScn)
+      return live.scn > copyScn ? path => editUsers(path, () => live.users) : null;
+    const isKept = await this.#keptIn(store, incarnation);
+    let later: UserRows | null = null;
+    try {
+      if (copyScn < endScn) later = await this.#archived(store, incarnation, readableUntil, 0);
+    } catch (error) {
+      // An earlier time is how an operator gets around damage in the later log.
+      if (!isCold(error) && !(isObError(error) && error.kind === 'corrupt')) throw error;
+      warn(
+        `its passwords and tokens are those of ${momentText(copyScn)}, even if they were revoked later: ${error.message}`,
+      );
+    }
+    if (later === null && isKept === null) return null;
+    return path => editUsers(path, own => (later ?? own).filter(isKept ?? (() => true)));
+  }
+
+  /** Those at the end of the archive. `bytes` estimates the size of the tenant. Throws as `editFor` does. */
+  async inArchive(store: ObjectStore, incarnation: string, bytes: number): Promise<UserRows> {
+    const users = await this.#archived(store, incarnation, null, bytes);
+    return users.filter((await this.#keptIn(store, incarnation)) ?? (() => true));
+  }
+
+  #archived(store: ObjectStore, incarnation: string, until: Scn | null, bytes: number): Promise<UserRows> {
+    const read = async (path: string): Promise<UserRows> => {
+      try {
+        await copyArchive(
+          { store, clock: this.#host.clock, identity: { incarnation } },
+          until,
+          path,
+          () => {},
+        );
+        return withUsers(path, (_database, users) => users) ?? [];
+      } catch (error) {
+        throw fileError(path, error);
+      } finally {
+        await rm(path, { force: true });
+      }
+    };
+    return this.#turns.run(() => this.#staging.withExportPath(bytes, read));
+  }
+
+  /** A dropped tenant's log has ended, so only the catalogue has its later revocations. Null without any. */
+  async #keptIn(
+    store: ObjectStore,
+    incarnation: string,
+  ): Promise<((user: readonly Cell[]) => boolean) | null> {
+    const place = `${store.name} ${store.traits?.keyId}`;
+    if (this.#known.place !== place) this.#known = { place, keys: new Set(), catalogue: new Catalogue() };
+    const known = this.#known;
+    const { records, keys } = await readNewRecords(store, known.keys);
+    for (const record of records) known.catalogue.add(record);
+    known.keys = keys;
+    const revoked = known.catalogue.tenant(incarnation)?.drop?.revokedTokens ?? [];
+    const names = new Set(revoked.map(token => tokenUserPrefix + withoutExpiry(token)));
+    return names.size === 0 ? null : ([name]) => !names.has(withoutExpiry(String(name)));
+  }
+}
+
+const fileError = (path: string, error: unknown): ObError =>
+  isObError(error) ? error : new ObError('OBS_EXPORT_FAILED', { path, why: String(error) }, error);
+
+/** Undefined for a state from before the tenant's first commit, which creates the users. */
+function withUsers<Result>(
+  path: string,
+  use: (database: Database.Database, users: UserRows) => Result,
+): Result | undefined {
+  const database = new Database(path, { fileMustExist: true });
+  try {
+    if (database.prepare("SELECT 1 FROM sqlite_schema WHERE name = '__obs_user'").get() === undefined) return;
+    return use(database, database.prepare<[], Cell[]>(selectUsers).raw().all());
+  } finally {
+    database.close();
+  }
+}
+
+function editUsers(path: string, change: (own: UserRows) => UserRows): void {
+  try {
+    withUsers(path, (database, own) => {
+      const users = change(own);
+      if (isDeepStrictEqual(users, own)) return;
+      database.exec('PRAGMA secure_delete = ON; BEGIN; DELETE FROM __obs_user');
+      const insert = database.prepare(upsertUser);
+      for (const user of users) insert.run(user);
+      database.exec('COMMIT');
+      // Closing would not report a checkpoint that failed.
+      database.pragma('wal_checkpoint(TRUNCATE)');
+    });
+  } catch (error) {
+    throw fileError(path, error);
+  }
+}

@@ -1,0 +1,78 @@
+/** A copy that is restored to an earlier time has the newest users of its origin, on whole sites. */
+import { expect, test } from 'vitest';
+import type { TenantInfo } from '../../../src/api/tenant-types.ts';
+import { must } from '../../../src/base/assert.ts';
+import { readUserRows } from '../../../src/sql/users.ts';
+import { runCommand } from '../clusters/cli.ts';
+import type { Site } from '../clusters/server.ts';
+import { SiteRoles } from '../clusters/site-roles.ts';
+
+async function run(site: Site, line: string): Promise<void> {
+  const { exitCode, output } = await runCommand(must(site.servers[0].serving, 'a server'), line.split(' '));
+  expect(exitCode, `${line}\n${output}`).toBe(0);
+}
+
+/** For each replica. */
+const tokensOf = (site: Site, name: string) =>
+  Promise.all(
+    site.servers.map(async ({ serving }) => {
+      const users = await readUserRows(serving.parts.registry.get(name).engine);
+      return users.map(([user]) => user.replace('__obs_token_', '')).join();
+    }),
+  );
+
+/** Revokes the token `leaked` after the time of the copy. `before` runs before the restore. */
+const restoreAfter = (before: (world: SiteRoles) => Promise<Site>, expected: string) =>
+  new SiteRoles({ tenants: 1, sizes: [3, 1] }, async world => {
+    const { a, scheduler } = world;
+    scheduler.waitsForFiles = true;
+    await run(world.b, 'standby unfollow a');
+    await run(world.b, 'tenant drop t0 --force');
+    await run(a, `standby forget t0 --site ${world.b.id}`);
+    for (const token of ['leaked', 'kept']) await run(a, `token create ${token} --tenant t0`);
+    await world.mustWrite(a, 't0');
+    await scheduler.sleep(1_000);
+    const untilScn = Math.floor(must(a.servers[0].serving, 'a server').process.clock.wall());
+    const { incarnation } = await world.call<TenantInfo>(a, 'tenant-show', { name: 't0' });
+    await scheduler.sleep(25_000);
+    const site = await before(world);
+    const from = `${world.archive.location}?tenant=${incarnation}`;
+    await run(site, `restore copy --from ${from} --until-scn ${untilScn}`);
+    await scheduler.sleep(2_000);
+    const everywhere = site.servers.map(() => expected);
+    expect(await tokensOf(site, 'copy')).toEqual(everywhere);
+    await run(site, 'failover copy');
+    await run(site, 'token create new --tenant copy');
+    await scheduler.sleep(2_000);
+    expect(await tokensOf(site, 'copy')).toEqual(everywhere.map(each => each.replace('root', 'new,root')));
+    await run(site, 'verify copy');
+  }).run();
+
+test('a revocation counts before it has reached the archive', () =>
+  restoreAfter(async ({ a }) => {
+    await run(a, 'token revoke leaked --tenant t0');
+    return a;
+  }, 'kept,root'));
+
+test('the origin may be cold', () =>
+  restoreAfter(async world => {
+    await run(world.a, 'token revoke leaked --tenant t0');
+    await world.untilCold();
+    return world.a;
+  }, 'kept,root'));
+
+test('a dropped origin has the revocations from before and after its drop', () =>
+  restoreAfter(async ({ a }) => {
+    await run(a, 'token revoke leaked --tenant t0');
+    await run(a, 'tenant drop t0 --yes');
+    await run(a, 'token revoke kept --tenant t0');
+    return a;
+  }, 'root'));
+
+test('the origin may be only in the archive', () =>
+  restoreAfter(async world => {
+    await run(world.a, 'token revoke leaked --tenant t0');
+    await world.scheduler.sleep(25_000);
+    world.kill(world.a);
+    return world.b;
+  }, 'kept,root'));
