@@ -4,6 +4,7 @@
  * timeouts happen here.
  */
 import type { SecureContext } from 'node:tls';
+import { isLoopback } from '../base/address.ts';
 import { ObError } from '../base/errors.ts';
 import type { Random } from '../platform/random.ts';
 import {
@@ -29,6 +30,7 @@ export interface HandshakeOptions {
   readonly plugin: AuthenticationPlugin;
   /** Null if TLS is not offered. */
   readonly secureContext: SecureContext | null;
+  /** Refuses a login without TLS, except over loopback. */
   readonly tlsRequired: boolean;
   /** Verifies logins that name `proxyPlugin`. Without this key, they need a password like any other login. */
   readonly proxyKey?: string;
@@ -79,6 +81,11 @@ export const accessDenied = ({ name, scramble }: LoginAttempt, host: string): Ob
     host,
     password: isEmptyScramble(scramble) ? 'NO' : 'YES',
   });
+
+/** Throws OBS_SQL_TLS_REQUIRED for plain text from another machine, where the port refuses that. */
+export function mustBePrivate({ tlsRequired }: HandshakeOptions, address: string, encrypted: boolean): void {
+  if (tlsRequired && !encrypted && !isLoopback(address)) throw new ObError('OBS_SQL_TLS_REQUIRED');
+}
 
 /** Clients treat the challenge as text: no NUL, and no `$`, which MySQL's own servers avoid too. */
 const challengeOf = (random: Random): Uint8Array =>
@@ -132,7 +139,7 @@ export class ServerHandshake {
       login = decodeLogin(packet.payload);
       if (login.kind === 'ssl-request') throw badHandshake('TLS is already active');
     }
-    if (this.#options.tlsRequired && !this.#channel.encrypted) throw new ObError('OBS_SQL_TLS_REQUIRED');
+    mustBePrivate(this.#options, this.#channel.remoteAddress, this.#channel.encrypted);
     const client = {
       name: login.user,
       schema: login.schema,

@@ -7,6 +7,7 @@ import { connect, type Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
 import { netAddress } from '../base/address.ts';
 import { assert } from '../base/assert.ts';
+import { catalogue } from '../base/catalogue.ts';
 import { isObError } from '../base/errors.ts';
 import type { Member } from '../client/routing.ts';
 import { loginBytesMax } from '../mysql/limits.ts';
@@ -132,7 +133,7 @@ export class ServerLink implements FrameSink {
       packets.push(chunk);
       const payload = packets.next()?.payload;
       if (payload === undefined) return;
-      if (payload[0] === 0xff) this.close(payload.toString('utf8', 3).replace(/^#\w{5}/, ''));
+      if (payload[0] === 0xff) this.close(refusalText(payload));
       else if (isGreeted) this.#accepted(payload, packets.takeRest());
       else {
         isGreeted = true;
@@ -280,3 +281,8 @@ export class ServerLink implements FrameSink {
     settle?.(outcome);
   }
 }
+
+const refusalText = (error: Buffer): string =>
+  error.length > 2 && error.readUInt16LE(1) === catalogue.OBS_SQL_TLS_REQUIRED.mysql.number
+    ? "the server requires TLS; set servers.tls in the proxy's configuration"
+    : error.toString('utf8', 3).replace(/^#\w{5}/, '');

@@ -49,6 +49,7 @@ import {
   reloadableSettings,
   tenantSettings,
 } from './config/live-settings.ts';
+import { needsTlsFromItself, refusesPlaintext } from './config/plaintext.ts';
 import type { ServerConfig } from './config/schema.ts';
 import { watchConfig } from './config/watch.ts';
 import { type ClusterIdentity, clusterIdentity } from './directory/cluster-identity.ts';
@@ -57,7 +58,7 @@ import type { EarlyLock } from './directory/directory-lock.ts';
 import { Instruments } from './instruments.ts';
 import { joinCluster } from './joining/join-cluster.ts';
 import { advertisedAddresses, reachable, siteAddress } from './network/advertised.ts';
-import { httpAnnouncement, httpListener } from './network/http-listener.ts';
+import { connectionHints, httpListener } from './network/http-listener.ts';
 import { keepNames } from './network/known-names.ts';
 import { openLibsqlPort } from './network/libsql-port.ts';
 import { listening } from './network/listening.ts';
@@ -206,7 +207,7 @@ async function start(
   context.listeners.http = api;
   // A server that has just joined must have the site's keys on disk before it reports success.
   if (joined?.http) await parts.site.keys.refresh();
-  await directory.announce({ ...addresses, ...httpAnnouncement(config.http, httpAddress) });
+  await directory.announce({ ...addresses, ...connectionHints(config, httpAddress) });
   if (options.configPath !== undefined)
     shutdown.add(
       'configuration watch',
@@ -489,7 +490,8 @@ async function listenForSql(
   const { budget } = parts.host.pool;
   const frontEnd = new MysqlFrontEnd({
     address: { host: config.sql.host, port: config.sql.port },
-    ...(sql === null ? {} : { tls: sql.server }),
+    // The certificate is renewed in place.
+    ...(sql && { tls: Object.assign(sql.server, { required: refusesPlaintext(config.sql) }) }),
     directory: tenants,
     continuity: config.sql.continuity,
     proxyKey: parts.proxyKey,
@@ -516,7 +518,7 @@ async function listenForSql(
   const sqlPort = (await listening('SQL', config.sql, () => frontEnd.start())).port;
   context.addresses.sqlAddress = addressText({ host: reachable(config.sql.host, cluster), port: sqlPort });
   shutdown.add('SQL listener', () => frontEnd.stop());
-  const own = { host: config.sql.host, port: sqlPort, requiresTls: false };
+  const own = { host: config.sql.host, port: sqlPort, requiresTls: needsTlsFromItself(config.sql) };
   // The HTTP listener starts after this one. A caller repeats a sign-up whose connection was closed.
   const signUp: HttpApi['take'] = (request, response) =>
     context.listeners.http ? context.listeners.http.take(request, response) : void response.destroy();

@@ -14,6 +14,7 @@ import {
   type HandshakeOptions,
   isEmptyScramble,
   type LoginAttempt,
+  mustBePrivate,
 } from '../mysql/server-handshake.ts';
 import type { Clock } from '../platform/clock.ts';
 import type { SocketEnds } from '../platform/socket-owner.ts';
@@ -143,12 +144,13 @@ export async function authenticateProxied(
 
 /** The attempt of a proxy's client. Throws OBS_SQL_TLS_REQUIRED. */
 function proxiedAttempt(
-  { tlsRequired }: LoginOptions,
+  options: LoginOptions,
   channel: PacketChannel,
   proxy: LoginAttempt,
   claim: Omit<EarlyCheck, 'name'>,
 ): LoginAttempt & LoginProof {
-  if (tlsRequired && !claim.encrypted) throw new ObError('OBS_SQL_TLS_REQUIRED');
+  // A proxy on this machine must not turn another machine's plain text into loopback traffic.
+  mustBePrivate(options, claim.address, claim.encrypted || channel.encrypted);
   const challenge = { plugin: claim.plugin, bytes: Buffer.from(claim.challenge, 'base64') };
   const encrypted = claim.encrypted && (channel.encrypted || isLoopback(channel.remoteAddress));
   const scramble = Buffer.from(claim.scramble, 'base64');

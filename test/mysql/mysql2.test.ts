@@ -6,6 +6,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { PacketWriter } from '../../src/mysql/packet-writer.ts';
 import { capability } from '../../src/mysql/wire-constants.ts';
 import { makeCertificate } from '../support/certificate.ts';
+import { socketFrom } from '../support/other-machine.ts';
 import { rootPassword, startTestFrontEnd, type TestFrontEnd } from '../support/front-end.ts';
 import { clientCapabilities, WireClient } from '../support/mysql-wire.ts';
 
@@ -214,8 +215,10 @@ describe('with TLS', () => {
     }
   });
 
-  test('a login in the clear is refused where TLS is required', async () => {
-    await expect(connect()).rejects.toMatchObject({ errno: 3159 });
+  test('a login in the clear from another machine is refused where TLS is required', async () => {
+    await expect(connect({ stream: socketFrom('192.0.2.2', server.port) })).rejects.toMatchObject({
+      errno: 3159,
+    });
   });
 
   test('bytes that are no TLS end the connection and nothing else', async () => {

@@ -38,7 +38,7 @@ export const sqlErrors = {
   },
   OBS_SQL_TLS_REQUIRED: {
     message: 'Connections using insecure transport are prohibited',
-    hint: 'Connect with TLS (--ssl-mode=REQUIRED).',
+    hint: 'Connect with TLS: --ssl-mode=VERIFY_IDENTITY, or the ssl option of a driver. If something else protects the network, set sql.allowPlaintext.',
     mysql: { number: 3159, sqlState: 'HY000' },
   },
   OBS_SQL_TOO_MANY_CONNECTIONS: {

@@ -45,6 +45,7 @@ async function endpointOf(
 }
 
 const accessDenied = 1045;
+const tlsRequired = 3159;
 /** A site that is receiving tenants gives this in place of a denial. */
 const loginUndecided = 4038;
 
@@ -58,6 +59,7 @@ async function connect(name: string, options: SqlOptions): Promise<Connection> {
     return await logIn(password);
   } catch (error) {
     const { errno, message } = error as { errno?: number; message: string };
+    if (errno === tlsRequired && options.tls === undefined) return connect(name, { ...options, tls: true });
     const isRefused = errno === accessDenied || (errno === loginUndecided && password === '');
     if (!isRefused || options.user !== 'root' || options.address !== undefined) throwSqlError(error);
     const denied = (advice: string): ObError =>
@@ -103,7 +105,7 @@ export function addSql(program: CliCommand): void {
       ]),
     )
     .option('--address <host:port>', 'SQL address of a server or a proxy (default: the leader)')
-    .option('--tls', 'use TLS (default: if the API does)')
+    .option('--tls', 'use TLS (default: if the API does, or the port requires it)')
     .option('--no-tls', 'do not use TLS')
     .option('--user <name>', 'user of the tenant', 'root')
     .option(

@@ -32,22 +32,24 @@ const runningServer = z.object({
   httpAddress: z.string(),
   httpUrl: z.string().optional(),
   httpCaFile: z.string().optional(),
+  sqlCertFile: z.string().optional(),
 });
 
 /**
- * `hasOtherTls` means that the command also opens its own TLS connection. Throws OBS_CLI_NO_SERVER,
+ * `hasSqlTls` means that the command also opens a TLS connection to a SQL port. Throws OBS_CLI_NO_SERVER,
  * OBS_CLI_NOT_RUNNING, OBS_CLI_USAGE, OBS_CONFIG_*.
  */
-export function connectTarget(options: TargetOptions, hasOtherTls = false): ApiClient {
+export function connectTarget(options: TargetOptions, hasSqlTls = false): ApiClient {
   const caFile = caFileOf(options);
   const givenToken =
     options.tokenFile === undefined ? undefined : readSecretFile('--token-file', options.tokenFile);
-  const { url, token, httpCaFile } =
+  const { url, token, httpCaFile, sqlCertFile } =
     options.server === undefined
       ? localServer(options, givenToken)
       : remoteServer(options.server, givenToken ?? secretVariable('OBSTANDBY_TOKEN'), caFile !== undefined);
   if (!/^[ -~]+$/.test(token.trim())) throw usageError('a token must be one line of ASCII text');
-  if (hasOtherTls || /^https:/i.test(url)) trustAuthorities(options, httpCaFile);
+  if (hasSqlTls || /^https:/i.test(url))
+    trustAuthorities(options, httpCaFile, hasSqlTls ? sqlCertFile : undefined);
   else if (options.caFile !== undefined) throw usageError(`--ca-file was given, but ${url} does not use TLS`);
   return connectApi({ url, token: token.trim() }, options.server === undefined);
 }
@@ -56,6 +58,7 @@ interface Target {
   readonly url: string;
   readonly token: string;
   readonly httpCaFile?: string | undefined;
+  readonly sqlCertFile?: string | undefined;
 }
 
 function remoteServer(server: string, token: string | undefined, hasCa: boolean): Target {
@@ -67,13 +70,14 @@ function remoteServer(server: string, token: string | undefined, hasCa: boolean)
 function localServer(options: TargetOptions, token: string | undefined): Target {
   const dataDirectory = options.data ?? dataDirectoryOf(options);
   try {
-    const { httpAddress, httpUrl, httpCaFile } = runningServer.parse(
+    const { httpAddress, httpUrl, httpCaFile, sqlCertFile } = runningServer.parse(
       JSON.parse(readFileSync(join(dataDirectory, 'server.json'), 'utf8')),
     );
     return {
       url: httpUrl ?? `http://${httpAddress}`,
       token: token ?? readFileSync(join(dataDirectory, 'http.token'), 'utf8'),
       httpCaFile,
+      sqlCertFile,
     };
   } catch (error) {
     throw new ObError('OBS_CLI_NOT_RUNNING', { path: dataDirectory }, error);
@@ -139,14 +143,18 @@ export async function readSecretInput(option: string, path: string): Promise<str
 export const caFileOf = (options: TargetOptions): string | undefined =>
   options.caFile ?? (process.env['OBSTANDBY_CA_FILE'] || undefined);
 
-/** The user's CA file replaces the default certificates; a local server's file is added to them. */
-export function trustAuthorities(options: TargetOptions, serverCaFile?: string): void {
+/** The user's CA file replaces the default certificates; a local server's files are added to them. */
+export function trustAuthorities(
+  options: TargetOptions,
+  ...serverFiles: readonly (string | undefined)[]
+): void {
   const given = caFileOf(options);
-  const path = given ?? serverCaFile;
-  if (path === undefined) return;
+  const paths = given === undefined ? serverFiles.filter(path => path !== undefined) : [given];
+  if (paths.length === 0) return;
   try {
-    setDefaultCACertificates([...(given === undefined ? getCACertificates() : []), ...readAuthorities(path)]);
+    const own = paths.flatMap(path => readAuthorities(path));
+    setDefaultCACertificates([...(given === undefined ? getCACertificates() : []), ...own]);
   } catch (error) {
-    throw usageError(`cannot read PEM certificates from ${path}`, error);
+    throw usageError(`cannot read PEM certificates from ${paths.join(' or ')}`, error);
   }
 }

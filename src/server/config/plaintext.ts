@@ -1,9 +1,9 @@
 /**
- * A client port that other machines can reach needs a certificate, or a key that allows plain text. Only a
- * program that is to listen checks this, so that commands can still read the file of a running server.
+ * Other machines use a client port only over TLS, unless a key allows plain text. Only a program that is to
+ * listen checks for the certificate, so that commands can still read the file of a running server.
  */
 import { z } from 'zod';
-import { isOpenHost } from '../../base/address.ts';
+import { isLocalHost, isOpenHost } from '../../base/address.ts';
 import { invalidConfig } from './file.ts';
 import { notes } from './keys.ts';
 
@@ -21,8 +21,16 @@ type ClientPorts = Readonly<Record<string, ClientPort>>;
 export const allowPlaintext = (): z.ZodDefault<z.ZodBoolean> =>
   z.boolean().default(false).register(notes, {
     description:
-      'Allow a host other than loopback without tlsCertFile. Anyone on the network can then read and change the traffic.',
+      'Serve other machines without TLS. Anyone on the network can then read and change the traffic. With a certificate, only a SQL port still does so.',
   });
+
+/** A SQL port with a certificate speaks plain text too, until the client asks for TLS. */
+export const refusesPlaintext = ({ tlsCertFile, allowPlaintext }: ClientPort): boolean =>
+  tlsCertFile !== null && !allowPlaintext;
+
+/** Whether a process needs TLS at its own SQL port, as the sessions of its libSQL port may. */
+export const needsTlsFromItself = (sql: ClientPort): boolean =>
+  refusesPlaintext(sql) && !isLocalHost(sql.host);
 
 /** Those of a server. */
 export const clientPorts = ({

@@ -59,7 +59,9 @@ export const configSchema = z.strictObject({
     {
       host: host('Listen address for MySQL clients.'),
       port: port(2881, 'Port for MySQL clients; 0 selects a free port.'),
-      tlsCertFile: filePath('PEM certificate. If set, clients may use TLS.'),
+      tlsCertFile: filePath(
+        'PEM certificate. If set, clients on other machines must use TLS, unless allowPlaintext is set.',
+      ),
       tlsKeyFile: filePath('PEM private key of the certificate.'),
       allowPlaintext: allowPlaintext(),
       proxyTokenRequired: z

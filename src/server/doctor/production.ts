@@ -5,6 +5,7 @@ import type { AutoFailoverInfo } from '../../api/site/auto-failover-types.ts';
 import type { ClusterInfo } from '../../api/cluster/cluster-types.ts';
 import type { JobKind, JobList } from '../../api/cluster/job-types.ts';
 import type { SiteAnswer } from '../../api/status/survival-types.ts';
+import { isOpenHost } from '../../base/address.ts';
 import { countText } from '../../base/quantities.ts';
 import { clientPorts, plaintextPorts } from '../config/plaintext.ts';
 import type { ServerConfig } from '../config/schema.ts';
@@ -17,7 +18,15 @@ export function gradeTls(config: ServerConfig): Verdict[] {
       `Set ${section}.tlsCertFile and ${section}.tlsKeyFile.`,
     ),
   );
-  return verdicts.length > 0 ? verdicts : [ok('every port is on loopback or has TLS')];
+  const { host, tlsCertFile, allowPlaintext } = config.sql;
+  if (tlsCertFile !== null && allowPlaintext && isOpenHost(host))
+    verdicts.push(
+      warning(
+        `sql listens on ${host}, and serves clients that do not ask for TLS`,
+        'Make every client and proxy use TLS, and remove sql.allowPlaintext.',
+      ),
+    );
+  return verdicts.length > 0 ? verdicts : [ok('every port is on loopback or requires TLS')];
 }
 
 export interface Validity {

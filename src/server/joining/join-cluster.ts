@@ -19,7 +19,7 @@ import type { ClusterIdentity } from '../directory/cluster-identity.ts';
 import type { ServerConfig } from '../config/schema.ts';
 import type { DataDirectory } from '../directory/data-directory.ts';
 import { becomeCluster } from '../directory/one-server-cluster.ts';
-import { httpAnnouncement, httpListener } from '../network/http-listener.ts';
+import { connectionHints, httpListener } from '../network/http-listener.ts';
 
 export interface JoinClusterOptions {
   readonly config: ServerConfig;
@@ -94,7 +94,7 @@ async function openApi(options: JoinClusterOptions, listener: JoinService): Prom
   });
   const httpAddress = addressText({ host: config.http.host, port: await api.start() });
   await directory.announce({
-    ...httpAnnouncement(config.http, httpAddress),
+    ...connectionHints(config, httpAddress),
     clusterAddress: identity.address,
   });
   logger.info({ httpAddress, clusterAddress: identity.address }, 'waiting to become part of a cluster');

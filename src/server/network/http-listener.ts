@@ -14,11 +14,15 @@ export const httpListener = (
 });
 
 /** The fields of `server.json` that `cli/options/target.ts` reads. `httpAddress` has the bound port. */
-export function httpAnnouncement(
-  http: ServerConfig['http'],
+export function connectionHints(
+  { http, sql }: ServerConfig,
   httpAddress: string,
 ): Readonly<Record<string, string>> {
   const address = http.advertise ?? httpAddress;
-  if (http.tlsCertFile === null) return { httpAddress, httpUrl: `http://${address}` };
-  return { httpAddress, httpUrl: `https://${address}`, httpCaFile: http.tlsCaFile ?? http.tlsCertFile };
+  return {
+    httpAddress,
+    httpUrl: `${http.tlsCertFile === null ? 'http' : 'https'}://${address}`,
+    ...(http.tlsCertFile !== null && { httpCaFile: http.tlsCaFile ?? http.tlsCertFile }),
+    ...(sql.tlsCertFile !== null && { sqlCertFile: sql.tlsCertFile }),
+  };
 }

@@ -18,7 +18,7 @@ import {
   readListenerCertificate,
 } from '../security/certificates.ts';
 import { invalidConfig, readSource } from '../config/file.ts';
-import { checkPlaintext } from '../config/plaintext.ts';
+import { checkPlaintext, needsTlsFromItself } from '../config/plaintext.ts';
 import { type LibsqlPort, openLibsqlPort } from '../network/libsql-port.ts';
 import { listening } from '../network/listening.ts';
 import type { ProxyConfig } from './config.ts';
@@ -77,11 +77,13 @@ export async function runProxy(
     supervisor.accept(socket),
   );
   sql.maxConnections = waitingMax;
+  // Until 0.10: workers of 0.8 apply `tlsRequired` to loopback too.
+  const requiresTls = needsTlsFromItself(config.sql) || config.sql.tlsRequired === true;
   const http = createProxyHttp(metricsToken, () => runtime.state());
   try {
     const sqlAddress = await listen('SQL', sql, config.sql);
     // Streams live in this process, so a request reaches its stream whichever worker has the session.
-    const sqlPort = { ...netAddress(sqlAddress), requiresTls: config.sql.tlsRequired };
+    const sqlPort = { ...netAddress(sqlAddress), requiresTls };
     const relay = new SignUpRelay({ routes: () => runtime.watcher, clock, logger });
     libsql = await openLibsqlPort(
       config.libsql,

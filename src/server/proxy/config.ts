@@ -19,7 +19,7 @@ import {
   whole,
 } from '../config/keys.ts';
 import { libsqlProblems, libsqlSection } from '../config/libsql-section.ts';
-import { allowPlaintext } from '../config/plaintext.ts';
+import { allowPlaintext, refusesPlaintext } from '../config/plaintext.ts';
 import { optionalPath, tlsProblems, withTlsPaths } from '../config/values.ts';
 
 const flag = (value: boolean, description: string) =>
@@ -42,6 +42,16 @@ const site = z.strictObject({
   /** The site admitted the proxy by an invitation, and reports its later pairings and keys. */
   invited: z.boolean().optional(),
 });
+
+const sqlKeys = {
+  host: host('Listen address for MySQL clients.'),
+  port: port(2883, 'Port for MySQL clients; 0 selects a free port.'),
+  tlsCertFile: filePath(
+    'PEM certificate. If set, clients on other machines must use TLS, unless allowPlaintext is set.',
+  ),
+  tlsKeyFile: filePath('PEM private key of the certificate.'),
+  allowPlaintext: allowPlaintext(),
+};
 
 const proxySchema = z.strictObject({
   sites: z
@@ -71,17 +81,7 @@ const proxySchema = z.strictObject({
   ...proxyParametersSchema.shape,
   logLevel: logLevel(),
 
-  sql: section(
-    {
-      host: host('Listen address for MySQL clients.'),
-      port: port(2883, 'Port for MySQL clients; 0 selects a free port.'),
-      tlsCertFile: filePath('PEM certificate. If set, clients may use TLS.'),
-      tlsKeyFile: filePath('PEM private key of the certificate.'),
-      allowPlaintext: allowPlaintext(),
-      tlsRequired: flag(false, 'Refuse clients that do not use TLS.'),
-    },
-    'Client connections.',
-  ),
+  sql: section(sqlKeys, 'Client connections.'),
 
   libsql: libsqlSection(2891),
 
@@ -110,7 +110,16 @@ const proxySchema = z.strictObject({
   ),
 });
 
-export type ProxyConfig = z.output<typeof proxySchema> & { readonly cacheFile: string };
+/** `sql.tlsRequired` is retired. Where it is true, it still overrides `sql.allowPlaintext`. */
+const storedSchema = proxySchema.extend({
+  sql: section({ ...sqlKeys, tlsRequired: z.boolean().nullable().default(null) }, ''),
+});
+
+export type ProxyConfig = z.output<typeof storedSchema> & {
+  readonly cacheFile: string;
+  /** Until 0.10: a main process of 0.8 does not give this to its workers. */
+  readonly refusesPlaintext?: boolean;
+};
 export type ProxySite = z.output<typeof site>;
 
 /** `secretsFile`: the configuration file, unless the environment gives the sites. */
@@ -124,13 +133,8 @@ function problemsOf(
       `(file): other users have access to its secrets; run chmod o= ${secretsFile}`,
     new Set(sites.map(({ id }) => id)).size !== sites.length && 'sites: a site is listed twice',
     ...tlsProblems('sql', sql),
-    sql.tlsRequired && sql.tlsCertFile === null && 'sql.tlsRequired: needs tlsCertFile',
     sql.port !== 0 && sql.port === http.port && 'sql.port, http.port: must differ',
     ...libsqlProblems(libsql, [sql, http]),
-    sql.tlsRequired &&
-      libsql.port !== null &&
-      libsql.tlsCertFile === null &&
-      'libsql.tlsCertFile: required with sql.tlsRequired',
     isOpenHost(http.host) &&
       http.tokenFile === null &&
       'http.tokenFile: required unless http.host is a loopback address',
@@ -149,12 +153,20 @@ export function readProxyConfig(
     path === null ? '' : readSource(path),
     {
       program: 'proxy',
-      schema: proxySchema,
+      schema: storedSchema,
       relations: (parsed, overridden) => problemsOf(parsed, overridden.has('sites') ? null : path),
     },
     environment,
   );
-  const { sql, servers, http } = config;
+  const { servers, http } = config;
+  const { tlsRequired, allowPlaintext: isAllowed } = config.sql;
+  const sql = { ...config.sql, allowPlaintext: isAllowed && tlsRequired !== true };
+  if (tlsRequired !== null)
+    environment.onRetired?.(
+      sql.allowPlaintext === isAllowed
+        ? 'sql.tlsRequired is retired; delete the line that sets it'
+        : 'sql.tlsRequired is retired, but still overrides sql.allowPlaintext; delete the lines that set both',
+    );
   const directory = dirname(path ?? '');
   const stateDirectory = process.env['STATE_DIRECTORY'];
   return {
@@ -164,6 +176,7 @@ export function readProxyConfig(
       (stateDirectory || path === null
         ? resolve(stateDirectory ?? '', 'routes.json')
         : `${resolve(path)}.routes.json`),
+    refusesPlaintext: refusesPlaintext(sql),
     versionsDirectory: optionalPath(directory, config.versionsDirectory),
     sql: withTlsPaths(directory, sql),
     libsql: withTlsPaths(directory, config.libsql),

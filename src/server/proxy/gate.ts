@@ -8,6 +8,7 @@ import type { Trial } from '../../proxy/supervisor.ts';
 export interface GateOptions {
   readonly clusters: readonly { readonly id: string; readonly name: string }[];
   readonly login: CheckLogin | null;
+  /** Until 0.10: workers of 0.8 apply `sql.tlsRequired` to loopback too. */
   readonly needsTls: boolean;
 }
 

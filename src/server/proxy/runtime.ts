@@ -208,7 +208,7 @@ export class ProxyRuntime {
       try {
         const spawn = installedVersions(versionsDirectory).get(version);
         if (spawn === undefined) throw new Error('it is not installed');
-        const gate = { clusters: this.#clusters(), login, needsTls: sql.tlsRequired };
+        const gate = { clusters: this.#clusters(), login, needsTls: sql.tlsRequired === true };
         this.#startingVersion = version;
         await this.supervisor.replace(spawn, trial => passGate(trial, gate), this.#parameters.drainMs);
       } catch (error) {

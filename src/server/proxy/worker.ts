@@ -118,6 +118,7 @@ function startWorker(
 ): ProxyWorker {
   const logger = nodeLogger(config.logLevel).child({ pid: process.pid });
   const certificate = readListenerCertificate('sql', config.sql);
+  const required = config.refusesPlaintext ?? config.sql.tlsRequired === true;
   const { tls, tlsCaFile } = config.servers;
   const authorities = tls && tlsCaFile !== null ? trustOnly(tlsCaFile) : extraAuthorities();
   if (certificate !== null || tls)
@@ -130,7 +131,7 @@ function startWorker(
     siteKeys: keys.all,
     tokenHashes: keys.tokenHashes,
     // The certificate is renewed in place.
-    clientTls: certificate && Object.assign(certificate.server, { required: config.sql.tlsRequired }),
+    clientTls: certificate && Object.assign(certificate.server, { required }),
     serverTls: tls ? {} : null,
     version,
     clock: nodeClock,

@@ -5,6 +5,7 @@ import { pipeline } from 'node:stream';
 import { createConnection, type RowDataPacket } from 'mysql2/promise';
 import { afterAll, afterEach, beforeAll, expect, test, vi } from 'vitest';
 import { ObError } from '../../../src/base/errors.ts';
+import { PacketChannel } from '../../../src/mysql/packet-channel.ts';
 import { PacketWriter } from '../../../src/mysql/packet-writer.ts';
 import { noReplica, proxyCommand } from '../../../src/mysql/proxy-frames.ts';
 import { tenantProxyKey } from '../../../src/mysql/proxy-login.ts';
@@ -13,6 +14,7 @@ import type { ProxySettings } from '../../../src/proxy/settings.ts';
 import type { ProxyWorkerOptions } from '../../../src/proxy/worker.ts';
 import { makeCertificate } from '../../support/certificate.ts';
 import { rootPassword } from '../../support/front-end.ts';
+import { socketFrom } from '../../support/other-machine.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 import { errorNumber, isOk, WireClient } from '../../support/mysql-wire.ts';
 import { TcpProxy } from '../../support/tcp-proxy.ts';
@@ -298,15 +300,40 @@ test('TLS on both sides hides the statements, and an untrusted server certificat
     'hidden',
   ]);
   expect(Buffer.concat(seen).includes('hidden')).toBe(false);
-  await expect(proxy.root()).rejects.toMatchObject({ errno: 3159 });
   await expectRefusal(/self.signed/, { serverTls: { authorities: makeCertificate().certificate } });
 });
 
-test('a server that requires TLS requires it of the client behind the proxy', async () => {
+test.each(['192.0.2.2', '::ffff:192.0.2.2', '2001:db8::127'])(
+  'a proxy that requires TLS refuses plain text from %s, before it looks at the password',
+  async address => {
+    const proxy = await start({}, { clientTls: { ...certificate, required: true } });
+    const from = (more: object) => proxy.root({ stream: socketFrom(address, proxy.port), ...more });
+    await expect(from({ password: 'wrong' })).rejects.toMatchObject({ errno: 3159 });
+    expect(await rowOf(await from({ ssl: { ca: certificate.certificate } }), 'SELECT 1')).toEqual([1]);
+    const local = await proxy.root({ stream: socketFrom('::ffff:127.0.0.1', proxy.port) });
+    expect(await rowOf(local, 'SELECT 1')).toEqual([1]);
+  },
+);
+
+test("a server that requires TLS refuses another machine's plain text that a local proxy relays", async () => {
   const strict = await startWholeFrontEnd({ proxyKey, tls: { ...certificate, required: true } });
   closers.push(() => strict.stop());
-  const proxy = await start({}, { serverTls: { authorities: certificate.certificate } }, strict.port);
-  await expect(proxy.root()).rejects.toMatchObject({ errno: 3159 });
+  const proxy = await start({}, {}, strict.port);
+  await expect(proxy.root({ stream: socketFrom('192.0.2.2', proxy.port) })).rejects.toMatchObject({
+    errno: 3159,
+  });
+  expect(await rowOf(await proxy.root(), 'SELECT 1')).toEqual([1]);
+  const secure = await start({}, { serverTls: { authorities: certificate.certificate } }, strict.port);
+  const allowed = await secure.root({ stream: socketFrom('192.0.2.2', secure.port) });
+  expect(await rowOf(allowed, 'SELECT 1')).toEqual([1]);
+});
+
+test('a proxy on another machine names its setting if a server refuses its plain link', async () => {
+  const strict = await startWholeFrontEnd({ proxyKey, tls: { ...certificate, required: true } });
+  closers.push(() => strict.stop());
+  const remote = vi.spyOn(PacketChannel.prototype, 'remoteAddress', 'get').mockReturnValue('192.0.2.2');
+  closers.push(() => remote.mockRestore());
+  await expectRefusal(/set servers\.tls/, {}, strict.port);
 });
 
 /** The login fails with 4038 and the reason why the server cannot be used. */

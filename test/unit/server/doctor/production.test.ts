@@ -22,6 +22,8 @@ test.each([
   ['', 'ok'],
   ['sql: {host: 0.0.0.0, allowPlaintext: true}\nhttp: {host: 10.0.0.1}', 'warning,failed'],
   ['sql: {host: 0.0.0.0, tlsCertFile: c, tlsKeyFile: k}', 'ok'],
+  ['sql: {host: 0.0.0.0, tlsCertFile: c, tlsKeyFile: k, allowPlaintext: true}', 'warning'],
+  ['http: {host: 0.0.0.0, tlsCertFile: c, tlsKeyFile: k, allowPlaintext: true}', 'ok'],
   ['libsql: {host: 0.0.0.0}', 'ok'],
   ['libsql: {host: 0.0.0.0, port: 2890, allowPlaintext: true}', 'warning'],
   ['peer: {host: 10.0.0.1}', 'ok'],
