@@ -26,9 +26,6 @@ const restoreAfter = (before: (world: SiteRoles) => Promise<Site>, expected: str
   new SiteRoles({ tenants: 1, sizes: [3, 1] }, async world => {
     const { a, scheduler } = world;
     scheduler.waitsForFiles = true;
-    await run(world.b, 'standby unfollow a');
-    await run(world.b, 'tenant drop t0 --force');
-    await run(a, `standby forget t0 --site ${world.b.id}`);
     for (const token of ['leaked', 'kept']) await run(a, `token create ${token} --tenant t0`);
     await world.mustWrite(a, 't0');
     await scheduler.sleep(1_000);
@@ -48,8 +45,9 @@ const restoreAfter = (before: (world: SiteRoles) => Promise<Site>, expected: str
     await run(site, 'verify copy');
   }).run();
 
-test('a revocation counts before it has reached the archive', () =>
+test('a revocation counts although it has not reached the archive', () =>
   restoreAfter(async ({ a }) => {
+    await run(a, 'archive stop t0');
     await run(a, 'token revoke leaked --tenant t0');
     return a;
   }, 'kept,root'));
@@ -74,5 +72,6 @@ test('the origin may be only in the archive', () =>
     await run(world.a, 'token revoke leaked --tenant t0');
     await world.scheduler.sleep(25_000);
     world.kill(world.a);
+    await run(world.b, 'tenant drop t0 --force');
     return world.b;
   }, 'kept,root'));
