@@ -45,14 +45,12 @@ sql:
   #host: "127.0.0.1"
   # Port for MySQL clients; 0 selects a free port. (0 … 65535)
   #port: 2883
-  # PEM certificate. If set, clients may use TLS.
+  # PEM certificate. If set, clients on other machines must use TLS, unless allowPlaintext is set.
   #tlsCertFile: null
   # PEM private key of the certificate.
   #tlsKeyFile: null
-  # Allow a host other than loopback without tlsCertFile. Anyone on the network can then read and change the traffic. (true | false)
+  # Serve other machines without TLS. Anyone on the network can then read and change the traffic. With a certificate, only a SQL port still does so. (true | false)
   #allowPlaintext: false
-  # Refuse clients that do not use TLS. (true | false)
-  #tlsRequired: false
 
 # Client connections (libSQL protocol over HTTP).
 libsql:
@@ -64,7 +62,7 @@ libsql:
   #tlsCertFile: null
   # PEM private key of the certificate.
   #tlsKeyFile: null
-  # Allow a host other than loopback without tlsCertFile. Anyone on the network can then read and change the traffic. (true | false)
+  # Serve other machines without TLS. Anyone on the network can then read and change the traffic. With a certificate, only a SQL port still does so. (true | false)
   #allowPlaintext: false
   # Maximum size of a request. Parsing a very large batch delays all other clients. (1024 … 67108864)
   #bodyBytesMax: 4194304

@@ -19,11 +19,11 @@ sql:
   #host: "127.0.0.1"
   # Port for MySQL clients; 0 selects a free port. (0 … 65535)
   #port: 2881
-  # PEM certificate. If set, clients may use TLS.
+  # PEM certificate. If set, clients on other machines must use TLS, unless allowPlaintext is set.
   #tlsCertFile: null
   # PEM private key of the certificate.
   #tlsKeyFile: null
-  # Allow a host other than loopback without tlsCertFile. Anyone on the network can then read and change the traffic. (true | false)
+  # Serve other machines without TLS. Anyone on the network can then read and change the traffic. With a certificate, only a SQL port still does so. (true | false)
   #allowPlaintext: false
   # Refuse proxies that present no API token of this site, such as those that were not given this site. A site that has admitted an invited proxy always does. (true | false)
   #proxyTokenRequired: false
@@ -50,7 +50,7 @@ libsql:
   #tlsCertFile: null
   # PEM private key of the certificate.
   #tlsKeyFile: null
-  # Allow a host other than loopback without tlsCertFile. Anyone on the network can then read and change the traffic. (true | false)
+  # Serve other machines without TLS. Anyone on the network can then read and change the traffic. With a certificate, only a SQL port still does so. (true | false)
   #allowPlaintext: false
   # Maximum size of a request. Parsing a very large batch delays all other clients. (1024 … 67108864)
   #bodyBytesMax: 4194304
@@ -118,7 +118,7 @@ http:
   #tlsKeyFile: null
   # PEM CA certificates with which local commands verify this server. Not needed for a public CA or a self-signed certificate.
   #tlsCaFile: null
-  # Allow a host other than loopback without tlsCertFile. Anyone on the network can then read and change the traffic. (true | false)
+  # Serve other machines without TLS. Anyone on the network can then read and change the traffic. With a certificate, only a SQL port still does so. (true | false)
   #allowPlaintext: false
   # Only http.token may drop, erase, purge, or change retention, pairings, servers and other settings. Named tokens may not. (true | false)
   #restrictTokens: false

@@ -108,8 +108,6 @@ export class SiteRestore {
         const labels = [...sources].map(id => inventory.catalogue?.labelOf(id)).join(', ');
         warnings.push(`The tenants belong to several sites: ${labels}. To restore only some, add --site.`);
       }
-      if (untilScn !== null && !takeOver)
-        warnings.push('Until the takeover, passwords and tenant tokens are as they were at that time.');
       if (!takeOver) return { tenants: [...restored, ...closed], warnings };
       if (!force) await mustBeAbandoned({ ...this.#options, store }, this.#heads, readAt);
       const outcomes = await this.#withArchive('write', async writable => {

@@ -5,7 +5,7 @@ import { must } from '../../../src/base/assert.ts';
 import { readUserRows } from '../../../src/sql/users.ts';
 import { runCommand } from '../clusters/cli.ts';
 import type { Site } from '../clusters/server.ts';
-import { SiteRoles } from '../clusters/site-roles.ts';
+import { SiteRoles, type SiteRolesOptions } from '../clusters/site-roles.ts';
 
 async function run(site: Site, line: string): Promise<void> {
   const { exitCode, output } = await runCommand(must(site.servers[0].serving, 'a server'), line.split(' '));
@@ -22,8 +22,12 @@ const tokensOf = (site: Site, name: string) =>
   );
 
 /** Revokes the token `leaked` after the time of the copy. `before` runs before the restore. */
-const restoreAfter = (before: (world: SiteRoles) => Promise<Site>, expected: string) =>
-  new SiteRoles({ tenants: 1, sizes: [3, 1] }, async world => {
+const restoreAfter = (
+  before: (world: SiteRoles) => Promise<Site>,
+  expected: string,
+  options: Partial<SiteRolesOptions> = {},
+) =>
+  new SiteRoles({ tenants: 1, isLone: true, ...options }, async world => {
     const { a, scheduler } = world;
     scheduler.waitsForFiles = true;
     for (const token of ['leaked', 'kept']) await run(a, `token create ${token} --tenant t0`);
@@ -31,7 +35,8 @@ const restoreAfter = (before: (world: SiteRoles) => Promise<Site>, expected: str
     await scheduler.sleep(1_000);
     const untilScn = Math.floor(must(a.servers[0].serving, 'a server').process.clock.wall());
     const { incarnation } = await world.call<TenantInfo>(a, 'tenant-show', { name: 't0' });
-    await scheduler.sleep(25_000);
+    await scheduler.sleep(1_000);
+    await world.mustWrite(a, 't0');
     const site = await before(world);
     const from = `${world.archive.location}?tenant=${incarnation}`;
     await run(site, `restore copy --from ${from} --until-scn ${untilScn}`);
@@ -46,18 +51,27 @@ const restoreAfter = (before: (world: SiteRoles) => Promise<Site>, expected: str
   }).run();
 
 test('a revocation counts although it has not reached the archive', () =>
-  restoreAfter(async ({ a }) => {
-    await run(a, 'archive stop t0');
-    await run(a, 'token revoke leaked --tenant t0');
-    return a;
-  }, 'kept,root'));
+  restoreAfter(
+    async ({ a }) => {
+      await run(a, 'backup t0');
+      await run(a, 'archive stop t0');
+      await run(a, 'token revoke leaked --tenant t0');
+      return a;
+    },
+    'kept,root',
+    { sizes: [3, 1] },
+  ));
 
 test('the origin may be cold', () =>
-  restoreAfter(async world => {
-    await run(world.a, 'token revoke leaked --tenant t0');
-    await world.untilCold();
-    return world.a;
-  }, 'kept,root'));
+  restoreAfter(
+    async world => {
+      await run(world.a, 'token revoke leaked --tenant t0');
+      await world.untilCold();
+      return world.a;
+    },
+    'kept,root',
+    { cools: true, isLone: false },
+  ));
 
 test('a dropped origin has the revocations from before and after its drop', () =>
   restoreAfter(async ({ a }) => {
@@ -70,8 +84,7 @@ test('a dropped origin has the revocations from before and after its drop', () =
 test('the origin may be only in the archive', () =>
   restoreAfter(async world => {
     await run(world.a, 'token revoke leaked --tenant t0');
-    await world.scheduler.sleep(25_000);
+    await world.scheduler.sleep(70_000);
     world.kill(world.a);
-    await run(world.b, 'tenant drop t0 --force');
     return world.b;
   }, 'kept,root'));
