@@ -1,6 +1,6 @@
 /**
  * Sends an HTTP request to a server or a proxy. Must never show a token to a web proxy, which `fetch` and
- * Node's global agents do once NODE_USE_ENV_PROXY is set. Only a TLS connection to another machine may use one.
+ * Node's global agents do once NODE_USE_ENV_PROXY is set. Only TLS to another machine may use one.
  */
 import http, { type ClientRequest, type IncomingMessage } from 'node:http';
 import https from 'node:https';

@@ -34,7 +34,7 @@ export interface StoredUser extends Credentials {
   readonly privileges: PrivilegeSet;
   readonly locked: boolean;
   readonly requiresTls?: boolean;
-  /** Otherwise an account of the host `%` may be from 0.7 or earlier, which dropped the host that was given. */
+  /** Otherwise an account of the host `%` may be from 0.7 or earlier, which dropped the given host. */
   readonly isHostKnown?: boolean;
 }
 
