@@ -116,7 +116,11 @@ export function* fence(context: RoleContext, sign: EpochSign): Procedure<RoleRow
       // A failover stops recovery at the log's end until it opens. This one never will.
       ...(row.operation?.kind === 'activate' && { recoveryUntilScn: row.operation.previousRecoveryUntilScn }),
       cancelled: row.operation === null ? row.cancelled : withCancelled(row, row.operation.id),
-      fenced: row.fenced ?? { ...fencedRecord(context, row, sign), by },
+      // Another sign may have fenced the site since this one was checked.
+      fenced:
+        row.fenced === null
+          ? { ...fencedRecord(context, row, sign), by }
+          : { ...row.fenced, by: correctedOpener(row.fenced.by, sign, row.site) },
     }),
   );
   return yield* completeFence(context, sign);
