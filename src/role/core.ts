@@ -58,7 +58,7 @@ import {
   followArchivedSuccessor,
   isFormerPrimary,
 } from './switchover/archived-successor.ts';
-import { load } from './transition.ts';
+import { explainChange, load } from './transition.ts';
 
 export type Outcome<T> =
   { readonly kind: 'ok'; readonly value: T } | { readonly kind: 'failed'; readonly error: ObError };
@@ -104,6 +104,8 @@ interface Running {
   readonly name: string;
   readonly lane: boolean;
   readonly tokens: number[];
+  /** The row when it started. */
+  readonly row: RoleRow;
   readonly procedure: Procedure<CommandResult | ControlReply | undefined>;
   effects: number;
 }
@@ -588,7 +590,8 @@ export class RoleCore {
       if (token !== null) this.#outputs.push({ kind: 'reply', token, outcome: { kind: 'failed', error } });
       return null;
     }
-    const running: Running = { name, lane, tokens: token === null ? [] : [token], procedure, effects: 0 };
+    const tokens = token === null ? [] : [token];
+    const running: Running = { name, lane, tokens, row: this.#row, procedure, effects: 0 };
     this.#resume(running, { kind: 'ok', value: undefined });
     return running;
   }
@@ -614,7 +617,7 @@ export class RoleCore {
       if (!(error instanceof ObError)) throw error;
       // Token 0 belongs to a role change that the core started itself.
       if (running.tokens.every(token => token === 0)) this.#report(error);
-      this.#end(running, { kind: 'failed', error });
+      this.#end(running, { kind: 'failed', error: explainChange(this.#context, running.row, error) });
     } finally {
       this.#active = before;
     }
@@ -715,10 +718,11 @@ export class RoleCore {
   }
 
   *#tryDeferred(): Procedure<CommandResult> {
+    const row = this.#row;
     try {
       return yield* finishDeferred(this.#context);
     } catch (error) {
-      if (error instanceof ObError) this.#deferredFailure = error;
+      if (error instanceof ObError) this.#deferredFailure = explainChange(this.#context, row, error);
       throw error;
     }
   }

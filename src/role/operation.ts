@@ -19,7 +19,7 @@ import {
   tellStandbys,
 } from './switchover/switchover-to-primary.ts';
 import { archiveSeal, drainAndSeal, enterStandby, leaveAppend } from './switchover/switchover-to-standby.ts';
-import { current, journalEntry } from './transition.ts';
+import { current, explainChange, journalEntry } from './transition.ts';
 
 type StepProcedure = (context: RoleContext, row: RoleRow) => Procedure<RoleRow>;
 
@@ -75,7 +75,8 @@ export function* runOperation(context: RoleContext, start: RoleRow): Procedure<R
       row = yield* run(context, row);
     } catch (error) {
       if (!(error instanceof ObError)) throw error;
-      const failed = journalEntry(context, operation, row.site, step, 'failed', briefError(error));
+      const why = briefError(explainChange(context, row, error));
+      const failed = journalEntry(context, operation, row.site, step, 'failed', why);
       context.progress(stepReport(failed));
       yield* journalFailure(context, failed);
       yield* keepPulling(context);

@@ -4,7 +4,7 @@
  * Must never update a row other than the one the caller checked. An update is a function of the latest row:
  * after a concurrent change, the guard runs again on the new row and the update is recomputed.
  */
-import { ObError } from '../base/errors.ts';
+import { isObError, ObError } from '../base/errors.ts';
 import type { WallMicros } from '../base/scalars.ts';
 import { roleRebaseMax } from './limits.ts';
 import type { EpochClaim } from './ports.ts';
@@ -186,8 +186,13 @@ export function current(row: RoleRow): { readonly operation: RoleOperation; read
 
 /** Throws if a newer epoch is known, from the row or from a sign that is not stored yet. */
 export function refuseFenced(context: RoleContext, row: RoleRow): void {
+  const refusal = fenceRefusal(context, row);
+  if (refusal !== null) throw refusal;
+}
+
+function fenceRefusal(context: RoleContext, row: RoleRow): ObError | null {
   if (row.fenced !== null) {
-    throw new ObError('OBS_ROLE_FENCED', {
+    return new ObError('OBS_ROLE_FENCED', {
       tenant: row.tenant,
       mine: row.fenced.ownEpoch,
       newer: row.fenced.by.epoch,
@@ -195,14 +200,13 @@ export function refuseFenced(context: RoleContext, row: RoleRow): void {
     });
   }
   const sign = context.fencing();
-  if (sign !== null) {
-    throw new ObError('OBS_ROLE_EPOCH_STALE', {
-      tenant: row.tenant,
-      mine: row.epoch,
-      newer: sign.epoch,
-      site: sign.site,
-    });
-  }
+  if (sign === null) return null;
+  return new ObError('OBS_ROLE_EPOCH_STALE', {
+    tenant: row.tenant,
+    mine: row.epoch,
+    newer: sign.epoch,
+    site: sign.site,
+  });
 }
 
 /** An unconfirmed restarted primary may have a successor, so it must not switch over. */
@@ -221,8 +225,29 @@ export function refuseUnfinished(row: RoleRow): void {
   });
 }
 
+/** Only for this folder. A caller outside gets the result of `explainChange`. */
 export const rowChanged = (row: RoleRow): ObError =>
   new ObError('OBS_ROLE_ROW_CHANGED', { tenant: row.tenant, role: row.role, status: row.switchoverStatus });
+
+/** Replaces OBS_ROLE_ROW_CHANGED by an error that says what has happened since the row was `before`. */
+export function explainChange(context: RoleContext, before: RoleRow, error: ObError): ObError {
+  if (!isObError(error, 'OBS_ROLE_ROW_CHANGED')) return error;
+  const { code, details } = causeOfChange(context, before);
+  const { role: _role, status: _status, ...progress } = error.details;
+  return new ObError(code, { ...progress, ...details });
+}
+
+function causeOfChange(context: RoleContext, before: RoleRow): ObError {
+  const row = context.row();
+  const { tenant, epoch } = row;
+  const fence = fenceRefusal(context, row);
+  if (fence !== null) return fence;
+  const site = row.openings.find(each => each.epoch === epoch)?.site ?? row.primary?.site ?? 'unknown';
+  if (epoch === before.epoch || site === row.site) return new ObError('OBS_ROLE_BUSY', { tenant });
+  return before.sealed?.arbiter === 'archive'
+    ? claimLost(row, { epoch, site, operationId: null })
+    : new ObError('OBS_ROLE_EPOCH_STALE', { tenant, mine: before.epoch, newer: epoch, site });
+}
 
 export const claimLost = (row: RoleRow, to: EpochClaim): ObError =>
   new ObError('OBS_ROLE_CLAIM_LOST', { tenant: row.tenant, epoch: to.epoch, site: to.site });

@@ -85,6 +85,8 @@ test.concurrent.each(both(stepsToKillAt('to-primary')))(
         await ledger.nextAcknowledgement(deadlineMs);
         await toStandby(a);
         await killedBy(b, () => toPrimary(b));
+        // The chain belongs to the new primary. Once that has archived log, the old one follows by itself.
+        if (end === 'rollback' && isDecided(step)) await expectRefused(rollback(a), ['OBS_ROLE_CLAIM_LOST']);
         await restart(b);
         await expectNoTwoPrimaries(sites);
         if (end === 'rollback' && !isDecided(step)) {
@@ -93,12 +95,8 @@ test.concurrent.each(both(stepsToKillAt('to-primary')))(
           await expectOnePrimary(sites, a, a);
           return;
         }
-        if (end === 'rollback') {
+        if (end === 'rollback')
           await expectRefused(rollback(b), ['OBS_ROLE_ROLLBACK_REFUSED', 'OBS_ROLE_NOTHING_TO_DO']);
-          // Not from the other side either: the chain belongs to the new primary. The old one may notice that
-          // by itself while the command runs.
-          await expectRefused(rollback(a), ['OBS_ROLE_CLAIM_LOST', 'OBS_ROLE_ROW_CHANGED']);
-        }
         await toPrimary(b);
         await follow(sites, a, b);
         await expectOnePrimary(sites, b, a);

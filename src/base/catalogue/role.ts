@@ -236,7 +236,7 @@ export const roleErrors = {
   },
   OBS_ROLE_BUSY: {
     kind: 'unavailable',
-    message: 'too many concurrent role requests for tenant {tenant}',
+    message: 'other role requests for tenant {tenant} ran at the same time',
     hint: 'Try again in a moment.',
   },
 } as const satisfies Record<string, CatalogueRow>;
