@@ -57,6 +57,14 @@ test.each([' OR id = 0', ' + v', ' AND NOT v'])('990 times "%s" is not too deep'
   expect(await rowsOf(client, `SELECT id FROM t WHERE (id${term.repeat(990)}) AND id < 0`)).toEqual([]);
 });
 
+test.each([2, 100])(
+  '%i chains of 900 operators in parentheses are refused for their height',
+  async chains => {
+    const query = `SELECT ${'('.repeat(chains)}1${`${' + 1'.repeat(900)})`.repeat(chains)}`;
+    await expect((await connect()).query(query)).rejects.toThrow('more than 1000 levels of operators');
+  },
+);
+
 test('the query of a SET keeps its warnings', async () => {
   const client = await connect();
   await client.query('SET ob_refuse_differences = OFF');

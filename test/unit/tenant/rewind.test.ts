@@ -123,14 +123,13 @@ test('a rewind that stops at any of its entries leaves the old state, which take
     let left = allowed;
     const failing = vi.spyOn(leader.log, 'append').mockImplementation(entry => {
       if (entry.kind === 'redo' && left-- === 0)
-        throw new ObError('OBS_LOG_ENTRY_TOO_LARGE', { bytes: 1, limit: 0 });
+        throw new ObError('OBS_LOG_DISK_FULL', { stream: 1001, why: 'a quota' });
       return append(entry);
     });
     const outcome = await outcomeOf(leader.engine.rewindTo(file, scn(1)));
     failing.mockRestore();
     if (outcome === 'done') break;
-    // Two entries are in flight, so the one that answers the rewind may have followed the refused one.
-    expect(outcome).toBeOneOf(['OBS_LOG_ENTRY_TOO_LARGE', 'OBS_TENANT_UNDONE']);
+    expect(outcome).toBe('OBS_LOG_DISK_FULL');
     await expectEverywhere(before);
     await leader.engine.close();
     await leader.openEngine();

@@ -194,12 +194,6 @@ test.each([
 
 test.each([
   ['operators', `SELECT 1${' OR 1'.repeat(5_000)}`, /1000 levels/],
-  [
-    'chains in parentheses',
-    `SELECT ${'('.repeat(100)}1${`${' + 1'.repeat(900)})`.repeat(100)}`,
-    // The stack may end before the count does.
-    /nested this deeply|1000 levels/,
-  ],
   ['signs', `SELECT ${'- '.repeat(1_000)}1`, /levels of nesting/],
   ['CASEs', `SELECT ${'CASE WHEN '.repeat(1_000)}1`, /levels of nesting/],
   ['intervals', `SELECT ${'INTERVAL 1 DAY + '.repeat(1_000)}1`, /levels of nesting/],
