@@ -33,8 +33,10 @@ interface Run {
 }
 
 export class EntryAssembler {
+  readonly #startLsn: Lsn;
   readonly #from: Lsn;
   #position: LogPosition;
+  #wholeEnd: LogPosition;
   #run: Run | undefined;
 
   /**
@@ -42,7 +44,9 @@ export class EntryAssembler {
    * are skipped, because a reader positioned inside a group must start with that whole group.
    */
   constructor(start: LogPosition, from: Lsn = start.lsn) {
+    this.#startLsn = start.lsn;
     this.#position = start;
+    this.#wholeEnd = start;
     this.#from = from;
   }
 
@@ -56,12 +60,18 @@ export class EntryAssembler {
     return this.#run?.startsIn ?? this.#position;
   }
 
+  /** The group boundary after every complete entry. It is between `resume` and `position`. */
+  get wholeEnd(): LogPosition {
+    return this.#wholeEnd;
+  }
+
   /** Returns a function that rewinds to the current state, for a reader that could not use later entries. */
   mark(): () => void {
-    const position = this.#position;
+    const [position, wholeEnd] = [this.#position, this.#wholeEnd];
     const run = this.#run === undefined ? undefined : { ...this.#run, parts: [...this.#run.parts] };
     return () => {
       this.#position = position;
+      this.#wholeEnd = wholeEnd;
       this.#run = run;
     };
   }
@@ -86,23 +96,27 @@ export class EntryAssembler {
   #takeGroup(group: Group, entries: LogEntry[]): ClogProblem | undefined {
     const parts = decodeEntries(group);
     if (isProblem(parts)) return parts;
-    for (const part of parts) {
+    // Releases up to 0.8 began a split entry in the group that ended the one before. A reader that resumes
+    // at such a group has had that earlier entry.
+    const isResumed = group.start.lsn === this.#startLsn && endsOneAndBeginsAnother(parts);
+    for (const part of isResumed ? parts.slice(1) : parts) {
       const wrong = this.#take(part, group, entries);
       if (wrong !== undefined) return wrong;
     }
     this.#position = group.end;
+    if (this.#run === undefined || parts[0]?.last === true) this.#wholeEnd = group.end;
     return undefined;
   }
 
   #take(part: EntryPart, group: Group, entries: LogEntry[]): ClogProblem | undefined {
     if (part.endLsn <= this.#from) return undefined;
-    if (part.first) this.#run = undefined;
     if (part.first && part.last) {
+      this.#run = undefined;
       entries.push(wholeEntry(part, group, part.body));
       return undefined;
     }
     if (part.first) {
-      this.#run = { kind: part.kind, parts: [], bytes: 0, startsIn: group.start };
+      this.#run = { kind: part.kind, parts: [], bytes: 0, startsIn: this.#run?.startsIn ?? group.start };
     } else if (this.#run === undefined || this.#run.kind !== part.kind) {
       return problem(part.endLsn, 'a continued entry without its beginning');
     }
@@ -121,17 +135,24 @@ export class EntryAssembler {
   }
 }
 
+const endsOneAndBeginsAnother = (parts: readonly EntryPart[]): boolean =>
+  parts.length > 1 && parts[0]?.first === false && parts.at(-1)?.last === false;
+
 const wholeEntry = (part: EntryPart, group: Group, body: Uint8Array): LogEntry => ({
   kind: part.kind,
   scn: part.scn,
   endLsn: part.endLsn,
   proposalId: group.header.proposalId,
   body,
-  transactions: part.kind === 'redo' ? redoTransactions(body) : 0,
+  transactions: transactionsOf(part.kind, body),
 });
 
-/** A redo body begins with its page size exponent and its number of transactions; 0 if it is malformed. */
-function redoTransactions(body: Uint8Array): number {
+/**
+ * The transactions of an entry, from its body or its first part. A redo body begins with its page size
+ * exponent and that number. Returns 0 if it is malformed.
+ */
+export function transactionsOf(kind: EntryKind, body: Uint8Array): number {
+  if (kind !== 'redo') return 0;
   const cursor: Cursor = { bytes: body, offset: 1, end: body.length };
   return Math.max(0, readVarint(cursor));
 }

@@ -105,8 +105,8 @@ export class SlidingWindow {
   }
 
   /**
-   * Assigns LSNs, and SCNs above `scnFloor`, to an entry's parts. Returns the last part's end and SCN. An entry
-   * that is split begins a group, so that a failover can remove it and keep the entries before it.
+   * Assigns LSNs, and SCNs above `scnFloor`, to an entry's parts. Returns the last part's end and SCN. An
+   * entry that is split begins a group, so that a failover can remove it and keep the entries before it.
    */
   order(entry: NewEntry, scnFloor: Scn, owner: GroupOwner): { readonly endLsn: Lsn; readonly scn: Scn } {
     const body = new EntryBody(entry.body);

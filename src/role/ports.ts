@@ -76,7 +76,10 @@ export interface LocalTenant {
   appendRoleEntry(entry: RoleEntry): Promise<LogPosition>;
   /** No effect when the log is in that mode already. */
   changeMode(to: AccessMode, referenceScn: Scn): Promise<void>;
-  /** Truncates the log after the last group whose SCN is at most `to`. Requires FLASHBACK mode. */
+  /**
+   * Truncates the log after the last group whose SCN is at most `to`, or after the applied log if a
+   * checkpoint forbids that. Requires FLASHBACK mode.
+   */
   flashback(to: Scn): Promise<LogPosition>;
   /** Opens the engine for writes. No effect when it is open. */
   promote(): Promise<void>;

@@ -44,6 +44,7 @@ const state: EngineState = {
   databasePages: 0,
   appliedLsn: lsn(0),
   readableScn: scn(0),
+  wholeScn: scn(0),
   checkpointLsn: lsn(0),
   walBytes: 0,
   sessions: 0,

@@ -282,6 +282,8 @@ export interface EngineState {
   /** Readers see the log up to this LSN, where a follower's next `apply` starts. */
   readonly appliedLsn: Lsn;
   readonly readableScn: Scn;
+  /** The SCN of the last applied group that completed an entry. A follower may have parts of the next one. */
+  readonly wholeScn: Scn;
   /** The database file is durable up to this LSN. */
   readonly checkpointLsn: Lsn;
   readonly walBytes: number;

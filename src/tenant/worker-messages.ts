@@ -11,7 +11,7 @@ import type { ErrorCode } from '../base/catalogue.ts';
 import type { Column } from '../base/cell.ts';
 import type { ErrorDetails, ObError } from '../base/errors.ts';
 import type { LogChunk, LogPosition } from '../base/log-access.ts';
-import type { Lsn } from '../base/scalars.ts';
+import type { Lsn, Scn } from '../base/scalars.ts';
 import type { TenantUsage } from '../base/tenant-usage.ts';
 import type {
   AppliedLog,
@@ -72,8 +72,8 @@ export interface StorageState {
 export interface AppliedState {
   /** The end of the last applied group. */
   readonly position: LogPosition;
-  /** Reading restarts here after a stop, before any incomplete body. */
-  readonly resume: LogPosition;
+  /** `EngineState.wholeScn` */
+  readonly wholeScn: Scn;
   readonly storage: StorageState;
   readonly pages?: ReadonlySet<number>;
 }

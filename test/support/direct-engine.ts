@@ -114,6 +114,7 @@ export class DirectEngine {
       databasePages: 1,
       appliedLsn: lsn(0),
       readableScn: scn(0),
+      wholeScn: scn(0),
       checkpointLsn: lsn(0),
       walBytes: 0,
       sessions: this.openSessions,

@@ -223,7 +223,11 @@ export abstract class LeaderServices {
       },
       storeSourceEnd: end => term.race(host.store.setSourceEnd(record.id, end)),
       routesTo: address => this.#routesTo(address),
-      onStatus: () => host.routeChanged(record.id),
+      onStatus: () => {
+        host.routeChanged(record.id);
+        // The puller is in the middle of a step.
+        queueMicrotask(() => void this.#dropUnfinishedEntry().catch(host.onFatal));
+      },
       knowsPrimary: () => this.role.view().row.primary !== null,
       onEpoch: epoch => void this.#reportEpoch(epoch),
       isProtecting: () =>
@@ -235,6 +239,12 @@ export abstract class LeaderServices {
         if (this.#role !== null) this.neededLog.announce();
       },
     });
+  }
+
+  async #dropUnfinishedEntry(): Promise<void> {
+    if (!this.pull.isDiverged) return;
+    const dropping = this.#started.promise.then(role => role.inTurn(() => this.local.dropUnfinishedEntry()));
+    await this.#options.host.roleFailures.attempt('remove an unfinished entry from the log', dropping);
   }
 
   #createPeers(): RolePeers {

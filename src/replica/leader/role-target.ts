@@ -18,7 +18,7 @@ import { type ClosedEnd, laterScn } from '../../standby/closed-scn.ts';
 import type { StoredRestoreSource } from '../../sys/sys-store.ts';
 import type { LeaderTerm } from '../leader-term.ts';
 import type { TenantReplica } from '../tenant-replica.ts';
-import { countLogSuffix, finalSeal, passesThrough } from './log-suffix.ts';
+import { countLogSuffix, finalSeal, passesThrough, wholeEndOf } from './log-suffix.ts';
 
 /** The pull of a standby, as the role manager starts and stops it. */
 export interface TenantPull {
@@ -37,6 +37,8 @@ export interface TenantPull {
   closed(position: ClosedEnd): ClosedEnd;
   /** Returns why no usable log arrives. Null while log arrives, and before the first pull. */
   problem(): string | null;
+  /** The source has refused to continue the local log. False while the pull is stopped. */
+  readonly isDiverged: boolean;
 }
 
 export class RoleTarget implements LocalTenant {
@@ -50,6 +52,8 @@ export class RoleTarget implements LocalTenant {
   #refusal: string | null = null;
   /** The delay stopped applying before the tenant's first commit, perhaps inside an adoption. */
   #isBeforeCreation = false;
+  /** The end of the log that `dropUnfinishedEntry` failed to truncate. */
+  #keptEnd: Lsn | null = null;
 
   constructor(parts: {
     replica: TenantReplica;
@@ -89,13 +93,13 @@ export class RoleTarget implements LocalTenant {
   observe(measuresRoom = false): Promise<LocalObservation> {
     if (measuresRoom) return this.#lackOfRoom().then(async noRoom => ({ ...(await this.observe()), noRoom }));
     const { end, accessMode, modeVersion } = this.#replica.log.state();
-    const { appliedLsn, readableScn } = this.#replica.engine.state();
+    const { appliedLsn, wholeScn } = this.#replica.engine.state();
     return Promise.resolve({
       end,
       accessMode,
       modeVersion,
       appliedLsn,
-      replayableScn: readableScn,
+      replayableScn: wholeScn,
       currentScn: this.#pull.closed(this.#replica.apply.applied).scn,
       closedScn: this.#pull.closed(end).scn,
       applyProblem: this.applyProblem(),
@@ -146,8 +150,43 @@ export class RoleTarget implements LocalTenant {
     await this.#replica.log.changeMode({ to, expectedModeVersion: modeVersion, referenceScn: floor });
   }
 
-  flashback(to: Scn): Promise<LogPosition> {
-    return this.#replica.log.flashback(to);
+  async flashback(to: Scn): Promise<LogPosition> {
+    try {
+      return await this.#truncate(to);
+    } catch (error) {
+      // A checkpoint or a backup of a standby that ran a release up to 0.8 may keep parts of an entry.
+      if (!isObError(error, 'OBS_LOG_FLASHBACK_REFUSED')) throw error;
+      return this.#truncate(this.#replica.engine.state().readableScn);
+    }
+  }
+
+  /** Also waits for the engine, which reopens if it has read any of the removed log. */
+  async #truncate(to: Scn): Promise<LogPosition> {
+    const end = await this.#replica.log.flashback(to);
+    await this.#term.race(this.#replica.settled());
+    return end;
+  }
+
+  /**
+   * Lets a standby follow a new primary that has removed an entry of which this log has the first parts. No
+   * reader has seen them, and no commit was acknowledged for them. Must run in turn with the role changes.
+   */
+  async dropUnfinishedEntry(): Promise<void> {
+    const { log } = this.#replica;
+    const { end } = log.state();
+    if (!this.#pull.isDiverged || end.lsn === this.#keptEnd) return;
+    if ((await wholeEndOf(log)).lsn === end.lsn) return;
+    await this.#pull.stop();
+    this.#keptEnd = end.lsn;
+    try {
+      await this.changeMode('FLASHBACK', end.scn);
+      // More log may have arrived before the pull stopped.
+      await this.#truncate((await wholeEndOf(log)).scn);
+      this.#keptEnd = null;
+    } finally {
+      this.#term.mustLast();
+      await this.startPulling();
+    }
   }
 
   async promote(): Promise<void> {
@@ -207,7 +246,10 @@ export class RoleTarget implements LocalTenant {
     if (this.#replica.engine.state().mode === 'leader') {
       throw new ObError('OBS_ROLE_NOT_STANDBY', { tenant: this.#replica.tenant.name, role: 'PRIMARY' });
     }
-    const { apply } = this.#replica;
+    const { apply, log } = this.#replica;
+    // `dropUnfinishedEntry` leaves this mode to the next start of the pull, which may be another leader's.
+    const { accessMode, end } = log.state();
+    if (accessMode === 'FLASHBACK') await this.changeMode('RAW_WRITE', end.scn);
     this.#isBeforeCreation = false;
     // An abandoned switchover may have lifted the delay. Set it first, because applying starts at once.
     apply.setDelay(this.#pull.delayMs);

@@ -208,6 +208,10 @@ export class StandbyPull implements TenantPull {
     return told.comment === '' ? told.status : `${told.status}: ${told.comment}`;
   }
 
+  get isDiverged(): boolean {
+    return this.status()?.status === 'STANDBY LOG NOT MATCH';
+  }
+
   contact(): SourceContact {
     const end = this.#puller?.sourceEnd() ?? this.#sourceEnd;
     return end === null ? { end: null, time: null } : { end: { lsn: end.lsn, scn: end.scn }, time: end.wall };

@@ -111,6 +111,7 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
   #nextSession = 1;
   /** On a follower, the end of the last group that readers see. */
   #applied: LogPosition;
+  #wholeScn: Scn;
   #storage: StorageState;
   /** A leader's newest commit, and the end of its WAL unless an undo has changed that. */
   #newest: { readonly sequence: number; readonly storage?: StorageState } = { sequence: 0 };
@@ -175,6 +176,7 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
       end,
     );
     this.#applied = end;
+    this.#wholeScn = end.scn;
     this.#storage = { pageBytes: options.pageBytes, databasePages: 0, walBytes: 0 };
     this.#checkpoints = new CheckpointSchedule({
       tenant,
@@ -242,6 +244,7 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
       databasePages: this.#storage.databasePages,
       appliedLsn: end.lsn,
       readableScn: end.scn,
+      wholeScn: this.#mode === 'leader' ? end.scn : this.#wholeScn,
       checkpointLsn: this.#checkpoints.position.lsn,
       walBytes: this.#storage.walBytes,
       sessions: this.#sessions.size,
@@ -538,6 +541,7 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
 
   #follow(applied: AppliedState): void {
     this.#applied = applied.position;
+    this.#wholeScn = applied.wholeScn;
     this.#storage = applied.storage;
   }
 

@@ -31,6 +31,11 @@ export class RedoReader {
     return this.#assembler.resume;
   }
 
+  /** The records that were used end here. The log after it has changed no page. */
+  get wholeEnd(): LogPosition {
+    return this.#assembler.wholeEnd;
+  }
+
   /**
    * `use` gets the records that the chunk completes, and their ends. The chunk must start at `position`,
    * which moves when `use` returns.

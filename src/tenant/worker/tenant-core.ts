@@ -543,7 +543,8 @@ export class TenantCore {
   async prepareCopy(given: LeaderEnd | null, verifiesWal: boolean): Promise<Lsn> {
     const { checksums, injector, redo } = this.#served();
     injector?.restorePageOne();
-    const at = given?.committedLsn ?? lsn(Math.max(must(redo, 'a follower').position.lsn, this.#demotedLsn));
+    // The log is never truncated below this LSN, and a failover must be able to remove an unfinished record.
+    const at = given?.committedLsn ?? lsn(Math.max(must(redo, 'a follower').wholeEnd.lsn, this.#demotedLsn));
     if (verifiesWal) checksums.verifyWal();
     const entries = checksums.changes();
     await this.#checksumFile.append({ lsn: at, databasePages: checksums.databasePages, entries });
@@ -558,7 +559,7 @@ export class TenantCore {
     // Another program has just written. The next attempt finds that write captured and committed.
     if (capture?.hasAll() === false) return { kind: 'held-back', position, storage: this.storage() };
     readMarks.release();
-    checkpointer.pin(position, given?.committedLsn ?? must(redo, 'a follower').position.lsn);
+    checkpointer.pin(position, given?.committedLsn ?? must(redo, 'a follower').wholeEnd.lsn);
     let { kind } = checkpointer.copy();
     if (kind !== 'complete') {
       checkpointer.release();
@@ -708,7 +709,7 @@ export class TenantCore {
   }
 
   #applied(reader: RedoReader): AppliedState {
-    return { position: reader.position, resume: reader.resume, storage: this.storage() };
+    return { position: reader.position, wholeScn: reader.wholeEnd.scn, storage: this.storage() };
   }
 
   /** The guard goes last: a connection that can only read leaves the WAL and the file as they are. */

@@ -66,6 +66,26 @@ test('whoever stops inside a split body starts again before it', () => {
   expect(assembler.resume).toEqual(ends[2]);
 });
 
+test('a reader resumes at a group that ends one split body and begins the next', () => {
+  const { bytes, ends } = log(
+    [{ text: 'a1', ...first }],
+    [{ text: 'a2', ...last }, { text: 'b' }, { text: 'c1', ...first }],
+    [{ text: 'c2', ...middle }],
+    [{ text: 'c3', ...last }],
+  );
+  const stopped = new EntryAssembler(start);
+  texts(stopped, Buffer.concat(bytes.slice(0, 3)));
+  expect([stopped.resume, stopped.wholeEnd]).toEqual([ends[0], ends[1]]);
+  expect(texts(new EntryAssembler(stopped.resume), Buffer.concat(bytes.slice(1)))).toEqual(['b', 'c1c2c3']);
+});
+
+test('the whole entries end before an abandoned body and the unfinished one after it', () => {
+  const { bytes, ends } = log([{ text: 'a' }], [{ text: 'lost', ...first }], [{ text: 'b1', ...first }]);
+  const assembler = new EntryAssembler(start);
+  texts(assembler, Buffer.concat(bytes));
+  expect([assembler.resume, assembler.wholeEnd]).toEqual([ends[0], ends[0]]);
+});
+
 test('a body whose rest was never written is dropped when something else follows', () => {
   const { bytes } = log([{ text: 'lost', ...first }], [{ text: 'next' }]);
   expect(texts(new EntryAssembler(start), Buffer.concat(bytes))).toEqual(['next']);
