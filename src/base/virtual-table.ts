@@ -20,6 +20,7 @@ const storingModules: ReadonlySet<string> = new Set([
   'rtree',
   'rtree_i32',
   'geopoly',
+  'vec0',
 ]);
 
 export function virtualTableOf(sql: string): VirtualTable | null {
@@ -35,14 +36,46 @@ export function virtualTableOf(sql: string): VirtualTable | null {
   return { module: module.toLowerCase(), head, columns, options };
 }
 
-/**
- * False if reinserting its rows would not restore it: it is computed, a contentless full-text index, or has
- * vectors that sqlite-vec would take for floats.
- */
-export const storesRows = ({ module, columns, options }: VirtualTable): boolean =>
-  module === 'vec0'
-    ? !columns.some(column => /\b(int8|i8|bit)\s*\[/i.test(column))
-    : storingModules.has(module) && options.get('content') !== '';
+/** False for a table that is computed from others, such as one of `fts5vocab`. */
+export const isStored = ({ module }: VirtualTable): boolean => storingModules.has(module);
+
+/** True for a full-text table without text of its own: it indexes another table, or has no content. */
+export const isBareIndex = ({ module, options }: VirtualTable): boolean =>
+  /^fts[45]$/.test(module) && options.has('content');
+
+/** A column of a `vec0` table. sqlite-vec converts no value to its column's type. */
+export interface Vec0Column {
+  /** In lower case. For a vector, it is `float`, `int8` or `bit`. */
+  readonly type: string;
+  /** Undefined unless it holds vectors. */
+  readonly dimensions: number | undefined;
+  /** The function that marks a blob as a vector of this type. Without one, sqlite-vec reads floats. */
+  readonly marker: string | undefined;
+  readonly isPartitionKey: boolean;
+}
+
+const vec0Aliases: Readonly<Record<string, string>> = { f32: 'float', i8: 'int8' };
+
+/** By lower-case name. It is empty for any other table. */
+export function vec0Columns(sql: string): ReadonlyMap<string, Vec0Column> {
+  const table = virtualTableOf(sql);
+  const columns = new Map<string, Vec0Column>();
+  for (const text of table?.module === 'vec0' ? table.columns : []) {
+    const [, name = '', declared = '', size, rest = ''] =
+      /^\+?\s*(\w+)\s+(\w+)\s*(?:\[\s*(\d+)\s*\])?(.*)/s.exec(text.toLowerCase()) ?? [];
+    const type = /^(float|double|f64)/.test(declared) ? 'float' : (vec0Aliases[declared] ?? declared);
+    columns.set(name, {
+      type,
+      dimensions: size === undefined ? undefined : Number(size),
+      marker: size === undefined || type === 'float' ? undefined : `vec_${type}`,
+      isPartitionKey: /^\s*partition\b/.test(rest),
+    });
+  }
+  return columns;
+}
+
+/** Marks the hidden FTS5 table of a FULLTEXT key of the MySQL dialect. Its triggers append their event. */
+export const fullTextSuffix = '$fulltext';
 
 /** Of a row of `sqlite_schema`. */
 export const isVec0Sql = "lower(sql) GLOB 'create virtual table *using[^a-z]*vec0[^a-z0-9_]*'";

@@ -35,6 +35,8 @@ const login = (): string[] => ['-h127.0.0.1', `-P${server.port}`, '-uroot@acme']
 const mysql = async (text: string): Promise<string> =>
   (await run('mysql', [...login(), '-N', '-B', 'acme', '-e', text], { env })).stdout;
 
+const natively = (text: string): Promise<string> => mysql(`SET ob_sql_dialect = 'sqlite'; ${text}`);
+
 async function restore(file: string): Promise<void> {
   const client = spawn('mysql', [...login(), 'acme'], { env, stdio: ['pipe', 'ignore', 'inherit'] });
   const exited = once(client, 'exit');
@@ -129,6 +131,40 @@ describe.skipIf(!isPresent('mysql command line', ['mysql', 'mysqldump']))('a dum
     expect(await definitions()).toBe(before);
     expect(await mysql("INSERT INTO cv VALUES ('a'), ('b'); SELECT count(*) FROM w")).toBe('2\n');
     await mysql('DROP VIEW cv; DROP TABLE c, w');
+  });
+
+  test.each([[[]], [['--hex-blob']]])(
+    'made with %j restores every kind of vector and of vec0 column',
+    async options => {
+      await natively(
+        `CREATE VIRTUAL TABLE v USING vec0(id text primary key, p integer partition key, f float[2], i int8[3], b bit[8],
+         rating float, n integer, ok boolean, title text, +raw blob, +weight float, +note text);
+       INSERT INTO v VALUES ('1', 1, '[0, 0]', vec_int8(x'5b315d'), vec_bit(x'27'), 2.0, 1, 1, '12', x'41', -3.0, '007'),
+         ('k', NULL, '[0.1, -2]', vec_int8('[-1, 0, 92]'), vec_bit(x'ff'), 1e300, -9007199254740993, 0, 'é', x'', NULL, NULL);
+       CREATE VIRTUAL TABLE w USING vec0(e int8[2], r float);
+       INSERT INTO w VALUES (7, vec_int8('[1, 2]'), -2.0), (9, vec_int8('[0, 65]'), 0.1);
+       CREATE TABLE kinds (id INTEGER PRIMARY KEY, e F32_BLOB(2), b BLOB, n, t, r, at DATETIME, f FLOAT32(1));
+       INSERT INTO kinds VALUES (1, vector32('[0, 2]'), x'41', 1, '1', 0.5, '2026-01-31 10:00:00.000', vector32('[2]')),
+         (2, NULL, x'', 2, 'a', 1, NULL, NULL);`,
+      );
+      const rows = `SELECT id, p, quote(f), quote(i), quote(b), quote(rating), n, ok, quote(title), quote(raw), quote(weight),
+      quote(note) FROM v ORDER BY id; SELECT rowid, distance, quote(r) FROM w WHERE e MATCH vec_int8('[1, 1]') AND k = 2;
+      SELECT quote(e), quote(b), quote(n), quote(t), quote(r), at, quote(f) FROM kinds`;
+      const [before, file] = [await natively(rows), join(folder, 'vectors.sql')];
+      await dump(file, options);
+      await restore(file);
+      expect(await natively(rows)).toBe(before);
+      await natively('DROP TABLE v; DROP TABLE w; DROP TABLE kinds');
+    },
+  );
+
+  test('is refused if it would lose an index, unless it has only the schema', async () => {
+    await natively("CREATE VIRTUAL TABLE bare USING fts5(body, content = '')");
+    const file = join(folder, 'refused.sql');
+    await expect(dump(file, [])).rejects.toThrow(/a dump of bare, because .*tenant export/);
+    await dump(file, ['--no-data']);
+    await dump(file, ['--ignore-table=acme.bare']);
+    await natively('DROP TABLE bare');
   });
 
   test('in one transaction is made beside an open transaction of a client that writes', async () => {

@@ -12,6 +12,12 @@ export interface ReinstatePlan {
   readonly databaseBytes: number;
 }
 
+/** A table, index, view or trigger that the SQL file does not bring to its lost state. */
+export interface Difference {
+  readonly name: string;
+  readonly reason: string;
+}
+
 export interface SavedState {
   /** The id of the server whose disk has the files. */
   readonly node: string;
@@ -20,6 +26,8 @@ export interface SavedState {
   /** The report lists exactly the lost changes (`fork`), or every difference from the new primary. */
   readonly comparedWith: 'fork' | 'primary';
   readonly changedRows: number;
+  /** Empty if a trial has shown the report to be complete. Until 0.10: a server of 0.8 sends none. */
+  readonly differences?: readonly Difference[];
 }
 
 export interface ReinstateOutcome extends ReinstatePlan {

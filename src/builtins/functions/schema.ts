@@ -11,7 +11,7 @@ import {
   storedTable,
   unquoted,
 } from '../../base/stored-schema.ts';
-import { storesRows, virtualTableOf } from '../../base/virtual-table.ts';
+import { isStored, virtualTableOf } from '../../base/virtual-table.ts';
 import { isSingle, valueType } from '../values/value-type.ts';
 import type { FunctionTable } from './definition.ts';
 
@@ -79,12 +79,11 @@ export const schemaFunctions: FunctionTable = {
   },
   view_query: { scalar: sql => viewQuery(String(sql)) },
   declared_trigger: { scalar: (name, sql) => JSON.stringify(triggerOf(String(name), String(sql))) },
-  // `mysqldump` writes no rows for a FEDERATED table. Those of a `vec0` table cannot be computed again, so
-  // they are dumped even if they do not load.
+  // `mysqldump` writes no rows for a FEDERATED table.
   table_engine: {
     scalar: sql => {
       const virtual = virtualTableOf(String(sql));
-      return virtual === null || virtual.module === 'vec0' || storesRows(virtual) ? 'InnoDB' : 'FEDERATED';
+      return virtual === null || isStored(virtual) ? 'InnoDB' : 'FEDERATED';
     },
   },
   declared_text: {

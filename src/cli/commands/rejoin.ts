@@ -30,6 +30,7 @@ export function addRejoin(program: CliCommand): void {
       'archive of a primary that shares nothing else with this site, if not the tenant’s own',
     )
     .description('Save the diverged data of an old primary or standby, rewind it and follow the primary')
+    .addHelpText('after', '\nExits with 4 if the SQL file does not restore all that was lost.')
     .examples('reinstate orders --plan --config site-a.yaml', 'reinstate --all --config site-a.yaml')
     .runOnServer(
       async (
@@ -45,8 +46,9 @@ export function addRejoin(program: CliCommand): void {
           const { name } = selection;
           const outcome = await api.call('reinstate', { name, ...input }, output.progress);
           const text = `${name} ${reinstateLines(outcome, input.planOnly).join('\n  ')}`;
-          output.result({ ok: true, tenant: name, ...outcome }, text);
-          return exitCodes.done;
+          const ok = isWhole(outcome);
+          output.result({ ok, tenant: name, ...outcome }, text);
+          return ok ? exitCodes.done : exitCodes.incomplete;
         }
         if (isGiven) throw usageError('--from names the primary of one tenant only');
         return reinstateMany({ api, output }, selection, input.planOnly, source);
@@ -98,7 +100,8 @@ export function reinstateMany(
       if (detail === null) throw error;
       return { state: 'skipped', detail };
     }
-    const state = outcome.action === 'none' ? 'skipped' : planOnly ? 'planned' : 'done';
+    const ended = isWhole(outcome) ? 'done' : 'incomplete';
+    const state = outcome.action === 'none' ? 'skipped' : planOnly ? 'planned' : ended;
     return { state, detail: reinstateLines(outcome, planOnly).join('; '), ...outcome };
   });
 }
@@ -154,8 +157,11 @@ function reinstateLines(outcome: ReinstateOutcome, isPlan: boolean): string[] {
     `follows ${primary} after transferring ${bytesText(outcome.transferredBytes)}`,
     `saved ${saved.database} (${lost})`,
     `wrote ${saved.report} (${rows}: ${saved.changedRows})`,
+    ...(saved.differences ?? []).map(({ name, reason }) => printable(`not restored: ${name} (${reason})`)),
   ];
 }
+
+const isWhole = ({ saved }: ReinstateOutcome): boolean => (saved?.differences ?? []).length === 0;
 
 const hasPassed = ({ checks }: DrillOutcome): boolean => checks.every(({ passed }) => passed);
 

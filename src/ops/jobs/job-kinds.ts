@@ -111,9 +111,13 @@ const jobs: Readonly<Record<JobKind, Job>> = {
       return skipped('its log has not diverged');
     try {
       const { primary, saved } = await operations.reinstate(name, { source: '', planOnly: false });
-      return succeeded(
-        `follows ${primary ?? 'its source'}${saved === null ? '' : `; saved ${saved.database}`}`,
-      );
+      const lacking = saved?.differences?.map(each => each.name) ?? [];
+      const parts = [
+        `follows ${primary ?? 'its source'}`,
+        ...(saved === null ? [] : [`saved ${saved.database}`]),
+        ...(lacking.length === 0 ? [] : [`its SQL file does not restore ${lacking.join(', ')}`]),
+      ];
+      return succeeded(parts.join('; '));
     } catch (error) {
       if (!isObError(error) || error.details['wasDropped'] !== true) throw error;
       return skipped('it was dropped at its primary');

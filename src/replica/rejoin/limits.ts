@@ -1,4 +1,4 @@
-/** Fixed limits of the copy that a new primary keeps of its state at a failover. */
+/** Fixed limits of the copy that a new primary keeps of its state at a failover, and of the SQL file. */
 
 /** A larger database is not copied. */
 export const forkBytesMax = 268_435_456;
@@ -9,3 +9,10 @@ export const forkKeepMs = 7 * 86_400_000;
 export const forkCheckMs = 600_000;
 /** The bytes of the file that one request covers. In base64 they must fit a control response. */
 export const forkChunkBytes = 262_144;
+
+/** The SQL file is read in pieces of this size. */
+export const scriptChunkBytes = 262_144;
+/** The default of `max_allowed_packet`. The new primary would refuse a statement of this size. */
+export const scriptStatementBytesMax = 67_108_864;
+/** The result travels in one message. The file names all differences. */
+export const reportedDifferencesMax = 1_000;

@@ -108,7 +108,7 @@ export class Reinstater {
   ): Promise<ReinstateOutcome> {
     const { host, tenant } = context;
     const { store, settings, self } = host;
-    const { plan, row, fork } = divergence;
+    const { plan, row } = divergence;
     const source = must(divergence.source, 'the source of a rewind');
     await reportLoss(host, tenant, divergence);
     const { path, end } = await saveDatabase(context);
@@ -133,7 +133,7 @@ export class Reinstater {
         : createFromNetwork(host, record, source.service, course, base));
       try {
         const copy = { paths: tenantPaths(host.dataDirectory, record.id), log: files.log };
-        const saved = await saveReport({ ...context, signal }, path, fork, copy);
+        const saved = await saveReport({ ...context, signal }, path, divergence, copy);
         outcome = { ...plan, saved, transferredBytes: files.transferredBytes };
       } finally {
         await files.log.close();

@@ -1,15 +1,5 @@
-/** Writes a row report durably, in a thread of its own because it reads two whole databases. */
-import { closeSync, fsyncSync, openSync, writeFileSync } from 'node:fs';
+/** Writes the SQL file of `reinstate`, in a thread of its own because it reads two whole databases. */
 import { parentPort, workerData } from 'node:worker_threads';
-import { type ReportOrder, reportRows } from './row-report.ts';
+import { type RescueOrder, writeRescueFile } from './rescue-file.ts';
 
-const { path, heading, ...order } = workerData as ReportOrder & { path: string; heading: string };
-const file = openSync(path, 'w', 0o600);
-try {
-  writeFileSync(file, `${heading}\n`);
-  const changedRows = reportRows(order, line => writeFileSync(file, `${line}\n`));
-  fsyncSync(file);
-  parentPort?.postMessage(changedRows);
-} finally {
-  closeSync(file);
-}
+parentPort?.postMessage(writeRescueFile(workerData as RescueOrder));

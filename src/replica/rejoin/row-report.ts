@@ -1,14 +1,16 @@
 /**
- * Writes the changes between two SQLite files as a script of one transaction. The script chooses the SQLite
- * dialect, in which a literal is stored as it is, so it serves the tenants of both dialects.
+ * Writes the changes between two SQLite files as a script of one transaction, which it leaves open. The
+ * script chooses the SQLite dialect, in which a literal is stored as it is, so it serves the tenants of both
+ * dialects.
  */
 import Database from 'better-sqlite3';
-import { backquoted } from '../../base/sqlite-script.ts';
-import { isVectorChunksSql, storesRows, virtualTableOf } from '../../base/virtual-table.ts';
+import { fullTextSuffix, isBareIndex, virtualTableOf } from '../../base/virtual-table.ts';
+import { tablesLinkedByRowid } from '../../tenant/rowid-links.ts';
 import { SqlConnection } from '../../tenant/worker/sql-connection.ts';
+import { type ComparedTable, hasOtherShadows, isInternal, schemaOf, tablesOf } from './compared-tables.ts';
 import { comment, failIf, textLiteral } from './report-text.ts';
-import { SchemaChanges, type SchemaObject } from './schema-changes.ts';
-import { type ComparedTable, TableChanges } from './table-changes.ts';
+import { SchemaChanges } from './schema-changes.ts';
+import { TableChanges } from './table-changes.ts';
 
 export interface ReportOrder {
   readonly before: string;
@@ -18,6 +20,18 @@ export interface ReportOrder {
    * out.
    */
   readonly isExact: boolean;
+}
+
+export interface Report {
+  readonly changedRows: number;
+  /** The tables that differ between the two files. */
+  readonly changed: readonly ComparedTable[];
+  /** The tables in which the script updates or deletes rows. */
+  readonly edited: ReadonlySet<string>;
+  /** The virtual tables, in lower case, that the script leaves to their triggers. */
+  readonly filled: ReadonlySet<string>;
+  /** By table, the name of the implicit row id that the script keeps. */
+  readonly keptRowids: ReadonlyMap<string, string>;
 }
 
 const repeatedWrites = `Some of these changes came through a proxy. If the failover was certified to lose no acknowledged
@@ -31,73 +45,59 @@ const opening = [
   'BEGIN;',
 ];
 
-/** Calls `write` with each line of the report, and returns the number of changed rows. */
-export function reportRows({ before, after, isExact }: ReportOrder, write: (line: string) => void): number {
+export const isIndex = ({ sql }: ComparedTable): boolean => {
+  const table = virtualTableOf(sql);
+  return table !== null && isBareIndex(table);
+};
+
+/**
+ * Calls `write` with each line of the report. The triggers of a virtual table go on firing if `mayFill`
+ * accepts it, and always for a FULLTEXT key. A full-text index without text gets no statements here.
+ */
+export function reportRows(
+  { before, after, isExact }: ReportOrder,
+  mayFill: (table: ComparedTable) => boolean,
+  write: (line: string) => void,
+): Report {
   const db = SqlConnection.openReader(after).connection;
   try {
     db.prepare('ATTACH ? AS base').run(before);
-    const schema = new SchemaChanges(schemaOf(db, 'base'), schemaOf(db, 'main'), isExact);
-    const { changed, internal, indexes } = changedTables(db, schema);
+    const tables = tablesOf(db, 'main');
+    const virtual = tables.filter(({ type }) => type === 'virtual');
+    const fillable = virtual.filter(table => table.name.endsWith(fullTextSuffix) || mayFill(table));
+    const names = new Set(fillable.map(({ name }) => name.toLowerCase()));
+    const schema = new SchemaChanges(schemaOf(db, 'base'), schemaOf(db, 'main'), isExact, names);
+    const filled = schema.filledByTriggers;
+    const isUnfilled = ({ name }: ComparedTable): boolean => !filled.has(name.toLowerCase());
+    const linked = virtual.filter(isUnfilled).flatMap(({ name, sql }) => tablesLinkedByRowid(db, name, sql));
+    const keptRowids = new Map(linked.map(({ name, rowid }) => [name, rowid]));
+    const changed = [
+      ...tables
+        .filter(({ type }) => type === 'table')
+        .map(table => ({ ...table, keptRowid: keptRowids.get(table.name) }))
+        .filter(table => !new TableChanges(db, table).isEmpty),
+      ...virtual.filter(table => hasOtherShadows(db, table, tables, 'base')),
+    ];
+    const internal = changed.filter(isInternal);
+    const written = changed.filter(table => !isInternal(table) && isUnfilled(table) && !isIndex(table));
+
     if (internal.some(({ name }) => name === '__obs_outcome')) write(comment(repeatedWrites));
     for (const table of internal)
       write(comment(`${writeChanges(db, table, () => {})} rows differ in the internal table ${table.name}`));
-    const around = schema.around(changed.map(({ name }) => name));
+    const around = schema.around(written.map(({ name }) => name));
     for (const line of [...schema.notes, ...opening, ...around.before]) write(line);
     let changedRows = 0;
-    for (const table of changed)
-      changedRows += writeChanges(db, table, statement => write(isExact ? statement : comment(statement)));
-    const checks = changed.length === 0 ? [] : keyChecks(db, changed);
-    for (const line of [...indexes.map(rebuild), ...around.after, ...checks, 'COMMIT;']) write(line);
-    return changedRows;
+    const edited = new Set<string>();
+    for (const table of written)
+      changedRows += writeChanges(db, table, statement => {
+        if (!statement.startsWith('INSERT')) edited.add(table.name);
+        write(isExact ? statement : comment(statement));
+      });
+    for (const line of [...around.after, ...keyChecks(db, written)]) write(line);
+    return { changedRows, changed, edited, filled, keptRowids };
   } finally {
     db.close();
   }
-}
-
-const schemaOf = (db: Database.Database, schema: string): SchemaObject[] =>
-  db
-    .prepare<[], SchemaObject>(
-      `SELECT type, name, tbl_name AS "table", sql FROM ${schema}.sqlite_schema
-       WHERE sql NOT NULL AND tbl_name NOT GLOB 'sqlite_*' AND tbl_name NOT GLOB '__obs_*'
-       AND tbl_name NOT IN (SELECT name FROM pragma_table_list WHERE schema = '${schema}' AND type = 'shadow')
-       AND NOT ${isVectorChunksSql('tbl_name', schema)} ORDER BY rowid`,
-    )
-    .all();
-
-/**
- * `indexes` are the full-text tables without rows of their own that have changed, and that no trigger fills,
- * and the `vec0` tables whose values a literal cannot restore.
- */
-function changedTables(
-  db: Database.Database,
-  schema: SchemaChanges,
-): Record<'changed' | 'internal' | 'indexes', ComparedTable[]> {
-  const tables = db
-    .prepare<[], { name: string; type: string; wr: number; sql: string }>(
-      `SELECT name, iif(${isVectorChunksSql('name')}, 'shadow', l.type) AS type, wr, sql
-       FROM pragma_table_list AS l JOIN main.sqlite_schema AS s USING (name)
-       WHERE schema = 'main' AND s.type = 'table' AND name NOT GLOB 'sqlite_*' ORDER BY name`,
-    )
-    .all()
-    .map(({ wr, ...table }) => ({ ...table, isVirtual: table.type === 'virtual', hasRowid: wr === 0 }));
-  const differs = (table: ComparedTable): boolean => !new TableChanges(db, table).isEmpty;
-  const ordinary = tables.filter(({ type }) => type === 'table').filter(differs);
-  const virtual = tables.filter(
-    ({ name, isVirtual }) =>
-      isVirtual &&
-      !schema.filledByTriggers.has(name.toLowerCase()) &&
-      tables.some(each => each.type === 'shadow' && each.name.startsWith(`${name}_`) && differs(each)),
-  );
-  const isInternal = ({ name }: ComparedTable): boolean => name.startsWith('__obs_');
-  const isIndex = ({ sql }: ComparedTable): boolean => {
-    const table = virtualTableOf(sql);
-    return table !== null && (table.options.has('content') || !storesRows(table));
-  };
-  return {
-    changed: [...ordinary.filter(each => !isInternal(each)), ...virtual.filter(each => !isIndex(each))],
-    internal: ordinary.filter(isInternal),
-    indexes: virtual.filter(isIndex),
-  };
 }
 
 function writeChanges(db: Database.Database, table: ComparedTable, write: (line: string) => void): number {
@@ -106,17 +106,6 @@ function writeChanges(db: Database.Database, table: ComparedTable, write: (line:
     if (next.done === true) return next.value;
     write(next.value);
   }
-}
-
-function rebuild({ name, sql }: ComparedTable): string {
-  const table = virtualTableOf(sql);
-  if (table?.module === 'vec0')
-    return comment(
-      `The vec0 table ${name} has changed too. Its vectors are no floats, so they are not here.`,
-    );
-  return table !== null && storesRows(table)
-    ? `INSERT INTO ${backquoted(name)} (${backquoted(name)}) VALUES ('rebuild');`
-    : comment(`The full-text table ${name} has changed too. It stores no text, so its changes are not here.`);
 }
 
 /**

@@ -24,7 +24,10 @@ import { type TenantPaths, tenantPaths } from '../storage/tenant-paths.ts';
 import { type CopyTarget, copyCommitted, emptyDatabase, redoFromLog } from '../transfer/database-copy.ts';
 import type { UserTenant } from '../user-tenant.ts';
 import { locationOf } from './archived-primary.ts';
+import type { Divergence } from './divergence.ts';
 import { fetchForkState } from './fork-state.ts';
+import { reportedDifferencesMax } from './limits.ts';
+import type { Rescue, RescueOrder } from './rescue-file.ts';
 
 export interface SaveContext {
   readonly host: TenantHost;
@@ -41,16 +44,6 @@ interface Copy {
   readonly paths: TenantPaths;
   readonly log: LogStream;
 }
-
-const applying =
-  '\n-- Apply this file with `obstandby sql TENANT < FILE`. Other clients may split its statements wrongly.';
-
-const headings = {
-  fork: '-- Changes of the transactions that the new primary lacks. Review them before you apply them there.',
-  primary:
-    '-- The state at the fork point is no longer available. These are all differences from the new primary, and\n' +
-    '-- some would undo its newer changes. Uncomment the statements that you want to apply.',
-} as const;
 
 const scratchFile = ({ scratch, signal }: SaveContext, name: string): CopyTarget => ({
   path: join(scratch, name),
@@ -85,29 +78,28 @@ export async function saveDatabase(context: SaveContext): Promise<{ path: string
 export async function saveReport(
   context: SaveContext,
   database: string,
-  fork: LogPosition | null,
+  { fork, plan }: Divergence,
   copy: Copy,
 ): Promise<SavedState> {
-  const { host, signal } = context;
+  const { host, tenant, signal } = context;
   const base = scratchFile(context, 'base.db');
   const isExact = fork !== null && (await writeForkState(context, base, database, fork, copy));
   if (!isExact) await writeCopyState(host, base, copy.paths, copy.log, copy.log.state().end.lsn);
   await leaveWalMode(host, base);
   const comparedWith = isExact ? 'fork' : 'primary';
   const path = join(context.scratch, 'report.sql');
-  const workerData = {
-    before: base.path,
-    after: database,
-    isExact,
-    path,
-    heading: headings[comparedWith] + applying,
-  };
+  const mayHaveLost = plan.lostTransactions !== 0;
+  const workerData: RescueOrder = { before: base.path, after: database, isExact, mayHaveLost, path };
   const thread = startThread('./report-thread', import.meta.url, { workerData });
   try {
-    const [changedRows] = (await once(thread, 'message', { signal })) as [number];
+    const [rescue] = (await once(thread, 'message', { signal })) as [Rescue];
     const report = database.replace(/\.db$/, '.sql');
     await host.disk.rename(path, report);
-    return { node: host.self, database, report, comparedWith, changedRows };
+    const differences = rescue.differences.slice(0, reportedDifferencesMax);
+    // A tenant may be reinstated without a command.
+    if (differences.length > 0)
+      host.logger.warn({ tenant: tenant.record.name, report }, 'the file of lost changes is incomplete');
+    return { node: host.self, database, report, comparedWith, changedRows: rescue.changedRows, differences };
   } finally {
     await thread.terminate();
   }

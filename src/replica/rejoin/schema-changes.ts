@@ -3,6 +3,7 @@
  * triggers from firing. The report has the rows that triggers wrote, so they must not write them again.
  */
 import { backquoted, sqliteTokens, tokenName } from '../../base/sqlite-script.ts';
+import { partsOf } from '../../base/stored-schema.ts';
 import { virtualTableOf } from '../../base/virtual-table.ts';
 import { comment, failIf, textLiteral } from './report-text.ts';
 
@@ -49,6 +50,15 @@ function addedColumns(old: SchemaObject, now: SchemaObject): string[] | null {
   return isPlain && added.length > 0 && parts.length === oldParts.length + added.length ? added : null;
 }
 
+/** ALTER TABLE keeps a table's name and spaces as they were written, so these do not count. */
+export function isSameDefinition(one: SchemaObject, other: SchemaObject): boolean {
+  const textOf = (object: SchemaObject): string =>
+    isTable(object)
+      ? JSON.stringify([virtualTableOf(object.sql)?.module, definitionsIn(object), partsOf(object.sql).tail])
+      : object.sql.trim();
+  return textOf(one) === textOf(other);
+}
+
 /** The tables that the body of a trigger writes, in lower case. */
 function writtenBy({ sql }: SchemaObject): string[] {
   const names = Array.from(sqliteTokens(sql), token => tokenName(sql, token));
@@ -62,15 +72,18 @@ function writtenBy({ sql }: SchemaObject): string[] {
 export class SchemaChanges {
   /** The changes that the script does not make. */
   readonly notes: readonly string[];
-  /** The virtual tables, in lower case, that their triggers fill while the script runs. */
+  /** The virtual tables, in lower case, that triggers write while the script runs. */
   readonly filledByTriggers: ReadonlySet<string>;
   /** The schema that the script finds, and the one that it leaves. */
   readonly #from: Schema;
   readonly #to: Schema;
   readonly #firing: Schema;
 
-  /** Both schemas are in the order of creation. Unless `isExact`, the script leaves the schema as it is. */
-  constructor(before: Schema, after: Schema, isExact: boolean) {
+  /**
+   * Both schemas are in the order of creation. Unless `isExact`, the script leaves the schema as it is.
+   * `mayFill` has the virtual tables, in lower case, that it may leave to their triggers.
+   */
+  constructor(before: Schema, after: Schema, isExact: boolean, mayFill: ReadonlySet<string>) {
     const [removed, added] = [onlyIn(before, after), onlyIn(after, before)];
     const dropped = removed.filter(each => isTable(each) && find(after, each) === undefined);
     // A table may have been renamed or rebuilt, and only the operator knows what becomes of its newer rows.
@@ -94,7 +107,7 @@ export class SchemaChanges {
         ...noted('added', added),
       ];
     }
-    this.#firing = this.#fillingTriggers();
+    this.#firing = this.#fillingTriggers(mayFill);
     this.filledByTriggers = new Set(this.#firing.flatMap(writtenBy));
   }
 
@@ -143,15 +156,12 @@ export class SchemaChanges {
     );
   }
 
-  /** The triggers that only keep virtual tables up to date, such as a full-text index. They go on firing. */
-  #fillingTriggers(): Schema {
-    const virtual = new Set(
-      this.#from.filter(({ sql }) => virtualTableOf(sql) !== null).map(({ name }) => name.toLowerCase()),
-    );
-    const triggers = this.#from.filter(({ type }) => type === 'trigger');
+  /** The triggers that go on firing. A table is left to its triggers only if none of them is suspended. */
+  #fillingTriggers(mayFill: ReadonlySet<string>): Schema {
+    const triggers = this.#from.filter(each => each.type === 'trigger' && writtenBy(each).length > 0);
     const fills = (trigger: SchemaObject): boolean =>
-      find(this.#to, trigger)?.sql === trigger.sql && writtenBy(trigger).every(name => virtual.has(name));
-    for (const name of triggers.filter(each => !fills(each)).flatMap(writtenBy)) virtual.delete(name);
-    return triggers.filter(each => writtenBy(each).length > 0 && fills(each));
+      find(this.#to, trigger)?.sql === trigger.sql && writtenBy(trigger).every(name => mayFill.has(name));
+    const rest = mayFill.difference(new Set(triggers.filter(each => !fills(each)).flatMap(writtenBy)));
+    return rest.size < mayFill.size ? this.#fillingTriggers(rest) : triggers.filter(fills);
   }
 }

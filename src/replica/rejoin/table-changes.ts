@@ -4,24 +4,11 @@
  */
 import type Database from 'better-sqlite3';
 import { backquoted, sqliteTokens, tokenName } from '../../base/sqlite-script.ts';
+import { type Vec0Column, vec0Columns } from '../../base/virtual-table.ts';
+import { anyOf, columnsOf, type ComparedTable, isChangedSql, type TableColumn } from './compared-tables.ts';
 import { decoded, literal, type StoredValue, storedValueOf } from './report-text.ts';
 
 type Row = readonly StoredValue[];
-
-export interface ComparedTable {
-  readonly name: string;
-  readonly sql: string;
-  readonly isVirtual: boolean;
-  readonly hasRowid: boolean;
-}
-
-interface TableColumn {
-  readonly name: string;
-  readonly type: string;
-  readonly pk: number;
-  /** The expression of its default. */
-  readonly initial: string | null;
-}
 
 /** Only a column without affinity can hold both 1 and 1.0, which compare as equal. */
 const hasNoAffinity = ({ type }: TableColumn): boolean => /^(any)?$|blob/i.test(type);
@@ -32,19 +19,6 @@ const hasNoAffinity = ({ type }: TableColumn): boolean => /^(any)?$|blob/i.test(
  */
 const oldValueOf = (initial: string | null): string =>
   /^(null|-?[\d.]+|'[^']*')$/i.test(initial ?? 'NULL') ? `(${initial ?? 'NULL'})` : 'randomblob(16)';
-
-function columnsOf(db: Database.Database, schema: string, table: ComparedTable): TableColumn[] {
-  const columns = db
-    .prepare<[string, string], TableColumn>(
-      'SELECT name, type, pk, dflt_value AS initial FROM pragma_table_info(?, ?)',
-    )
-    .all(table.name, schema);
-  if (!table.isVirtual || columns.length === 0) return columns;
-  // The first column of an R*Tree or a `vec0` table is its key.
-  return /\busing\W+(rtree|vec0)/i.test(table.sql)
-    ? columns.map((column, at) => ({ ...column, pk: Number(at === 0) }))
-    : [{ name: 'rowid', type: 'INTEGER', pk: 1, initial: null }, ...columns];
-}
 
 /** The names, in lower case, on which the table's unique indexes depend. */
 function uniqueNames(db: Database.Database, table: string): Set<string> {
@@ -70,12 +44,16 @@ export class TableChanges {
   readonly #columns: readonly TableColumn[];
   /** The names of the columns that `base` has too. */
   readonly #shared: ReadonlySet<string>;
+  /** In the order of the columns. */
+  readonly #vec0: readonly (Vec0Column | undefined)[];
 
   constructor(db: Database.Database, table: ComparedTable) {
     this.#db = db;
     this.#table = table;
     this.#encoding = String(db.pragma('encoding', { simple: true }));
     this.#columns = columnsOf(db, 'main', table);
+    const vec0 = vec0Columns(table.sql);
+    this.#vec0 = this.#columns.map(({ name }) => vec0.get(name.toLowerCase()));
     const oldNames = new Set(columnsOf(db, 'base', table).map(({ name }) => name));
     this.#shared = new Set(this.#columns.map(({ name }) => name).filter(name => oldNames.has(name)));
   }
@@ -109,29 +87,29 @@ export class TableChanges {
 
   /**
    * SQLite checks a unique index at each row. So a row that takes a unique value from another changed row is
-   * deleted before the updates, and inserted after them.
+   * deleted before the updates, and inserted after them. So is a row whose change sqlite-vec cannot make in
+   * place.
    */
   *#updates(join: string): Generator<string, number> {
-    const differs = this.#columns.map(column => {
-      const [old, now] = [this.#column('o', column), this.#column('n', column)];
-      return `(${now} IS NOT ${old} COLLATE BINARY OR typeof(${now}) <> typeof(${old}))`;
-    });
+    const differs = this.#columns.map(each => isChangedSql(this.#column('o', each), this.#column('n', each)));
     const query = `${this.#values('o')}, ${this.#values('n')} FROM ${join} WHERE ${anyOf(differs)}`;
     const names = uniqueNames(this.#db, this.#table.name);
     const unique = this.#columns.flatMap(({ name }, at) => (names.has(name.toLowerCase()) ? at : []));
+    const fixed = this.#vec0.flatMap((each, at) => (each?.isPartitionKey || each?.marker ? at : []));
     const held = new Set<string>();
     const isBlocked = (old: Row, now: Row): boolean =>
+      fixed.some(at => this.#isChanged(old, now, at)) ||
       unique.some(at => this.#isChanged(old, now, at) && now[at] !== null && held.has(this.#folded(now, at)));
-    const moved: Row[] = [];
-    if (unique.length > 0) {
+    let moved = 0;
+    if (unique.length + fixed.length > 0) {
       for (const [old] of this.#pairs(query)) for (const at of unique) held.add(this.#folded(old, at));
       for (const [old, now] of this.#pairs(query)) {
         if (!isBlocked(old, now)) continue;
-        moved.push(now);
+        moved += 1;
         yield this.#delete(old);
       }
     }
-    let count = moved.length;
+    let count = moved;
     for (const [old, now] of this.#pairs(query)) {
       if (isBlocked(old, now)) continue;
       const changed = this.#columns.filter((_, at) => this.#isChanged(old, now, at));
@@ -141,7 +119,8 @@ export class TableChanges {
       count += 1;
       yield `UPDATE ${this.#onConflict}${backquoted(this.#table.name)} SET ${assignments.join(', ')} ${this.#where(old, changed)}`;
     }
-    for (const now of moved) yield this.#insert(now);
+    for (const [old, now] of moved > 0 ? this.#pairs(query) : [])
+      if (isBlocked(old, now)) yield this.#insert(now);
     return count;
   }
 
@@ -151,7 +130,10 @@ export class TableChanges {
 
   #insert(row: Row): string {
     const names = this.#columns.map(({ name }) => backquoted(name)).join(', ');
-    const values = row.map((_, at) => this.#literal(row, at)).join(', ');
+    const values = row
+      .map((_, at) => [this.#vec0[at]?.marker, this.#literal(row, at)])
+      .map(([marker, value]) => (marker === undefined ? value : `${marker}(${value})`))
+      .join(', ');
     return `INSERT ${this.#onConflict}INTO ${backquoted(this.#table.name)} (${names}) VALUES (${values});`;
   }
 
@@ -186,7 +168,7 @@ export class TableChanges {
   #sameRow(): string {
     const key = this.#key.map(({ name }) => backquoted(name));
     if (key.length === 0) return 'o._rowid_ = n._rowid_';
-    if (this.#table.isVirtual || !this.#table.hasRowid)
+    if (this.#table.type === 'virtual' || !this.#table.hasRowid)
       return key.map(name => `o.${name} = n.${name}`).join(' AND ');
     const isWhole = key.map(name => `o.${name} NOT NULL`).join(' AND ');
     const isEqual = key.map(name => `o.${name} IS n.${name}`).join(' AND ');
@@ -230,6 +212,3 @@ export class TableChanges {
       .trimEnd()}`;
   }
 }
-
-/** A list is flat, whereas a chain of OR is too deep for SQLite in a wide table. */
-const anyOf = (conditions: readonly string[]): string => `1 IN (${conditions.join(', ')})`;

@@ -4,10 +4,11 @@
  */
 import Database from 'better-sqlite3';
 import { ObError } from '../../base/errors.ts';
-import { isVectorChunksSql, storesRows, virtualTableOf } from '../../base/virtual-table.ts';
+import { isVectorChunksSql, virtualTableOf } from '../../base/virtual-table.ts';
 import { registerFunctions } from '../../builtins/functions/registry.ts';
 import { loadSqliteVec } from '../../builtins/vectors/sqlite-vec.ts';
 import { quoteName } from '../../sql/dialect/print/fragment.ts';
+import { whyNotDumpable } from '../../tenant/dump-check.ts';
 
 interface SchemaObject {
   readonly type: 'table' | 'virtual' | 'index' | 'view';
@@ -88,13 +89,9 @@ function contentFailure(copy: Database.Database, { name, sql }: SchemaObject): s
 /** Compiling a write also compiles the defaults, foreign keys and triggers that it needs. */
 function limitsOf(copy: Database.Database, { type, name, sql }: SchemaObject): string[] {
   if (type === 'index') return [];
-  const virtual = virtualTableOf(sql);
-  if (virtual !== null) {
-    const isLossy =
-      virtual.options.has('content') || virtual.module === 'vec0'
-        ? !storesRows(virtual)
-        : virtual.options.has('languageid');
-    return isLossy ? [`mysqldump cannot carry the whole index of ${name}; tenant export can`] : [];
+  if (virtualTableOf(sql) !== null) {
+    const why = whyNotDumpable(copy, name);
+    return why === undefined ? [] : [`mysqldump cannot carry ${name}, because ${why}; tenant export can`];
   }
   const table = quoteName(name);
   const columns = copy.prepare<[string], string>('SELECT name FROM pragma_table_info(?)').pluck().all(name);

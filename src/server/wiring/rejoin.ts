@@ -71,7 +71,8 @@ export function composeRejoin({
         const response = await whileAwake(order.tenantId, 'leading', tenant =>
           reinstater.rewind(tenant, order, sourceOf(order.sealed), progress),
         );
-        const detail = { ...response.outcome.saved };
+        const { differences = [], ...saved } = { ...response.outcome.saved };
+        const detail = { ...saved, notRestored: differences.length };
         events.record({ module: 'ROLE', event: 'DIVERGED_DATA_SAVED', tenant: order.record.name, detail });
         return response;
       });

@@ -1,5 +1,6 @@
 /** Translates a query, a write or an expression: parses it, loads its tables, binds it and prints it. */
 import { isSingleByte } from '../../base/collations.ts';
+import { dumpMark } from '../../tenant/dump-check.ts';
 import { isSystemDatabase } from '../database-names.ts';
 import type { DialectContext, IdSource, Privilege, ResultType, StatementClass } from '../plan.ts';
 import { Binder, type BindOptions } from './bind/binder.ts';
@@ -25,6 +26,9 @@ import { convertedValue, destinationOf } from './writes/stored-values.ts';
 import { translateDelete, translateUpdate } from './writes/update-delete.ts';
 import type { Write } from './writes/write.ts';
 import { refuseReadingTarget, writtenTables } from './differences/changed-tables.ts';
+
+/** How mysqldump and mariadb-dump begin the query for a table's rows. */
+const dumpQuery = 'SELECT /*!40001 SQL_NO_CACHE */';
 
 /** The tokens [from, to) of a statement. */
 export type TokenRange = readonly [from: number, to: number];
@@ -150,7 +154,9 @@ export function translateData(
   const { binder } = printer;
   if (tree.kind === 'query') {
     const query = bindQuery(binder, tree.query, scope, options.isView === true ? {} : { use: 'result' });
-    const steps = [printQuery(printer, query, options.isView === true ? 'view' : 'client')];
+    const printed = printQuery(printer, query, options.isView === true ? 'view' : 'client');
+    const dumped = statement.text.startsWith(dumpQuery) ? parser.tables[0] : undefined;
+    const steps = [dumped === undefined ? printed : [dumpMark(dumped.name.text), printed]];
     // The result's columns are described as in the response to PREPARE, whatever is bound.
     const described = binder.hasBoundValues
       ? bindQuery(new Binder(statement, { ...binder.options, kindOf: undefined }), tree.query, scope)

@@ -8,6 +8,7 @@ import Database from 'better-sqlite3';
 import { assert } from '../../base/assert.ts';
 import { ObError } from '../../base/errors.ts';
 import { loadSqliteVec } from '../../builtins/vectors/sqlite-vec.ts';
+import { refuseLossyDump } from '../dump-check.ts';
 import type { PlannedSchema } from '../engine.ts';
 import { CheckedTriggers } from '../isolation/checked-triggers.ts';
 import { readerCacheKibibytes, writerCacheKibibytesMin } from '../limits.ts';
@@ -102,6 +103,7 @@ export class SqlConnection {
     this.#followSchema();
     if (plannedFor !== undefined && plannedFor !== this.#schema && !this.#hasSchema(plannedFor))
       throw new ObError('OBS_TENANT_SCHEMA_CHANGED');
+    refuseLossyDump(this.connection, sql);
     return this.#statements.get(sql, kind);
   }
 

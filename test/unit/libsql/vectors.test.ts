@@ -400,18 +400,16 @@ describe('vec0 tables', () => {
   test.each([
     ['int8', "vec_int8('[1, 2, 3, 4, 5, 6, 7, 8]')"],
     ['bit', "vec_bit(x'0f')"],
-  ])(
-    'a dump has the rows of one with %s vectors, and fails to load instead of losing them',
-    async (type, value) => {
-      await tenant.executeMultiple(`CREATE VIRTUAL TABLE of_${type} USING vec0(e ${type}[8]);
+  ])('a dump has the rows of one with %s vectors, and loads them as that type', async (type, value) => {
+    await tenant.executeMultiple(`CREATE VIRTUAL TABLE of_${type} USING vec0(e ${type}[8]);
       INSERT INTO of_${type} (e) VALUES (${value})`);
-      const session = await connectMysql();
-      // mysqldump skips the rows of a FEDERATED table.
-      const [status] = await session.query(`SHOW TABLE STATUS LIKE 'of_${type}'`);
-      expect(status).toMatchObject([{ Engine: 'InnoDB' }]);
-      const [[{ e }]] = (await session.query(`SELECT e FROM of_${type}`)) as never;
-      await expect(session.query(`INSERT INTO of_${type} (e) VALUES (?)`, [e])).rejects.toThrow(/vector/);
-      await session.end();
-    },
-  );
+    const session = await connectMysql();
+    // mysqldump skips the rows of a FEDERATED table.
+    const [status] = await session.query(`SHOW TABLE STATUS LIKE 'of_${type}'`);
+    expect(status).toMatchObject([{ Engine: 'InnoDB' }]);
+    const [[{ e }]] = (await session.query(`SELECT e FROM of_${type}`)) as never;
+    await session.query(`INSERT INTO of_${type} (e) VALUES (?), (?)`, [e, e]);
+    expect((await session.query(`SELECT e FROM of_${type}`))[0]).toEqual([{ e }, { e }, { e }]);
+    await session.end();
+  });
 });

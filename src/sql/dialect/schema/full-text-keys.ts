@@ -5,10 +5,10 @@
  */
 import { ObError } from '../../../base/errors.ts';
 import { declarationComment } from '../../../base/stored-schema.ts';
+import { fullTextSuffix } from '../../../base/virtual-table.ts';
 import { functionPrefix } from '../../../builtins/functions/definition.ts';
 import type { TableKey, TableShape } from '../../plan.ts';
 import { type Fragment, quoteName, sql } from '../print/fragment.ts';
-import { fullTextSuffix } from './shadow-tables.ts';
 
 export const searchTable = (table: string, key: string): string =>
   quoteName(`${table}$${key}${fullTextSuffix}`);

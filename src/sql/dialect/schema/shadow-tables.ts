@@ -13,9 +13,6 @@ export const prefixIndexSuffix = '$unique prefix';
 /** Also hidden: the index on the sort keys of a key's `_ci` columns. */
 export const collatedIndexSuffix = '$collated';
 
-/** Marks the hidden FTS5 table of a FULLTEXT key (`full-text-keys.ts`). Its triggers append their event. */
-export const fullTextSuffix = '$fulltext';
-
 export const isFullTextTrigger = (name: string): boolean => /\$fulltext \w+$/.test(name);
 
 /** Of the full-text, R*Tree and `vec0` modules, but for the numbered ones of the last. */

@@ -6,13 +6,13 @@
 import type { Cell } from '../../../base/cell.ts';
 import { ObError } from '../../../base/errors.ts';
 import { declarationOf, partsOf, storedTable } from '../../../base/stored-schema.ts';
+import { fullTextSuffix } from '../../../base/virtual-table.ts';
 import { statementError } from '../../../tenant/sqlite-errors.ts';
 import type { RowsAnswer, SchemaQuery, TableColumn, TableKey, TableShape } from '../../plan.ts';
 import { quoteName } from '../print/fragment.ts';
 import { fullTextKeys, renameSearchSql } from './full-text-keys.ts';
 import {
   collatedIndexSuffix,
-  fullTextSuffix,
   isFullTextSql,
   isFullTextTrigger,
   isNoShadowSql,

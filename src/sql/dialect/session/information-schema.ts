@@ -3,7 +3,7 @@
  * a subquery over SQLite's schema, so any query works, including joins, and sees the statement's snapshot.
  * Hidden system tables are omitted.
  */
-import { isVec0Sql } from '../../../base/virtual-table.ts';
+import { fullTextSuffix, isVec0Sql } from '../../../base/virtual-table.ts';
 import { listedCollations } from '../../../base/collations.ts';
 import { functionPrefix } from '../../../builtins/functions/definition.ts';
 import { reservedWords } from '../parse/parser.ts';
@@ -11,7 +11,6 @@ import { type Fragment, sql } from '../print/fragment.ts';
 import {
   assigningTable,
   collatedIndexSuffix,
-  fullTextSuffix,
   isFullTextSql,
   isNoShadowSql,
   prefixIndexSuffix,

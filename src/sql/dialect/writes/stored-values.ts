@@ -1,8 +1,10 @@
 /** Interprets INSERT and UPDATE values for a column: DEFAULT, an id-generating zero and type conversion. */
 import type { Cell } from '../../../base/cell.ts';
+import { type Vec0Column, vec0Columns } from '../../../base/virtual-table.ts';
 import { storedValue } from '../../../builtins/values/coercion.ts';
 import { nonzeroDateFunction, refuseZeros, zeros } from '../../../builtins/values/value-functions.ts';
 import { isSingle, isString, type ValueType } from '../../../builtins/values/value-type.ts';
+import { holdsBytes } from '../../../tenant/dump-check.ts';
 import type { TableColumn, TableShape } from '../../plan.ts';
 import type { Scope } from '../bind/scope.ts';
 import { asDoubleLiteral, isDouble, type Value } from '../bind/typed-tree.ts';
@@ -25,10 +27,11 @@ import {
   roundedBound,
   unquoted,
 } from '../print/conversions.ts';
-import { called, type Fragment, quoteCell, quoteName, quoteText } from '../print/fragment.ts';
+import { called, type Fragment, quoteBytes, quoteCell, quoteName, quoteText } from '../print/fragment.ts';
 import { lenientValue } from '../print/lenient-columns.ts';
 import type { Printer } from '../print/printer.ts';
 import { implicitDefault } from '../schema/column-definition.ts';
+import { vec0Value } from './vec0-values.ts';
 
 /** A column that a statement writes. */
 export interface Destination {
@@ -40,6 +43,7 @@ export interface Destination {
   readonly typed: TypedColumn | undefined;
   /** The value that replaces NULL under IGNORE. */
   readonly zero: string | undefined;
+  readonly vec0?: Vec0Column | undefined;
 }
 
 export function destinationOf(
@@ -55,6 +59,7 @@ export function destinationOf(
     column,
     typed: typed && inZone(typed, printer.zone),
     zero: ignores ? zeroOf(column, shape) : undefined,
+    vec0: shape?.fullText === true ? vec0Columns(shape.sql).get(name.toLowerCase()) : undefined,
   };
 }
 
@@ -64,6 +69,13 @@ export const orZero = (value: Fragment, { zero }: Destination): Fragment =>
 /** Some clients write every value as text. */
 export const isZero = (value: WrittenValue): boolean =>
   value.kind === 'string' ? value.text === '0' : value.kind === 'number' && Number(value.text) === 0;
+
+/** A dump sets sql_mode to NO_AUTO_VALUE_ON_ZERO alone. Its strings are what a lenient column held. */
+const isDumpedRow = ({ binder: { statement, options } }: Printer, { assigned }: Scope): boolean =>
+  statement.noAutoValueOnZero &&
+  options.isLenient === true &&
+  options.triggerTable === undefined &&
+  assigned === undefined;
 
 /** The value as its column stores it. Throws the errors of strict mode for a literal. */
 export function writtenValue(
@@ -77,6 +89,14 @@ export function writtenValue(
   // The column converts whatever is bound, so one translation serves every kind of value.
   if (written.kind === 'parameter')
     return convertedValue(printer, { ...written, type: unknown }, destination);
+  const converted = destination.vec0 && vec0Value(written, destination.vec0);
+  if (converted !== undefined) return converted;
+  if (typed === undefined && written.kind === 'string' && isDumpedRow(printer, scope))
+    return [
+      holdsBytes(column?.declaredType ?? '')
+        ? quoteBytes(Buffer.from(written.text))
+        : quoteText(written.text),
+    ];
   const literal = typed === undefined || typed.zone !== undefined ? undefined : cellOf(written, typed.type);
   if (literal === undefined || typed === undefined)
     return convertedValue(printer, printer.binder.value(written, scope), destination);

@@ -7,12 +7,12 @@ import { afterAll, expect, onTestFinished, test } from 'vitest';
 import { createOutput } from '../../../../src/cli/output.ts';
 import { scriptInput } from '../../../../src/cli/script-input.ts';
 import { SqlShell } from '../../../../src/cli/sql-shell.ts';
-import { reportRows } from '../../../../src/replica/rejoin/row-report.ts';
 import { withDatabase } from '../../../../src/server/sqlite/closed-database.ts';
 import { runScript } from '../../../../src/sql/scripts/run-script.ts';
 import { databasePath } from '../../../../src/tenant/database-path.ts';
 import { rootPassword } from '../../../support/front-end.ts';
 import { endAll, temporaryDirectory } from '../../../support/lone-site.ts';
+import { rescueOf } from '../../../support/rescue-files.ts';
 import { startWholeFrontEnd } from '../../../support/whole-front-end.ts';
 
 const directory = temporaryDirectory();
@@ -51,7 +51,7 @@ const contentOf = (path: string) =>
   withDatabase(path, database => {
     const all = (sql: string) => database.prepare(sql).raw().safeIntegers().all() as unknown[][];
     const tables = all(
-      "SELECT name FROM pragma_table_list WHERE type IN ('table', 'virtual') AND name NOT GLOB 'sqlite_*' AND name NOT GLOB '__obs_*'",
+      "SELECT name FROM pragma_table_list WHERE type IN ('table', 'virtual') AND name NOT GLOB 'sqlite_*' AND name NOT GLOB '__obs_*' AND name NOT GLOB '*_chunks00'",
     ).map(String);
     const rowsOf = (table: string) => {
       const columns = all(`SELECT name FROM pragma_table_info('${table}')`).map(String);
@@ -72,12 +72,11 @@ async function startPair(dialect: string, schema: string) {
     const before = old.snapshot();
     for (const sql of statements) await old.run(sql).catch(error => mayFail || Promise.reject(error));
     const after = old.snapshot();
-    const lines: string[] = [];
-    const changedRows = reportRows({ before, after, isExact: true }, line => lines.push(line));
-    return { script: lines.join('\n'), wanted: contentOf(after), changedRows };
+    return { ...rescueOf(before, after), wanted: contentOf(after) };
   }
   async function recover(statements: readonly string[], mayFail = false): Promise<number> {
-    const { script, wanted, changedRows } = await lose(statements, mayFail);
+    const { script, wanted, changedRows, differences } = await lose(statements, mayFail);
+    expect(differences, script).toEqual([]);
     await primary.shell(script);
     expect(contentOf(primary.snapshot()), script).toEqual(wanted);
     return changedRows;
@@ -246,4 +245,27 @@ test.each([
   const before = contentOf(primary.snapshot());
   await expect(primary.shell(script)).rejects.toThrow(error);
   expect(contentOf(primary.snapshot())).toEqual(before);
+});
+
+test('the shell restores embeddings, an index without content, a vector index and the counters', async () => {
+  const { primary, recover } = await startPair(
+    'sqlite',
+    `CREATE TABLE note (id INTEGER PRIMARY KEY AUTOINCREMENT, e F32_BLOB(2));
+    CREATE INDEX near ON note (libsql_vector_idx(e));
+    CREATE VIRTUAL TABLE v USING vec0(lang text partition key, e int8[2]);
+    CREATE VIRTUAL TABLE f USING fts5(body, content = '');
+    CREATE TRIGGER gone AFTER DELETE ON note BEGIN DELETE FROM v WHERE rowid = old.id; END;
+    INSERT INTO v VALUES (1, 'it', vec_int8('[1, 2]')); INSERT INTO f (rowid, body) VALUES (1, 'milk')`,
+  );
+  await recover([
+    "INSERT INTO note (e) VALUES (vector32('[1, 2]')), (vector32('[2, 1]')); DELETE FROM note WHERE id = 2",
+    "DELETE FROM v; INSERT INTO v VALUES (1, 'no', vec_int8('[3, 4]')); PRAGMA user_version = 3",
+    "INSERT INTO f (f, rowid, body) VALUES ('delete', 1, 'milk'); INSERT INTO f (rowid, body) VALUES (1, 'Green tea')",
+    "CREATE INDEX far ON note (libsql_vector_idx(e, 'metric=l2'))",
+  ]);
+  const { results } =
+    await primary.run(`SELECT (SELECT rowid FROM f('"green tea"')), (SELECT count(*) FROM f('milk')),
+    (SELECT id FROM vector_top_k('near', '[1, 2]', 1)), (SELECT seq FROM sqlite_sequence WHERE name = 'note'),
+    (SELECT * FROM pragma_user_version)`);
+  expect(results[0].rows).toEqual([[1, 0, 1, 2, 3]]);
 });

@@ -20,8 +20,12 @@ function report(setUp: string, change: string, isExact = true): string[] {
   copyFileSync(before, after);
   open(after).exec(change).close();
   const lines: string[] = [];
-  reportRows({ before, after, isExact }, line => lines.push(line));
-  return lines.filter(line => !/^(SET |BEGIN;|COMMIT;)/.test(line));
+  reportRows(
+    { before, after, isExact },
+    () => true,
+    line => lines.push(line),
+  );
+  return lines.filter(line => !/^(SET |BEGIN;)/.test(line));
 }
 
 test('values keep their type, their case and their precision', () => {
@@ -76,12 +80,6 @@ test('an inexact report changes nothing, and no report shows internal rows', () 
   ).toEqual(['-- 1 rows differ in the internal table __obs_user', '-- INSERT INTO `t` (`v`) VALUES (1);']);
 });
 
-test('a full-text table without text is named, not silently left out', () => {
-  expect(
-    report("CREATE VIRTUAL TABLE f USING fts5 (v, content = '')", "INSERT INTO f (rowid, v) VALUES (1, 'a')"),
-  ).toEqual([expect.stringMatching(/^-- The full-text table f has changed/)]);
-});
-
 test('it warns first of writes that a proxy may have run again', () => {
   const setUp = 'CREATE TABLE Log (v); CREATE TABLE __obs_outcome (slot INTEGER PRIMARY KEY) WITHOUT ROWID';
   expect(report(setUp, 'INSERT INTO Log VALUES (1); INSERT INTO __obs_outcome VALUES (1)')[0]).toMatch(
@@ -101,10 +99,4 @@ test.each(['', 'id integer primary key,'])('the changes of a vec0 table (%s …)
     return ['v', 'w'].map(table => database.prepare(`SELECT * FROM ${table} ORDER BY 1`).all());
   });
   expect(applied).toEqual(wanted);
-});
-
-test('a vec0 table of other vectors than floats is named', () => {
-  expect(
-    report('CREATE VIRTUAL TABLE v USING vec0(e int8[1])', "INSERT INTO v VALUES (1, vec_int8('[1]'))"),
-  ).toEqual([expect.stringMatching(/^-- The vec0 table v has changed/)]);
 });
