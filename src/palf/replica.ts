@@ -50,7 +50,7 @@ export class Replica {
   diskAliveAt: MonoMs = monoMs(0);
   /** Added to the timeouts of a term and an election, and to the wait for a leader (`patience.ts`). */
   patienceMs = 0;
-  /** With `spreadsSuccessors`, true once this replica has known a leader (`standing.ts`). */
+  /** True once this replica has known a leader (`standing.ts`). */
   hasTieBreak = false;
   /** Durable log after the end was damaged, and its remains must be erased first. */
   #mustErase: boolean;
@@ -124,7 +124,7 @@ export class Replica {
   set leader(leader: NodeId | null) {
     if (leader === this.#leader) return;
     this.#leader = leader;
-    this.hasTieBreak = this.settings.spreadsSuccessors;
+    this.hasTieBreak = true;
     this.out.push({ kind: 'leaderHint', leader });
   }
 

@@ -19,9 +19,7 @@ export interface PalfSettings {
   readonly canvassMs: number;
   /** The rank in the primary zone list. Lower is preferred. */
   readonly priority: number;
-  /** Among equal candidates, the successor of a leader differs from stream to stream (`standing.ts`). */
-  readonly spreadsSuccessors: boolean;
-  /** So does the first leader after the replicas have opened. Requires `spreadsSuccessors`. */
+  /** Among equal candidates, even the first leader differs from stream to stream (`standing.ts`). */
   readonly spreadsFirstLeaders: boolean;
   /** A transfer to a better member is left to the layer above, which first lets its transactions finish. */
   readonly drainsBeforeTransfer: boolean;
@@ -41,7 +39,6 @@ export const palfSettingsDefault: PalfSettings = {
   renewalParts: 2,
   canvassMs: 40,
   priority: 0,
-  spreadsSuccessors: false,
   spreadsFirstLeaders: false,
   drainsBeforeTransfer: false,
   quiesceAfterMs: null,

@@ -2,14 +2,13 @@
  * Ranks replicas as candidates: by record version, then log completeness, then position in the primary zone
  * list, then tie-break, and finally name, so that the order is total.
  *
- * By name alone, one survivor would take over every stream of a dead server. So with `spreadsSuccessors`, a
- * replica has another tie-break in each term (N13). The first election of a new, restarted or cold stream
- * must be predictable, because the routes name its winner beforehand. So until a replica has known a leader,
- * its tie-break is the best one or, with `spreadsFirstLeaders`, one that depends on no term (N14).
+ * By name alone, one survivor would take over every stream of a dead server. So a replica has another
+ * tie-break in each term (N13). The first election of a new, restarted or cold stream must be predictable,
+ * because the routes name its winner beforehand. So until a replica has known a leader, its tie-break is the
+ * best one or, with `spreadsFirstLeaders`, one that depends on no term (N14).
  *
  * The tie-break travels in the low digits of the pre-vote's priority. Every voter compares the same numbers.
- * One without a tie-break sends its plain priority, and may win although its zone ranks later. It then
- * transfers the leadership, because renewals carry the plain priority.
+ * Renewals carry the plain priority, so a tie-break never causes a transfer.
  */
 import type { NodeId } from '../base/scalars.ts';
 import { compareVersions } from '../codec/config-record.ts';
@@ -31,8 +30,8 @@ export function tieBreakOf(incarnation: string, node: NodeId, term = 0): number 
 
 /** An unfit replica keeps its plain priority, and ranks after all fit ones. */
 function priorityOf({ settings, meta, hasTieBreak }: Replica): number {
-  const { priority, spreadsSuccessors, spreadsFirstLeaders } = settings;
-  if (!spreadsSuccessors || priority >= unfitPriority) return priority;
+  const { priority, spreadsFirstLeaders } = settings;
+  if (priority >= unfitPriority) return priority;
   const { incarnation, self, accepted } = meta.wanted;
   const tieBreak =
     hasTieBreak || spreadsFirstLeaders ? tieBreakOf(incarnation, self, hasTieBreak ? accepted : 0) : 0;

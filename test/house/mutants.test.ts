@@ -8,11 +8,20 @@ import { allMutants } from '../sim/mutants.ts';
 import { applyPatches } from '../sim/patch.ts';
 import { recoveryMutants } from '../sim/recovery/mutants.ts';
 import { variants } from '../sim/variants.ts';
+import { filesBelow, readSource } from './source-tree.ts';
 
 test('the patches of every mutant can be applied', () => {
   for (const { mistake, patches } of [...allMutants, ...explorerMutants])
     expect.soft(() => applyPatches(patches)(), mistake).not.toThrow();
   expect(() => applyPatches(Object.values(recoveryMutants))()).not.toThrow();
+});
+
+test('the long run has the mutants of each swarm once', () => {
+  const tested = filesBelow('test/sim/long', '.test.ts').flatMap(path =>
+    Array.from(readSource(path).matchAll(/^test(?:Swarm|Mutants)\('(.+?)'/gm), ([, swarm]) => swarm),
+  );
+  for (const swarm of new Set(allMutants.map(mutant => mutant.swarm)))
+    expect(tested.filter(each => each === swarm)).toEqual([swarm]);
 });
 
 test('the name of a mutant selects no other', () => {

@@ -1,8 +1,7 @@
-/** `npm test` and `npm run test:long` together run every test file and every seed once. */
+/** `npm test` and `npm run test:long` together run every test file once. */
 import { matchesGlob } from 'node:path';
 import { expect, test } from 'vitest';
 import { projects } from '../../vitest.config.ts';
-import { keptSeedsOf, longSeeds, quickSeeds, seedCounts, type Swarm } from '../sim/seeds.ts';
 import { filesBelow, readSource } from './source-tree.ts';
 
 const lists = (patterns: string[], path: string): boolean =>
@@ -22,9 +21,4 @@ test('each project is run by either npm test or npm run test:long', () => {
   expect(scripts.test).toBe('vitest run --project "quick:*"');
   expect(scripts['test:long']).toBe('vitest run --project "long:*"');
   expect(projects.filter(({ name }) => !/^(quick|long):/.test(name))).toEqual([]);
-});
-
-test.for(Object.keys(seedCounts) as Swarm[])('the kept, quick and long seeds of %s are disjoint', swarm => {
-  const seeds = [...keptSeedsOf(swarm), ...quickSeeds(swarm), ...longSeeds(swarm)];
-  expect(new Set(seeds).size).toBe(seeds.length);
 });

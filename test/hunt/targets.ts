@@ -1,6 +1,7 @@
-/** What the hunt runs: every simulator, the data model and the whole-product test. */
+/** What the hunt runs: every simulator and variant, the data model and the whole-product test. */
 import { join } from 'node:path';
 import { simulators } from '../sim/simulators.ts';
+import { variants } from '../sim/variants.ts';
 
 /** What one turn of a target has run, and the commands that replay its failures. */
 interface Turn {
@@ -17,13 +18,13 @@ export interface Target {
 
 const root = join(import.meta.dirname, '../..');
 
-const simulator = (name: string): Target => ({
+/** `selection` is the options of `npm run sim` that choose the simulator. */
+const simulator = (name: string, ...selection: readonly string[]): Target => ({
   name,
   command: (seed, turnMs) => ({
     words: [
       join(root, 'test/sim/run.ts'),
-      '--swarm',
-      name,
+      ...selection,
       '--from',
       `${seed}`,
       '--hours',
@@ -36,7 +37,7 @@ const simulator = (name: string): Target => ({
     const replays = [...output.matchAll(/^replay: (.+)$/gm)].map(match => match[1]);
     // A process that crashed or hung has printed no summary, and no command for its last seed.
     const isCutShort = !hasPassed && !new RegExp(`^\\{"nextSeed":${last + 1},`, 'm').test(output);
-    const unfinished = isCutShort ? [`npm run sim -- --swarm ${name} --seed ${last}`] : [];
+    const unfinished = isCutShort ? [`npm run sim -- ${selection.join(' ')} --seed ${last}`] : [];
     return { seeds: last - seed + 1, replays: [...replays, ...unfinished] };
   },
 });
@@ -64,7 +65,8 @@ function seededTest(
 }
 
 export const targets: readonly Target[] = [
-  ...Object.keys(simulators).map(simulator),
+  ...Object.keys(simulators).map(swarm => simulator(swarm, '--swarm', swarm)),
+  ...Object.keys(variants).map(name => simulator(`group-${name}`, '--swarm', 'group', '--variant', name)),
   seededTest('data-model', 'test/sim/long/data-model.test.ts', seed => ({ OBS_MODEL_SEEDS: `${seed}` })),
   seededTest('whole-product', 'test/process/whole-product.test.ts', seed => ({
     OBS_PRODUCT_SEEDS: `${seed}`,

@@ -1,4 +1,4 @@
-/** The mutants of the simulators, except those of the role manager (`role/`) and of the explorer. */
+/** The mutants of the simulators, except those of the explorer and of `recovery/`. */
 import { archiveIdMutants } from './clusters/archive-id-mutants.ts';
 import { coldMutants } from './clusters/cold-mutants.ts';
 import { clusterMutants, plannedMutants, survivorMutants } from './clusters/mutants.ts';
@@ -28,7 +28,14 @@ import { pruningMutants } from './pruning/mutants.ts';
 import { quietMutants } from './quiet/mutants.ts';
 import { absentMutants } from './role/absent-mutants.ts';
 import { mistakenMutants } from './role/mistaken-mutants.ts';
+import {
+  seededFailoverMutants,
+  seededOverrideMutants,
+  seededProtectionMutants,
+  seededSwitchoverMutants,
+} from './role/seeded-mutants.ts';
 import { stallMutants } from './role/stall-mutants.ts';
+import { sessionMutants } from './sessions/mutants.ts';
 import type { SwarmName } from './simulators.ts';
 import { logMutants } from './sites/mutants.ts';
 import { tenantGroupMutants } from './tenant-groups/mutants.ts';
@@ -44,6 +51,10 @@ export const allMutants = [
   ...inSwarm('leases', leaseMutants),
   ...inSwarm('sites', logMutants),
   ...inSwarm('quiet', quietMutants),
+  ...inSwarm('switchovers', seededSwitchoverMutants),
+  ...inSwarm('failovers', seededFailoverMutants),
+  ...inSwarm('overrides', seededOverrideMutants),
+  ...inSwarm('protection', seededProtectionMutants),
   ...inSwarm('stalls', stallMutants),
   ...inSwarm('absent', absentMutants),
   ...inSwarm('mistaken', mistakenMutants),
@@ -55,6 +66,7 @@ export const allMutants = [
   ...inSwarm('idle-archives', idleArchiveMutants),
   ...inSwarm('pruning', pruningMutants),
   ...inSwarm('large-commits', largeCommitMutants),
+  ...inSwarm('sessions', sessionMutants),
   // Last, because these simulators leave the process changed.
   ...inSwarm('clusters', clusterMutants),
   ...inSwarm('cold', coldMutants),
@@ -72,6 +84,8 @@ export const allMutants = [
   ...inSwarm('overview', overviewMutants),
 ];
 
+const longSearchSeeds = 2_000;
+
 /**
  * Tries the mutants of one swarm or of all, whose mistake contains `only`, and prints a table. False if one
  * survives.
@@ -80,13 +94,13 @@ export async function proveMutants(swarm: string | undefined, only = ''): Promis
   const chosen = allMutants.filter(
     mutant => mutant.swarm === (swarm ?? mutant.swarm) && mutant.mistake.includes(only),
   );
-  if (chosen.length === 0)
-    throw new Error('no mutant matches; those of the role manager run only in the long tests');
+  if (chosen.length === 0) throw new Error('no mutant matches');
   let caught = 0;
   for (const mutant of chosen) {
-    const { isCaught, seed, said } = await tryMutant(mutant.swarm, mutant);
+    const { isCaught, seed, said } = await tryMutant(mutant.swarm, mutant, longSearchSeeds);
     if (isCaught) caught += 1;
-    const where = seed === mutant.seed ? `seed ${seed}` : `seed ${seed}, not ${mutant.seed}`;
+    const where =
+      seed === mutant.seed || !isCaught ? `seed ${seed}` : `RECORD seed ${seed}, not ${mutant.seed}`;
     const failure = isCaught ? said.split('\n')[0]?.slice(0, 100) : said;
     console.log([isCaught ? 'caught' : 'SURVIVED', mutant.swarm, where, mutant.mistake, failure].join(' | '));
   }

@@ -1,22 +1,16 @@
 /** Puts a known bug into the running code, and looks for a seed with which the simulator detects it. */
-import type { Alteration } from './group/swarm.ts';
 import { applyPatches, type Patch } from './patch.ts';
-import { simulators, type SwarmName } from './simulators.ts';
+import { isRepeatable, type RunOptions, runSeeds, simulators, type SwarmName } from './simulators.ts';
 
-export interface Mutant {
+export interface Mutant extends Pick<RunOptions, 'alter' | 'inModel'> {
   readonly mistake: string;
   readonly patches: readonly Patch[];
   /** Must match the failure's message, followed by its trace if it has one. */
   readonly caughtBy: RegExp;
-  /** A seed that catches the mutant. */
+  /** A seed that catches the mutant. A change of the simulator or of the product can make it stale. */
   readonly seed: number;
-  /**
-   * how many seeds are tried from there on, since a change of the simulator or the code changes what a seed
-   * does
-   */
+  /** Limits the search for another seed, where seeds are expensive or only one runs the right script. */
   readonly seedsMax?: number;
-  /** The conditions that the mutant needs, in swarms of a single log stream. */
-  readonly alter?: Alteration;
 }
 
 export interface Verdict {
@@ -27,38 +21,58 @@ export interface Verdict {
   readonly said: string;
 }
 
-const seedsMaxDefault = 2_000;
+/** How often the recorded seed runs before it counts as stale, if real time or I/O can change its course. */
+const replaysMax = 5;
 
-/** A seed catches a mutant if it fails in the expected way with the patches, and passes without them. */
-export async function tryMutant(swarm: SwarmName, mutant: Mutant): Promise<Verdict> {
+/**
+ * Tries up to `seedsMax` seeds from the recorded one on. A seed catches a mutant if it fails in the expected
+ * way with the bug, and passes without it.
+ */
+export async function tryMutant(swarm: SwarmName, mutant: Mutant, seedsMax: number): Promise<Verdict> {
+  const replays = Array.from({ length: isRepeatable(swarm) ? 0 : replaysMax - 1 }, () => mutant.seed);
+  const length = Math.min(seedsMax, mutant.seedsMax ?? seedsMax);
+  const seeds = [...replays, ...Array.from({ length }, (_, index) => mutant.seed + index)];
   const undo = applyPatches(mutant.patches);
-  const verdict = await search(swarm, mutant).finally(undo);
-  const own = verdict.isCaught ? await failureOf(swarm, mutant, verdict.seed) : null;
-  return own === null
-    ? verdict
-    : { ...verdict, isCaught: false, said: `fails without the mutant: ${own.message}` };
+  const verdict = await search(swarm, mutant, seeds).finally(undo);
+  if (!verdict.isCaught) return verdict;
+  const { alter } = mutant;
+  const own = await failureOf(
+    alter === undefined ? runSeeds(swarm, [verdict.seed]) : simulators[swarm](verdict.seed, { alter }),
+  );
+  if (own === null) return verdict;
+  return { ...verdict, isCaught: false, said: `fails without the mutant: ${String(own.cause ?? own)}` };
 }
 
-async function search(swarm: SwarmName, mutant: Mutant): Promise<Verdict> {
-  const last = mutant.seed + (mutant.seedsMax ?? seedsMaxDefault) - 1;
+async function search(swarm: SwarmName, mutant: Mutant, seeds: readonly number[]): Promise<Verdict> {
+  const { alter, inModel, caughtBy } = mutant;
   let said = 'no seed failed';
-  for (let seed = mutant.seed; seed <= last; seed += 1) {
-    const failure = await failureOf(swarm, mutant, seed);
+  for (const seed of seeds) {
+    const failure = await failureOf(simulators[swarm](seed, { alter, inModel }));
     if (failure === null) continue;
     said = failure.message;
     // A patch that no longer fits the code proves nothing.
     if (failure instanceof TypeError) return { isCaught: false, seed, said: failure.stack ?? said };
-    if (mutant.caughtBy.test(`${said}\n${failure.story ?? ''}`)) return { isCaught: true, seed, said };
+    if (caughtBy.test(`${said}\n${failure.story ?? ''}`)) return { isCaught: true, seed, said };
   }
-  return { isCaught: false, seed: last, said };
+  return { isCaught: false, seed: seeds.at(-1) ?? mutant.seed, said };
 }
 
-const failureOf = (
-  swarm: SwarmName,
-  { alter }: Mutant,
-  seed: number,
-): Promise<(Error & { story?: string }) | null> =>
-  simulators[swarm](seed, { alter }).then(
+const failureOf = (run: Promise<unknown>): Promise<(Error & { story?: string }) | null> =>
+  run.then(
     () => null,
     error => error,
   );
+
+/** A test searches this far, so that it can name the seed to record. */
+const shortSearchSeeds = 50;
+
+/** Rejects unless the recorded seed catches the mutant. */
+export async function mustBeCaught(swarm: SwarmName, mutant: Mutant): Promise<void> {
+  const { isCaught, seed, said } = await tryMutant(swarm, mutant, shortSearchSeeds);
+  if (isCaught && seed === mutant.seed) return;
+  if (isCaught) throw new Error(`Seed ${mutant.seed} of this mutant is stale. Record seed ${seed}.`);
+  throw new Error(
+    `The mutant is not caught by the seeds from ${mutant.seed} to ${seed}: ${said}\n` +
+      `To search further: npm run sim -- --mutants --swarm ${swarm} --only ${JSON.stringify(mutant.mistake)}`,
+  );
+}

@@ -7,8 +7,6 @@
  *   npm run sim -- --explore           all states of a small group with an arbiter (`explore/main.ts`)
  *   npm run sim -- --recovery …        pauses of whole servers that are short of CPU time (`recovery/`)
  *   npm run sim -- --variant tiny …    the same program with other limits (`variants.ts`)
- *   npm run sim -- --unmuffled …       no messages are lost by their kind (`group/muffling.ts`)
- *   npm run sim -- --awake …           no stream goes quiet (`group/quiescence.ts`)
  *
  * Worlds: `group` (one log stream on several nodes), `arbitration` (the same with two or four replicas and an
  * arbiter) and `sites` (a primary and a standby with a log of one member each); all, by turns, unless
@@ -74,8 +72,6 @@ const { values } = parseArgs({
     exact: { type: 'boolean', default: false },
     only: { type: 'string' },
     variant: { type: 'string' },
-    unmuffled: { type: 'boolean', default: false },
-    awake: { type: 'boolean', default: false },
     trace: { type: 'boolean', default: false },
     announce: { type: 'boolean', default: false },
   },
@@ -96,11 +92,7 @@ const jobs = Number(values.jobs);
 const variant =
   values.variant === undefined ? undefined : variants[chosen('--variant', values.variant, variants)];
 /** What a replay and a further process need too. */
-const conditions = [
-  ...(values.variant === undefined ? [] : ['--variant', values.variant]),
-  ...(values.unmuffled ? ['--unmuffled'] : []),
-  ...(values.awake ? ['--awake'] : []),
-];
+const conditions = values.variant === undefined ? [] : ['--variant', values.variant];
 
 if (variant !== undefined) await setLimits(variant);
 if (values.mutants) {
@@ -178,11 +170,7 @@ function range(): readonly [number, number] {
 function runOne(swarm: SwarmName, seed: number, isTraced: boolean): Promise<Counts> {
   return simulators[swarm](seed, {
     trace: isTraced ? line => console.log(line) : undefined,
-    alter: () => ({
-      ...variant?.options,
-      ...(values.unmuffled ? { muffling: null } : {}),
-      ...(values.awake ? { quiescence: null } : {}),
-    }),
+    alter: () => variant?.options ?? {},
   });
 }
 

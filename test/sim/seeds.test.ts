@@ -1,17 +1,12 @@
-/** A few seeds of each simulator. One that has no more in `long/` must reach its situations here. */
+/** A few seeds of the simulators that are cheap. `long/` runs all simulators until they reach their situations. */
 import { expect, test } from 'vitest';
-import { quickSeeds, seedCounts, type Swarm } from './seeds.ts';
+import { quickCounts, quickSeeds } from './seeds.ts';
 import { runSeeds } from './simulators.ts';
 import { unreached } from './situations.ts';
 
-for (const swarm of Object.keys(seedCounts) as Swarm[]) {
-  if (swarm === 'clusters' || seedCounts[swarm].quick === 0) continue;
-  test(`${seedCounts[swarm].quick} seeds of ${swarm} keep every invariant`, async () => {
-    const runs = await runSeeds(swarm, quickSeeds(swarm));
-    expect(runs).toHaveLength(seedCounts[swarm].quick);
-    if (seedCounts[swarm].long === 0) expect(unreached(swarm, ...runs)).toEqual([]);
-  });
-}
+test.for(Object.entries(quickCounts))('%s keeps every invariant with %i seeds', async ([swarm, count]) => {
+  expect(await runSeeds(swarm, quickSeeds(swarm))).toHaveLength(count);
+});
 
 test('a situation that is absent, or too rare in all runs together, is reported', () => {
   expect(unreached('leases', { restarts: 0 }, { restarts: 1 })).toEqual(['stretchedLeases: 0, not 1']);

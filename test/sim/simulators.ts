@@ -4,10 +4,12 @@ import type { Alteration } from './group/swarm.ts';
 
 export type Counts = Readonly<Record<string, number>>;
 
-interface RunOptions {
+export interface RunOptions {
   readonly trace?: ((line: string) => void) | undefined;
   /** Overrides what the seed draws, in the swarms of one log stream. */
   readonly alter?: Alteration | undefined;
+  /** A mistake in the model of a site, in the swarms of `role/seeded-mutants.ts`. */
+  readonly inModel?: unknown;
 }
 
 /** Resolves with counts of what happened. Rejects when an invariant breaks. */
@@ -29,9 +31,9 @@ const logStream =
 
 const roleChanges =
   (failover: boolean): Simulator =>
-  async (seed, { trace } = {}) => {
+  async (seed, { trace, inModel: mutant } = {}) => {
     const counts = {};
-    (await import('./role/random-run.ts')).runRandom({ seed, failover, trace, counts });
+    (await import('./role/random-run.ts')).runRandom({ seed, failover, trace, mutant, counts });
     return counts;
   };
 
@@ -43,7 +45,8 @@ const twoSites =
     return run(seed, trace, isReversed);
   };
 
-export const simulators = {
+/** The seed decides the whole run. */
+const repeatable = {
   group: logStream('group'),
   arbitration: logStream('arbitration'),
   harsh: logStream('harsh'),
@@ -60,10 +63,10 @@ export const simulators = {
   stalls: async (seed, { trace } = {}) => (await import('./role/stalls.ts')).runStalls(seed, trace),
   absent: async seed => (await import('./role/absent.ts')).runAbsent(seed),
   mistaken: async seed => (await import('./role/mistaken.ts')).runMistaken(seed),
-  overrides: async (seed, { trace } = {}) =>
-    (await import('./role/override-run.ts')).runOverrides({ seed, trace }),
-  protection: async (seed, { trace } = {}) =>
-    (await import('./role/protection-run.ts')).runProtection({ seed, trace }),
+  overrides: async (seed, { trace, inModel: mutant } = {}) =>
+    (await import('./role/override-run.ts')).runOverrides({ seed, trace, mutant }),
+  protection: async (seed, { trace, inModel: mutant } = {}) =>
+    (await import('./role/protection-run.ts')).runProtection({ seed, trace, mutant }),
   observer: async (seed, { trace } = {}) => (await import('./observer/random-run.ts')).runRandom(seed, trace),
   'archive-observer': async (seed, { trace } = {}) =>
     (await import('./observer/archive-run.ts')).runWithArchive(seed, trace),
@@ -78,6 +81,10 @@ export const simulators = {
   pruning: async seed => new (await import('./pruning/world.ts')).PruningWorld(seed).run(),
   'idle-archives': async (seed, { trace } = {}) =>
     new (await import('./idle-archives/world.ts')).IdleArchiveWorld(seed, trace).run(),
+} satisfies Record<string, Simulator>;
+
+/** The seed decides the schedule, but real time or real I/O can change the course of a run. */
+const withRealIo = {
   sessions: async (seed, { trace } = {}) =>
     new (await import('./sessions/world.ts')).SessionWorld(seed, trace).run(),
   'large-commits': async (seed, { trace } = {}) =>
@@ -123,14 +130,27 @@ export const simulators = {
     (await import('./clusters/overview-runs.ts')).runOverview(seed, trace),
 } satisfies Record<string, Simulator>;
 
+export const simulators = { ...repeatable, ...withRealIo };
+
 export type SwarmName = keyof typeof simulators;
 
-/** Runs the seeds in this process, and resolves with the counts of each. A failure says how to replay it. */
+export const isRepeatable = (swarm: SwarmName): boolean => swarm in repeatable;
+
+/** The counts of the seeds that have passed in this process. */
+const passed = new Map<string, Counts>();
+
+/**
+ * Resolves with the counts of each seed. A failure says how to replay it. A seed runs only once in a process,
+ * so no patch may be in force.
+ */
 export async function runSeeds(swarm: SwarmName, seeds: Iterable<number>): Promise<Counts[]> {
   const runs: Counts[] = [];
   for (const seed of seeds) {
     try {
-      runs.push(await simulators[swarm](seed));
+      const key = `${swarm} ${seed}`;
+      const counts = passed.get(key) ?? (await simulators[swarm](seed));
+      passed.set(key, counts);
+      runs.push(counts);
     } catch (error) {
       throw new Error(`replay: npm run sim -- --swarm ${swarm} --seed ${seed}`, { cause: error });
     }

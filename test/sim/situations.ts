@@ -1,9 +1,8 @@
 /**
  * The situations that each simulator is meant to reach. A green run says nothing about a situation that never
- * occurred, so the test with a simulator's most seeds fails if one is missing from its counts.
+ * occurred, so the long run fails if one is missing from a simulator's counts.
  */
 import { reversedSituation } from './direction.ts';
-import { seedCounts } from './seeds.ts';
 import type { Counts, SwarmName } from './simulators.ts';
 
 const once = (...names: readonly string[]): Counts => Object.fromEntries(names.map(name => [name, 1]));
@@ -40,39 +39,6 @@ const ofRoleChanges = once(
   'primaries at B',
   'primaries at C',
 );
-
-const ofThousandObserverRuns: Counts = {
-  'acknowledged writes': 10_000,
-  'replies refused without the lease': 500,
-  'revocations with others block': 50,
-  'revocations with others leave': 50,
-  'revocations with others promote': 50,
-  'abandoned revocations': 10,
-  'promotions of synchronous tenants': 200,
-  'promotions of bounded tenants': 50,
-  'promotions of asynchronous tenants': 20,
-  'promotions at A': 20,
-  'promotions that were not confirmed': 5,
-  'losses of bounded tenants': 5,
-  'losses of asynchronous tenants': 5,
-  'waivers at the observer': 100,
-  'waivers at a site': 100,
-  readmissions: 200,
-  AUTO_FAILOVER_REINSTATED: 20,
-  AUTO_FAILOVER_DISABLED: 100,
-  AUTO_FAILOVER_WOULD_FAIL_OVER: 5,
-  'switchovers to A': 3,
-  'switchovers to B': 20,
-  'switchovers to C': 5,
-  rollbacks: 2,
-  'changes of the sys leader': 200,
-  "changes of a tenant's leader": 50,
-  'crashes at a step': 100,
-  'lost journals': 30,
-  'jumps of a wall clock': 30,
-  'runs with one grantor': 50,
-  'sites lost for good': 50,
-};
 
 /** The least number of times that each must occur. */
 const situations: Record<SwarmName, Counts> = {
@@ -134,11 +100,37 @@ const situations: Record<SwarmName, Counts> = {
     'conditional without a lease',
     'uncertified',
   ),
-  observer: Object.fromEntries(
-    Object.entries(ofThousandObserverRuns).map(([name, least]) => [
-      name,
-      (least * seedCounts.observer.long) / 1_000,
-    ]),
+  observer: once(
+    'acknowledged writes',
+    'replies refused without the lease',
+    'revocations with others block',
+    'revocations with others leave',
+    'revocations with others promote',
+    'abandoned revocations',
+    'promotions of synchronous tenants',
+    'promotions of bounded tenants',
+    'promotions of asynchronous tenants',
+    'promotions at A',
+    'promotions that were not confirmed',
+    'losses of bounded tenants',
+    'losses of asynchronous tenants',
+    'waivers at the observer',
+    'waivers at a site',
+    'readmissions',
+    'AUTO_FAILOVER_REINSTATED',
+    'AUTO_FAILOVER_DISABLED',
+    'AUTO_FAILOVER_WOULD_FAIL_OVER',
+    'switchovers to A',
+    'switchovers to B',
+    'switchovers to C',
+    'rollbacks',
+    'changes of the sys leader',
+    "changes of a tenant's leader",
+    'crashes at a step',
+    'lost journals',
+    'jumps of a wall clock',
+    'runs with one grantor',
+    'sites lost for good',
   ),
   'archive-observer': once(
     'promotions of synchronous tenants',

@@ -48,10 +48,6 @@ export const variants: Readonly<Record<string, Variant>> = {
       palf: { splitBytesMin: 64, pushBytesMax: 5_000, pushBytesInFlightMax: 12_000 },
     },
   },
-  /** Renews leases on the same coarse schedule as a server. */
-  coarse: { limits: {}, options: { hasServerRenewals: true } },
-  /** Logs open some time after their process has started. */
-  late: { limits: {}, options: { opensLate: true } },
   /** No record of durable ends exists, as at the first start after a release before 0.5.0. */
   unrecorded: { limits: {}, options: { recordsEnds: false } },
 };

@@ -99,7 +99,7 @@ function clusterPorts(
   const { leaseMs, renewMs, canvassMs, quiescence } = config.palf;
   const { clock, logger, random } = host;
   const quiesceAfterMs = quiescence === 'on' ? leaseMs : null;
-  const timing = { leaseMs, renewMs, canvassMs, quiesceAfterMs, spreadsSuccessors: true };
+  const timing = { leaseMs, renewMs, canvassMs, quiesceAfterMs };
   const isConnected = (node: NodeId): boolean => links.connected(node);
   return {
     links,

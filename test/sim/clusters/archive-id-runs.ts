@@ -36,7 +36,7 @@ class IdentitySites extends ColdSites {
   constructor(seed: number, script: Script, fault: Fault, isBucket: boolean, trace?: (line: string) => void) {
     super([1, 1], new SimRandom(seed), trace);
     [this.#script, this.#fault, this.#isBucket] = [script, fault, isBucket];
-    this.hasPromise = seed <= promisedSeeds;
+    this.hasPromise = hasPromise(seed);
   }
 
   protected override async play(): Promise<Record<string, number>> {
@@ -198,8 +198,10 @@ const scripts = [underThePrimary, atTheStandby, replaced];
 
 /** The seeds from 1 to this run each script with each store and each fault. */
 const promisedSeeds = 4 * scripts.length;
-/** Later seeds repeat them for sites that have made no promise. */
+/** The next ones are for sites that have made no promise. */
 export const archiveIdSeeds = promisedSeeds + 2;
+
+const hasPromise = (seed: number): boolean => (seed - 1) % archiveIdSeeds < promisedSeeds;
 
 export function runArchiveIds(
   seed: number,
@@ -208,7 +210,7 @@ export function runArchiveIds(
 ): Promise<Record<string, number>> {
   const [script, variant] = [(seed - 1) % scripts.length, Math.floor((seed - 1) / scripts.length)];
   const fault = variant % 2 === 0 ? 'empty' : 'foreign';
-  const undo = applyPatches(seed <= promisedSeeds ? [] : [noPromise]);
+  const undo = applyPatches(hasPromise(seed) ? [] : [noPromise]);
   return new IdentitySites(seed, must(scripts[script], 'a script'), fault, variant % 4 >= 2, trace)
     .reversed(isReversed)
     .run()

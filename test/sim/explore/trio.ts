@@ -6,7 +6,8 @@ import { palfSettingsDefault, type PalfSettings } from '../../../src/palf/settin
 
 export const settings: PalfSettings = {
   ...palfSettingsDefault,
-  // Multiples of the parts of a renewal, and so are all times at which anything happens.
+  // A scale model, in which everything happens at a multiple of 20 ms. A state has no absolute time, so the
+  // slots of renewals must be that short too. `group` runs the servers' slots.
   leaseMs: 360,
   renewMs: 120,
   renewalParts: 6,

@@ -47,7 +47,7 @@ export class MachineFaults {
     if (process.hasWipe) this.every(this.#processes, options.chaosMs / 2, () => this.#wipe());
     if (disk.hasFull || disk.hasFailing || disk.hasStalls)
       this.every(this.#disks, options.leaseMs * 2, () => this.#hurtDisk());
-    const rotEveryMs = disk.rotsTailsOften === true ? options.leaseMs : options.chaosMs / 3;
+    const rotEveryMs = options.chaosMs / 3;
     if (disk.hasRot) this.every(this.#disks, rotEveryMs, () => this.#rot());
     if (clock.hasWallJumps) this.every(this.#clocks, options.leaseMs * 4, () => this.#jump());
     this.harsh?.begin();
@@ -249,7 +249,7 @@ export class MachineFaults {
     const files = node.disk.paths().filter(path => path.startsWith(`${logDirectory}/`));
     if (files.length === 0) return;
     // Log that others may not have yet is at its end.
-    const isTail = this.#world.options.disk.rotsTailsOften === true || this.#disks.chance(1, 2);
+    const isTail = this.#disks.chance(1, 2);
     const path = isTail ? this.#lastBlock(node) : this.#disks.pick(files);
     const bytes = node.disk.cachedBytes(path)?.length ?? 0;
     if (bytes === 0) return;

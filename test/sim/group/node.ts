@@ -12,7 +12,6 @@ import { EntryAssembler, type LogEntry } from '../../../src/codec/entry-assemble
 import { DurableEnds } from '../../../src/logstream/durable-ends.ts';
 import type { LogStream } from '../../../src/logstream/log-stream.ts';
 import type { LogStreamOptions } from '../../../src/logstream/log-stream-options.ts';
-import { palfSettingsDefault } from '../../../src/palf/settings.ts';
 import type { PalfView } from '../../../src/palf/view.ts';
 import type { Clock } from '../../../src/platform/clock.ts';
 import { codeOf, type Disk } from '../../../src/platform/disk.ts';
@@ -37,7 +36,7 @@ import {
 } from './machine.ts';
 import { logDirectory, logStart, Platter } from './platter.ts';
 import type { Quiescence } from './quiescence.ts';
-import { shortLeaseMs, type SwarmOptions } from './swarm.ts';
+import { scaled, shortLeaseMs, type SwarmOptions } from './swarm.ts';
 
 export const streamKey: StreamKey = { tenantId: tenantId(1002), stream: logStreamId(1001) };
 
@@ -97,9 +96,6 @@ export class GroupNode {
   readonly clockFaults: ClockFaults;
   readonly birth: Birth;
   priority: number;
-  /** Like a user tenant, the node itself requests transfers to preferred members, after a delay. */
-  readonly drains: boolean;
-  readonly #spreadsSuccessors: boolean;
   life: Life | undefined;
   isBooting = false;
   /** The node's volume is lost, so it never returns under this id. */
@@ -142,8 +138,6 @@ export class GroupNode {
       readonly id: NodeId;
       readonly birth: Birth;
       readonly priority: number;
-      readonly drains: boolean;
-      readonly spreadsSuccessors: boolean;
       readonly clock: ClockFaults;
       readonly loop: EventLoop;
       readonly random: SimRandom;
@@ -156,8 +150,6 @@ export class GroupNode {
     this.id = parts.id;
     this.birth = parts.birth;
     this.priority = parts.priority;
-    this.drains = parts.drains;
-    this.#spreadsSuccessors = parts.spreadsSuccessors;
     this.clockFaults = parts.clock;
     this.#random = parts.random;
     this.#net = parts.net;
@@ -230,7 +222,7 @@ export class GroupNode {
     };
     const open = async () => {
       const late = { closedSince: clock.now(), messages: new Map(), onListening: () => {} };
-      const { opensLate = false, recordsEnds = true } = this.#options;
+      const { isUserStream, opensLate, recordsEnds = true } = this.#options;
       const durableEnds = recordsEnds
         ? new DurableEnds({ disk, clock, logger: silentLogger, dataDirectory: '.' })
         : undefined;
@@ -253,17 +245,15 @@ export class GroupNode {
         ...this.#watcher.quiescence.optionsOf(this, clock, port.net, {
           leaseMs: isShort ? shortLeaseMs(this.#options) : leaseMs,
           renewMs,
-          // The kept seeds and the mutants' were found with this; the variant `coarse` has the servers' own.
-          renewalParts: this.#options.hasServerRenewals === true ? palfSettingsDefault.renewalParts : 6,
-          canvassMs: leaseMs / 30,
-          spreadsSuccessors: this.#spreadsSuccessors,
+          canvassMs: scaled('canvassMs', leaseMs),
+          spreadsFirstLeaders: isUserStream,
           ...(arbitration === null
             ? {}
             : { arbitrationTimeoutMs: arbitration.timeoutMs, degradationPolicy: arbitration.policy }),
         }),
         priority: this.priority,
         onRole: () => {},
-        ...(this.drains ? { onSuccessor: drainAndTransfer } : {}),
+        ...(isUserStream ? { onSuccessor: drainAndTransfer } : {}),
         onRebuild: ({ peer }) => {
           if (isCurrent()) this.#watcher.rebuildWanted(this, peer);
         },

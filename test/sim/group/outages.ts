@@ -1,6 +1,6 @@
 /**
  * Outages that take a fixed sequence of faults, too long for random faults to hit. A run plays one of them
- * after its quiet phase, with its own random numbers, so they do not change what a seed did before.
+ * after its quiet phase.
  */
 import { isObError } from '../../../src/base/errors.ts';
 import { codeOf } from '../../../src/platform/disk.ts';

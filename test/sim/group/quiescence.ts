@@ -1,7 +1,6 @@
 /**
  * Quiescence in the group simulation: the leases between servers of each process, lulls in the load, and a
- * last phase in which a quiet group loses a member or a disk, and gets it back. It has random numbers of its
- * own, so a run without it is not changed by it.
+ * last phase in which a quiet group loses a member or a disk, and gets it back.
  */
 import { must } from '../../../src/base/assert.ts';
 import { closedScnMarginMs } from '../../../src/base/limits.ts';

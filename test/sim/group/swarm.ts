@@ -3,6 +3,7 @@
  * how strong they are. Every run turns a random part of them on.
  */
 import type { DegradationPolicy } from '../../../src/palf/inputs.ts';
+import { palfSettingsDefault } from '../../../src/palf/settings.ts';
 import type { NetFaults } from '../../support/sim/member-net.ts';
 import type { SimRandom } from '../../support/sim/random.ts';
 import type { GroupWorld } from './world.ts';
@@ -36,10 +37,10 @@ export interface SwarmOptions {
   /** Some processes are configured with a shorter lease. */
   readonly hasShortLeases: boolean;
   readonly renewMs: number;
-  /** Renews leases on the same coarse schedule as a server. Never chosen at random. */
-  readonly hasServerRenewals?: boolean;
-  /** A process opens its log some time after startup, as for a dormant replica. Never chosen at random. */
-  readonly opensLate?: boolean;
+  /** Unlike `sys`, a user tenant spreads its first leaders, and requests its transfers itself, after a delay. */
+  readonly isUserStream: boolean;
+  /** A process opens its log some time after startup, as for a dormant replica. */
+  readonly opensLate: boolean;
   /** Each process keeps a record of durable ends, as a server does, unless this is false. */
   readonly recordsEnds?: boolean;
   /** Replaces the random faults, operators and clients (`director.ts`). Never chosen at random. */
@@ -56,8 +57,6 @@ export interface SwarmOptions {
     readonly hasFailing: boolean;
     readonly hasStalls: boolean;
     readonly hasRot: boolean;
-    /** Corrupts the tail of a log once per lease period. Never chosen at random. */
-    readonly rotsTailsOften?: boolean;
   };
   readonly process: {
     /** The mean time between crashes of a node. 0 disables them. */
@@ -101,7 +100,7 @@ export interface SwarmOptions {
   readonly upheaval: Upheaval | null;
   /** Drops messages by kind. Null in most runs. */
   readonly muffling: Muffled | null;
-  /** Null if all processes run a release without quiescence. */
+  /** Null with `palf.quiescence: off`, which only some mutants choose. */
   readonly quiescence: QuiescenceOptions | null;
   /** Set only in the harsh swarm. */
   readonly harsh?: Harsh;
@@ -182,6 +181,10 @@ export interface Harsh {
  */
 export const shortLeaseMs = ({ leaseMs }: SwarmOptions): number => leaseMs * 0.75;
 
+/** A run with another lease keeps the proportions of the servers' defaults. */
+export const scaled = (setting: 'renewMs' | 'canvassMs', leaseMs: number): number =>
+  (palfSettingsDefault[setting] * leaseMs) / palfSettingsDefault.leaseMs;
+
 /** Above this mean time between faults of one kind, relative to the lease, there are none. */
 const never = 0;
 
@@ -198,13 +201,11 @@ function drawSwarm(random: SimRandom): SwarmOptions {
       hasNodesWithoutLeases: random.chance(1, 6),
       hasSmallSkew: random.chance(1, 2),
     },
+    isUserStream: random.chance(1, 2),
+    opensLate: random.chance(1, 4),
   };
 }
 
-/**
- * Drawn after the rest, and nothing else is drawn otherwise for it: a run without it is what it was before
- * there was any.
- */
 function drawMuffled({ leaseMs }: SwarmOptions, random: SimRandom): Muffled | null {
   if (!random.chance(1, 5)) return null;
   return { everyMs: leaseMs * random.pick([1, 3]), changesModes: random.chance(1, 2) };
@@ -238,7 +239,7 @@ function drawCommon(random: SimRandom): SwarmOptions {
   const members = random.pick([3, 3, 3, 3, 3, 3, 5, 5, 4, 2, 1]);
   const learners = random.pick([0, 0, 0, 1]);
   const spares = random.pick([0, 1, 1, 2]);
-  const leaseMs = random.pick([200, 400, 1_200]);
+  const leaseMs = random.pick([200, 400, palfSettingsDefault.leaseMs]);
   const often = (leases: number) => random.between(leases, leases * 3) * leaseMs;
   const some = (one: number, outOf: number, leases: number) =>
     random.chance(one, outOf) ? often(leases) : never;
@@ -255,7 +256,9 @@ function drawCommon(random: SimRandom): SwarmOptions {
     ),
     leaseMs,
     hasShortLeases: false,
-    renewMs: leaseMs / 4,
+    renewMs: scaled('renewMs', leaseMs),
+    isUserStream: false,
+    opensLate: false,
     blockBytes: random.pick([16_384, 16_384, 65_536]),
     chaosMs,
     quietMs: leaseMs * random.pick([10, 10, 10, 50]),

@@ -20,7 +20,6 @@ import { EventLoop } from '../../support/sim/event-loop.ts';
 import { SimMemberNet } from '../../support/sim/member-net.ts';
 import { SimRandom } from '../../support/sim/random.ts';
 import { outsidePromises } from '../../support/sim/settle.ts';
-import { firstDrawingSeed } from '../direction.ts';
 import { Arbitration } from './arbitration.ts';
 import { type CoreStep, tapCores } from './core-tap.ts';
 import { Counted } from './counted.ts';
@@ -261,9 +260,6 @@ export class GroupWorld implements NodeWatcher {
         id,
         birth,
         priority,
-        // Not drawn, so that the other seeds run as they did when they were kept.
-        drains: this.seed % 7 === 5,
-        spreadsSuccessors: this.seed >= firstDrawingSeed,
         clock: {
           rate: 1 + random.between(-ppm, ppm) / 1_000_000,
           skewMicros: this.quiescence.skewMicros(random.between(0, 2_000_000)),

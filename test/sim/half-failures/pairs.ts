@@ -6,7 +6,7 @@ import type { Event, Series, State, Store } from './world.ts';
 
 export const states: readonly State[] = [...archiveStates, ...answeringStates];
 
-/** CI runs one pair in this many. It shares no factor with the number of events, so each gets its turns. */
+/** Of its states, CI runs one pair in this many. It shares no factor with the number of events, so each gets its turns. */
 const stride = 4;
 
 /** Pairs that once found a fault. CI runs each on sites of its own. */
@@ -41,7 +41,7 @@ export function selectSeries(selection: string | undefined): Series[] {
       const isChosen = (event: Event, column: number): boolean => {
         if (selection === 'all') return turn === 0;
         if (selection !== undefined) return new RegExp(selection).test(pairName(event));
-        return turn === 0 && (state.isInCi ?? (row * events.length + column) % stride === 0);
+        return turn === 0 && state.isInCi && (row * events.length + column) % stride === 0;
       };
       const standsAlone = (event: Event): boolean =>
         pairName(event) in expectedFailures || (selection === undefined && kept.includes(pairName(event)));

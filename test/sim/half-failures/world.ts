@@ -9,8 +9,8 @@ export interface State {
   readonly name: string;
   /** The only kind of archive that can have the state. Otherwise the states take turns with both. */
   readonly store?: Store;
-  /** Whether CI runs all of its pairs, or none. By default it runs a part. */
-  readonly isInCi?: boolean;
+  /** Whether CI runs some of its pairs. */
+  readonly isInCi: boolean;
   /** Whether the state alone may close a tenant, if `status` says so. That of an archive never may. */
   readonly mayClose?: boolean;
   /** Runs before each pair, when both sites are well. Each tenant commits again before `begin`. */

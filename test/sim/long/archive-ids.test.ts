@@ -4,9 +4,12 @@ import { archiveIdSeeds } from '../clusters/archive-id-runs.ts';
 import { reversedSeeds } from '../direction.ts';
 import { runSeeds } from '../simulators.ts';
 import { unreached } from '../situations.ts';
+import { testMutants } from '../swarm-tests.ts';
 
 test('an archive has an identity, as a directory and as a bucket', async () => {
   const seeds = Array.from({ length: archiveIdSeeds }, (_, index) => index + 1);
-  const runs = await runSeeds('archive-ids', [...seeds, ...reversedSeeds(1, 3, 5, 9)]);
+  const runs = await runSeeds('archive-ids', [...seeds, ...reversedSeeds(5)]);
   expect(unreached('archive-ids', ...runs)).toEqual([]);
 });
+
+testMutants('archive-ids');

@@ -3,6 +3,7 @@ import { expect, test } from 'vitest';
 import { longSeeds } from '../seeds.ts';
 import { runSeeds } from '../simulators.ts';
 import { unreached } from '../situations.ts';
+import { testMutants } from '../swarm-tests.ts';
 
 /**
  * A promotion takes six. The first tenant starts before the clients' demand is known, and takes its own.
@@ -18,3 +19,5 @@ test('a failover of 24 tenants in demand stays within its commits in sys', async
     expect(commits).toBeLessThanOrEqual(sysCommitsMax);
   }
 });
+
+testMutants('demand');

@@ -5,19 +5,12 @@ import { joinSites, untilBackedUp } from '../clusters/equal-sites-runs.ts';
 import { signUp } from '../clusters/name-runs.ts';
 import { findings, run, show, succeed } from '../clusters/site-commands.ts';
 import { SiteRoles } from '../clusters/site-roles.ts';
-import { longSeeds } from '../seeds.ts';
-import { runSeeds } from '../simulators.ts';
-import { unreached } from '../situations.ts';
 
 const afterSwitchover = script =>
   new SiteRoles({ tenants: 1, hasArchive: false }, async world => {
     await joinSites(world, world.b);
     await script(world);
   }).run();
-
-test('every script holds in both directions', async () => {
-  expect(unreached('equal-sites', ...(await runSeeds('equal-sites', longSeeds('equal-sites'))))).toEqual([]);
-});
 
 test.for(['ended', 'kept'])(
   'a site that replaces the first one continues the archive (old pairing %s)',

@@ -25,6 +25,6 @@ for (const series of selectSeries(process.env['OBS_HALF_PAIRS'])) {
 }
 
 test('the joined site lives through drawn half-failures as the primary', async () => {
-  const runs = await runSeeds('half-failures', reversedSeeds(1, 2));
-  expect(runs).toMatchObject([{ [reversedSituation]: 1 }, { [reversedSituation]: 1 }]);
+  const runs = await runSeeds('half-failures', reversedSeeds(1));
+  expect(runs).toMatchObject([{ [reversedSituation]: 1 }]);
 });

@@ -1,29 +1,11 @@
-/** Seeds that found a bug once. */
+/** Seeds that found a bug once. Remove one when it no longer shows its bug. */
 import { expect, test } from 'vitest';
-import { GroupWorld } from '../group/world.ts';
-import { keptSeedsOf } from '../seeds.ts';
 import { runSeeds } from '../simulators.ts';
 
-test.for(['group', 'arbitration'] as const)('seeds of %s that failed once do not fail again', async swarm => {
-  for (const seed of keptSeedsOf(swarm)) {
-    // As they ran when they failed: without quiescence, and perhaps before messages were dropped by kind.
-    const isMuffled = new GroupWorld(seed, undefined, undefined, swarm).options.muffling !== null;
-    for (const alter of isMuffled ? [{}, { muffling: null }] : [{}])
-      await expect(
-        new GroupWorld(seed, undefined, () => ({ quiescence: null, ...alter }), swarm).run(),
-        `replay: npm run sim -- --swarm ${swarm} --seed ${seed} --awake${'muffling' in alter ? ' --unmuffled' : ''}`,
-      ).resolves.toBeDefined();
-  }
-});
-
-/** Seeds that `npm run hunt` has found. They run as drawn. */
-const hunted = [
+const kept = [
   ['absent', 956938641, 'a switchover finds its standby behind'],
   ['failovers', 379713485, 'the archive is damaged while a new primary seals itself'],
   ['failovers', 5452, 'a primary is fenced by a standby that does not know who opened the epoch'],
-  ['group', 1544591879, 'a learner restarts between two heartbeats'],
-  ['group', 217894001, 'an overloaded leader pauses for a lease during a write'],
-  ['harsh', 1089189943, 'the preferred member ends its repair just as the group seems at rest'],
   ['leases', 708835062, 'no server can stretch its leases at first'],
   ['mistaken', 919222564, 'the first switchover finds its standby behind'],
   ['moved-root', 29, 'a switchover that the crashed root service started is still running'],
@@ -36,6 +18,6 @@ const hunted = [
   ['tenant-groups', 1334534510, 'a failover is fenced between its decision and its opening'],
 ] as const;
 
-test.for(hunted)('%s, seed %i: %s', async ([swarm, seed]) => {
+test.for(kept)('%s, seed %i: %s', async ([swarm, seed]) => {
   expect(await runSeeds(swarm, [seed])).toHaveLength(1);
 });

@@ -3,6 +3,7 @@ import { expect, test } from 'vitest';
 import { OverloadWorld, outages } from '../overload/world.ts';
 import { longSeeds } from '../seeds.ts';
 import { unreached } from '../situations.ts';
+import { testMutants } from '../swarm-tests.ts';
 
 test.for(longSeeds('overload'))('npm run sim -- --swarm overload --seed %i', async seed => {
   const world = new OverloadWorld(seed);
@@ -23,3 +24,5 @@ test('four times the tenants cost no more per tenant, and delay no client', asyn
   expect(many.workMsPerTenant).toBeLessThan(1.2 * few.workMsPerTenant);
   expect(many.activeMs).toBeLessThan(1.5 * few.activeMs);
 });
+
+testMutants('overload');

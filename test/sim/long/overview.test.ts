@@ -17,6 +17,7 @@ import { SiteRoles, type SiteRolesOptions, unlessRefused } from '../clusters/sit
 import { longSeeds } from '../seeds.ts';
 import { runSeeds } from '../simulators.ts';
 import { unreached } from '../situations.ts';
+import { testMutants } from '../swarm-tests.ts';
 
 const story = (
   name: string,
@@ -403,3 +404,5 @@ story("a tenant's text stays on its line", { tenants: 1, isLone: true }, async w
 test('each yes is kept, no figure of loss is too low, and healthy sites have no finding', async () => {
   expect(unreached('overview', ...(await runSeeds('overview', longSeeds('overview'))))).toEqual([]);
 });
+
+testMutants('overview');

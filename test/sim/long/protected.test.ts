@@ -11,9 +11,10 @@ import { reversedSeeds } from '../direction.ts';
 import { applyPatches, wrap } from '../patch.ts';
 import { runSeeds } from '../simulators.ts';
 import { unreached } from '../situations.ts';
+import { testMutants } from '../swarm-tests.ts';
 
 test('cold tenants fail over without loss, again and again', async () => {
-  const runs = await runSeeds('protected', [1, 2, 3, 4, ...reversedSeeds(1, 4)]);
+  const runs = await runSeeds('protected', [1, 2, 3, 4, ...reversedSeeds(4)]);
   // Those seeds have only single servers, and never kill the site that was cut off.
   expect(unreached('protected', ...runs, ...(await runSeeds('protected', [25])))).toEqual([]);
 });
@@ -98,3 +99,5 @@ test('no server of a replaced site exports a cold tenant, even if it has led non
     await world.mustWrite(b, 't0');
     expect(await exportsCold()).toBe(false);
   }).run());
+
+testMutants('protected');

@@ -10,17 +10,6 @@ import { openHostStore } from '../../../src/replica/sites/host-store.ts';
 import { totals } from '../clusters/costs.ts';
 import { SiteRoles } from '../clusters/site-roles.ts';
 import { applyPatches, wrap } from '../patch.ts';
-import { reversedSeeds } from '../direction.ts';
-import { longSeeds } from '../seeds.ts';
-import { runSeeds } from '../simulators.ts';
-import { unreached } from '../situations.ts';
-
-test('every script keeps its invariants', async () => {
-  const seeds = longSeeds('site-roles');
-  const runs = await runSeeds('site-roles', [...seeds, ...reversedSeeds(...seeds)]);
-  // Those seeds run each script on the fewest servers. This one interrupts the failover of a cluster.
-  expect(unreached('site-roles', ...runs, ...(await runSeeds('site-roles', [318])))).toEqual([]);
-});
 
 test.for([3, 20])(
   'a role change of %i tenants, and the first write after it, keep one budget',

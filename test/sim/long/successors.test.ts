@@ -77,7 +77,8 @@ test('N13 catches the mutant that breaks every tie by name', async () => {
     Replica.prototype,
     it => it.config,
     (config, replica) => {
-      Object.assign(replica.settings, { spreadsSuccessors: false });
+      Object.assign(replica.settings, { spreadsFirstLeaders: false });
+      replica.hasTieBreak = false;
       return config;
     },
   );

@@ -18,6 +18,7 @@ import { TransportStory } from '../clusters/transport-runs.ts';
 import { longSeeds } from '../seeds.ts';
 import { runSeeds } from '../simulators.ts';
 import { unreached } from '../situations.ts';
+import { testMutants } from '../swarm-tests.ts';
 
 test('W40, W41: the same story over the network, a bucket and a directory', async () => {
   expect(unreached('transports', ...(await runSeeds('transports', longSeeds('transports'))))).toEqual([]);
@@ -215,3 +216,5 @@ test('the old primary follows the new tenants of a site that was rebuilt', () =>
     expect(await namesAt(world, a)).toContain('late');
     expect((await show(world, a, 'late')).role).toBe('PRIMARY');
   }).run());
+
+testMutants('transports');

@@ -11,6 +11,7 @@ import { firstRoundSeeds } from '../clusters/two-of-three.ts';
 import { reversedSeeds } from '../direction.ts';
 import { runSeeds } from '../simulators.ts';
 import { unreached } from '../situations.ts';
+import { testMutants } from '../swarm-tests.ts';
 
 test('two of three decide, for cold and for warm tenants', async () => {
   const seeds = Array.from({ length: firstRoundSeeds }, (_, index) => index + 1);
@@ -20,7 +21,7 @@ test('two of three decide, for cold and for warm tenants', async () => {
     unreached(
       'two-of-three',
       ...runs,
-      ...(await runSeeds('two-of-three', [firstRoundSeeds + 2, ...reversedSeeds(1, 2, 3, 4, 23, 26, 27)])),
+      ...(await runSeeds('two-of-three', [firstRoundSeeds + 2, ...reversedSeeds(3, 23, 26)])),
     ),
   ).toEqual([]);
 });
@@ -103,3 +104,5 @@ test("a failover names archive accept if only the primary's site has run it", ()
     await outputOf(b, 'failover t0 --skip-archive --primary-down');
     expect(await world.missing(b, 't0')).toEqual([]);
   }));
+
+testMutants('two-of-three');

@@ -81,7 +81,7 @@ class ChargedCore extends PalfCore {
   readonly #cpu: Processor;
 
   constructor(cpu: Processor, priority: number) {
-    super({ ...timing, priority });
+    super({ ...timing, priority, spreadsFirstLeaders: true });
     this.#cpu = cpu;
   }
 

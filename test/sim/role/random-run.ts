@@ -58,14 +58,14 @@ export function runRandom(run: RandomRun): string {
     lostClaim: random() < 0.5 ? random() * 0.7 : 0,
     command: 0.02 + random() * 0.1,
   };
-  // Drawn from a generator of their own, and only in some runs, so that the other runs keep their schedules.
   const refusal = hasRefusals(run.seed) ? integers(~run.seed) : null;
   const trace = run.trace === undefined ? undefined : tracer(run.trace);
   const world = new World({
     sites: 3,
     transport: pick(['network', 'network', 'both', 'archive', 'one archive']),
     random,
-    recovers: run.seed % 5 === 2,
+    // `role.recoverMs` is on by default.
+    recovers: run.seed % 5 !== 0,
     check: each => {
       trace?.(each);
       checkAll(each);
@@ -123,7 +123,7 @@ function refuse(world: World, promoted: 'B' | 'C' | null, random: () => number):
     world.command(promoted, overridingFailover(world));
 }
 
-/** Alternates without a draw, so that the seeds of known faults stay the same. */
+/** Alternates between `--force` and its overrides. */
 function overridingFailover(world: World): RoleCommand {
   const forced = freshCommand(world, 'activate', true);
   if (forced.kind !== 'activate' || world.replies.size % 2 === 0) return forced;

@@ -8,15 +8,9 @@ import { TableLock } from '../../../src/sql/table-lock.ts';
 import { TransactionCore } from '../../../src/sql/transaction-core.ts';
 import type { EngineSession } from '../../../src/tenant/engine.ts';
 import { TenantSession } from '../../../src/tenant/main/engine-session.ts';
-import { misreport, type Patch, skip, together, wrap } from '../patch.ts';
+import type { Mutant } from '../mutation.ts';
+import { misreport, skip, wrap } from '../patch.ts';
 import { readShape } from './history.ts';
-
-interface SessionMutant {
-  readonly mistake: string;
-  readonly patch: Patch;
-  readonly caughtBy: RegExp;
-  readonly seed: number;
-}
 
 const lastColumns = new WeakMap<TenantSession, readonly Column[]>();
 const restarted = new WeakSet<EngineSession>();
@@ -28,26 +22,28 @@ function spare(): void {
   queueMicrotask(() => (isSpared = false));
 }
 
-export const sessionMutants: readonly SessionMutant[] = [
+export const sessionMutants: readonly Mutant[] = [
   {
     mistake: 'the first result after a schema change has the old column names',
-    patch: wrap(
-      TenantSession.prototype,
-      it => it.execute,
-      async function (real, request) {
-        const result = await real(request);
-        if (result.kind !== 'rows' || !request.sql.endsWith(readShape)) return result;
-        const old = lastColumns.get(this) ?? [];
-        lastColumns.set(this, result.columns);
-        return { ...result, columns: result.columns.map((column, at) => old[at] ?? column) };
-      },
-    ),
+    patches: [
+      wrap(
+        TenantSession.prototype,
+        it => it.execute,
+        async function (real, request) {
+          const result = await real(request);
+          if (result.kind !== 'rows' || !request.sql.endsWith(readShape)) return result;
+          const old = lastColumns.get(this) ?? [];
+          lastColumns.set(this, result.columns);
+          return { ...result, columns: result.columns.map((column, at) => old[at] ?? column) };
+        },
+      ),
+    ],
     caughtBy: /^K10:/,
     seed: 1,
   },
   {
     mistake: 'the proxy keeps a connection whose SET or ROLLBACK it has failed',
-    patch: together(
+    patches: [
       wrap(
         RoutedSession.prototype,
         it => it.run,
@@ -61,47 +57,53 @@ export const sessionMutants: readonly SessionMutant[] = [
         it => it.destroy,
         real => (isSpared ? undefined : real()),
       ),
-    ),
+    ],
     caughtBy: /^K8:/,
     seed: 8,
   },
   {
     mistake: 'the status flags do not show a transaction that was lost',
-    patch: misreport(
-      SessionTransaction.prototype,
-      it => it.statusFlags,
-      (real, it) => (it.isRolledBack || it.engine.owesNotice ? 0 : real),
-    ),
+    patches: [
+      misreport(
+        SessionTransaction.prototype,
+        it => it.statusFlags,
+        (real, it) => (it.isRolledBack || it.engine.owesNotice ? 0 : real),
+      ),
+    ],
     caughtBy: /^K8:/,
     seed: 21,
   },
   {
     mistake: 'a transaction is over for the server at any error that has rolled it back',
-    patch: wrap(
-      TransactionCore.prototype,
-      it => it.step,
-      (real, input) => {
-        const effect = real(input);
-        if (input.kind === 'tell') real({ kind: 'ended' });
-        return effect;
-      },
-    ),
+    patches: [
+      wrap(
+        TransactionCore.prototype,
+        it => it.step,
+        (real, input) => {
+          const effect = real(input);
+          if (input.kind === 'tell') real({ kind: 'ended' });
+          return effect;
+        },
+      ),
+    ],
     caughtBy: /^K8:/,
     seed: 8,
   },
   {
     mistake: 'without autocommit, a read begins no transaction',
-    patch: wrap(
-      SessionTransaction.prototype,
-      it => it.runsAlone,
-      (real, plan) => real(plan, true),
-    ),
+    patches: [
+      wrap(
+        SessionTransaction.prototype,
+        it => it.runsAlone,
+        (real, plan) => real(plan, true),
+      ),
+    ],
     caughtBy: /^K9:/,
     seed: 24,
   },
   {
     mistake: 'turning foreign keys off frees the writer',
-    patch: together(
+    patches: [
       wrap(
         TenantSession.prototype,
         it => it.setForeignKeys,
@@ -120,27 +122,26 @@ export const sessionMutants: readonly SessionMutant[] = [
           this.resume();
         },
       ),
-    ),
+    ],
     caughtBy: /^K9:/,
     seed: 33,
   },
   {
     mistake: 'a table lock excludes no statement',
-    patch: together(
-      skip(TableLock.prototype, it => it.enter),
-      skip(TableLock.prototype, it => it.leave),
-    ),
+    patches: [skip(TableLock.prototype, it => it.enter), skip(TableLock.prototype, it => it.leave)],
     caughtBy: /^K9:/,
     seed: 4,
   },
   {
     mistake: 'a transaction with a locking read is replayed',
-    patch: wrap(
-      SessionContinuity.prototype,
-      it => it.answered,
-      (real, request, ...rest) =>
-        real({ ...request, classification: { ...request.classification, mayLock: false } }, ...rest),
-    ),
+    patches: [
+      wrap(
+        SessionContinuity.prototype,
+        it => it.answered,
+        (real, request, ...rest) =>
+          real({ ...request, classification: { ...request.classification, mayLock: false } }, ...rest),
+      ),
+    ],
     caughtBy: /^K11:/,
     seed: 32,
   },

@@ -240,7 +240,7 @@ export const logMutants: readonly Mutant[] = [
       skipsRewrite,
     ],
     caughtBy: /^L[458]:/,
-    seed: 10,
+    seed: 14,
   },
   {
     mistake: 'recovery trusts a sync after a write that failed',

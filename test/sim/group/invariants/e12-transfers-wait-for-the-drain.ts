@@ -6,7 +6,7 @@ export const e12: MakeInvariant = world => {
   const slow = new Set();
   return {
     afterEvent() {
-      for (const { node, self, effects, view } of world.facts.steps) {
+      for (const { self, effects, view } of world.facts.steps) {
         if (!view.isHealthy) slow.add(self);
         const handsOver = effects.some(
           effect => effect.kind === 'send' && effect.message.kind === 'hand-over',
@@ -14,7 +14,7 @@ export const e12: MakeInvariant = world => {
         const wasRequested = effects.some(
           effect => effect.kind === 'reply' && effect.outcome.kind === 'transferred',
         );
-        if (node.drains && handsOver)
+        if (world.options.isUserStream && handsOver)
           hold('E12', wasRequested || slow.has(self), () => `${self} handed over without a request`);
         if (view.role !== 'leader') slow.delete(self);
       }

@@ -239,7 +239,7 @@ export const arbitrationMutants = ofCore([
     patches: [alsoCommits(term => (term.isLeading ? null : flushedAtMembers(term, replica().config)))],
     alter: light,
     caughtBy: /^L[134]:/,
-    seed: 5,
+    seed: 7,
   },
   {
     mistake: 'the arbiter acknowledges log',
@@ -292,14 +292,14 @@ export const arbitrationMutants = ofCore([
       ),
     ],
     caughtBy: /^(E6|A[38]|L[13]):/,
-    seed: 17,
+    seed: 20,
   },
   {
     mistake: 'the arbiter votes for a replica that does not know that it is degraded',
     patches: [favours((_, version, own) => compareVersions(version, own.version) < 0)],
     alter: light,
     caughtBy: /^(E6|A[348]|L3):/,
-    seed: 3,
+    seed: 6,
   },
   {
     mistake: 'the arbiter keeps to itself the record that it alone holds',
@@ -437,7 +437,7 @@ export const arbitrationMutants = ofCore([
     patches: [alsoCommits(term => (term.isLeading ? flushedAtMembers(term, term.agreed) : null))],
     alter: combined(light, slowDisks),
     caughtBy: /^(A[58]|L[34]|C3):/,
-    seed: 1,
+    seed: 15,
   },
   {
     mistake: 'commits are counted on the new list before it is agreed on',
@@ -481,7 +481,7 @@ export const arbitrationMutants = ofCore([
     ],
     alter: light,
     caughtBy: /^E4:/,
-    seed: 7,
+    seed: 11,
   },
   {
     mistake: 'the arbiter promises before it is durable',

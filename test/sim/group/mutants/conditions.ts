@@ -45,11 +45,6 @@ export const lossy: Alteration = ({ net }) => ({ net: { ...net, lost: 200 } });
 
 export const slowDisks: Alteration = ({ disk }) => ({ disk: { ...disk, latencyMs: [3, 20] } });
 
-/** Log that the others do not have yet rots often. */
-export const rottingTails: Alteration = ({ disk }) => ({
-  disk: { ...disk, hasRot: true, rotsTailsOften: true },
-});
-
 export const frequentFlashbacks: Alteration = ({ operator, leaseMs }) => ({
   operator: { ...operator, modeEveryMs: leaseMs / 2 },
 });

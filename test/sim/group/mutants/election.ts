@@ -62,7 +62,7 @@ export const electionMutants = ofCore([
     ],
     alter: combined(stormy, lossy),
     caughtBy: /^(E[12]|E1[01]|L[1-3]):/,
-    seed: 8,
+    seed: 38,
   },
   {
     mistake: 'a promise is made before it is durable',
@@ -110,13 +110,13 @@ export const electionMutants = ofCore([
       ),
     ],
     caughtBy: /^E6:/,
-    seed: 5,
+    seed: 23,
   },
   {
     mistake: 'a voter breaks its lease for the next prepare',
     patches: [during(Elector.prototype, it => it.onPrepare, ignoresLease)],
     caughtBy: /^(E2|E1[01]):/,
-    seed: 14,
+    seed: 55,
   },
   {
     mistake: 'a voter grants its lease to several nodes at once',
@@ -137,6 +137,7 @@ export const electionMutants = ofCore([
       ),
     ],
     alter: combined(calm, ({ operator, leaseMs }) => ({
+      isUserStream: true,
       operator: { ...operator, priorityEveryMs: leaseMs * 2 },
     })),
     caughtBy: /^E12:/,
@@ -172,7 +173,7 @@ export const electionMutants = ofCore([
       ),
     ],
     caughtBy: /^(L[137]|L10|E1|K[12]):/,
-    seed: 2,
+    seed: 8,
   },
   {
     mistake: 'a voter grants its own lease duration, not the requested one',
@@ -189,7 +190,7 @@ export const electionMutants = ofCore([
     ],
     alter: combined(stormy, () => ({ hasShortLeases: true })),
     caughtBy: /^(E2|E1[01]):/,
-    seed: 3,
+    seed: 5,
   },
   {
     mistake: 'a voter that opens late takes its silence for over, however young its process is',
@@ -273,7 +274,7 @@ export const electionMutants = ofCore([
       ),
     ],
     caughtBy: /^E10:/,
-    seed: 3,
+    seed: 6,
   },
   {
     mistake: 'strong reads are answered outside the lease',
@@ -289,7 +290,7 @@ export const electionMutants = ofCore([
       ),
     ],
     caughtBy: /^(E10|K1):/,
-    seed: 22,
+    seed: 33,
   },
   {
     mistake: 'a leader hands over to a member that is silent after its restart',

@@ -75,7 +75,7 @@ export const quiescenceMutants = ofCore(
       ],
       alter: combined(calm, mostlyIdle, frequentPriorities),
       caughtBy: /^(E2|E10):/,
-      seed: 3,
+      seed: 7,
     },
     {
       mistake: 'a follower that is woken forgets what its server has granted',
@@ -112,7 +112,7 @@ export const quiescenceMutants = ofCore(
       ],
       alter: combined(stormy, mostlyIdle),
       caughtBy: /^(E2|E10|Q2):/,
-      seed: 38,
+      seed: 57,
     },
     {
       mistake: 'a refused offer counts as accepted',
@@ -129,7 +129,7 @@ export const quiescenceMutants = ofCore(
       ],
       alter: combined(calm, mostlyIdle, frequentPriorities),
       caughtBy: /^(E2|E10):/,
-      seed: 11,
+      seed: 20,
     },
     {
       mistake: 'followers stay parked when the lease between the servers expires',
@@ -167,7 +167,7 @@ export const quiescenceMutants = ofCore(
         ),
       ],
       caughtBy: /^Q2:/,
-      seed: 36,
+      seed: 37,
     },
     {
       mistake: 'a leader stays quiet while its disk is stuck',
@@ -189,7 +189,7 @@ export const quiescenceMutants = ofCore(
       ],
       alter: outageOnly,
       caughtBy: /^E9:/,
-      seed: 6,
+      seed: 13,
     },
     {
       mistake: 'a leader with parked followers has no timer while it writes',
@@ -203,7 +203,7 @@ export const quiescenceMutants = ofCore(
       ],
       alter: outageOnly,
       caughtBy: /^E9:/,
-      seed: 6,
+      seed: 13,
     },
     {
       mistake: 'lost log is not resent to a parked follower',
@@ -312,7 +312,7 @@ export const crowdMutants = ofCore(
         ),
       ],
       caughtBy: /^(E2|E10):/,
-      seed: 51,
+      seed: 76,
     },
     {
       mistake: 'a quiet leader counts on its server lease for too long',
@@ -370,7 +370,7 @@ export const crowdMutants = ofCore(
         ),
       ],
       caughtBy: /^Q5:/,
-      seed: 7,
+      seed: 14,
     },
     {
       mistake: 'a stamp from before its offer confirms that a follower is parked',

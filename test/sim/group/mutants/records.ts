@@ -66,7 +66,7 @@ export const recordMutants = ofCore([
       ),
     ],
     caughtBy: /^(C3|L[34]|M2):/,
-    seed: 5,
+    seed: 8,
   },
   {
     mistake: 'an older record is taken',
@@ -135,7 +135,7 @@ export const recordMutants = ofCore([
     ],
     alter: combined(stormy, frequentFlashbacks),
     caughtBy: /^(M3|L[1-47]|G[127]):/,
-    seed: 4,
+    seed: 7,
   },
   {
     mistake: 'a replica that missed two flashbacks applies only the last',

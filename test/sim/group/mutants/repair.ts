@@ -14,10 +14,11 @@ import { Receiver } from '../../../../src/palf/receiver.ts';
 import { RecordAcceptor } from '../../../../src/palf/record-acceptor.ts';
 import { Replica } from '../../../../src/palf/replica.ts';
 import { during, misreport, skip, wrap } from '../../patch.ts';
-import { calm, combined, outageOnly, rottingTails, stormy } from './conditions.ts';
+import { calm, combined, outageOnly } from './conditions.ts';
 import { misreportDurable, misreportWanted, ofCore, replica, rewriteInputs } from './parts.ts';
 import {
   damagedFollowerWithoutLog,
+  leaderDiesAfterRot,
   rebuildOnSlowDisk,
   recreatedLearner,
   repairFromMissedFlashback,
@@ -101,8 +102,9 @@ export const repairMutants = ofCore([
         },
       ),
     ],
+    alter: leaderDiesAfterRot,
     caughtBy: /^(L[137]|L10):/,
-    seed: 5,
+    seed: 1,
   },
   {
     mistake: 'nothing records that the last write was durable',
@@ -143,9 +145,9 @@ export const repairMutants = ofCore([
         },
       ),
     ],
-    alter: combined(stormy, rottingTails),
+    alter: leaderDiesAfterRot,
     caughtBy: /^(L[137]|L10|K2):/,
-    seed: 201,
+    seed: 1,
   },
   {
     mistake: 'a replica that lost log is whole as soon as it has the record of its leader again',

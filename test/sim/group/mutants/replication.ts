@@ -159,7 +159,7 @@ export const replicationMutants = ofCore([
       ),
     ],
     caughtBy: /^L[1-4]:/,
-    seed: 3,
+    seed: 24,
   },
   {
     mistake: 'a replica that accepts a leader truncates log that it has matched with it',
@@ -194,7 +194,7 @@ export const replicationMutants = ofCore([
       ),
     ],
     caughtBy: /^(L[1378]|L10|G[12]):/,
-    seed: 3,
+    seed: 27,
   },
   {
     mistake: 'a follower keeps the committed end that the leader wrote into its groups',

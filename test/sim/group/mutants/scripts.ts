@@ -28,6 +28,7 @@ const scripted =
     spares: 0,
     priorities: [],
     hasShortLeases: false,
+    opensLate: false,
     quietMs: leaseMs,
     net: perfectNet,
     disk: { ...disk, latencyMs: [0.05, 0.5], hasStalls: false },
@@ -256,6 +257,15 @@ export const restartBelowRecordedEnd = scripted({}, (run, a, b) => {
   run.flashback(a, scn);
   run.changeModes(a, 'APPEND');
   run.restart(b);
+});
+
+/** Committed log rots at the only follower that has it, and the leader dies. */
+export const leaderDiesAfterRot = scripted({}, (run, a, b, c) => {
+  run.lose({ kinds: ['push'], to: c });
+  writeAndRot(run, a, b);
+  run.kill(a);
+  run.world.stepUntil(() => !b.isBooting);
+  run.wait(4);
 });
 
 /** A follower loses committed log to rot. It hears from its leader again, but gets no log for a while. */

@@ -2,17 +2,17 @@
  * What each operation on one small tenant may cost, at both sites together and with the work that follows it.
  */
 import { expect, test, vi } from 'vitest';
-import type { TenantInfo } from '../../src/api/tenant-types.ts';
-import { probeKeptMs } from '../../src/archive/limits.ts';
-import { isBeacon } from '../../src/archive/watermark/beacon.ts';
-import { QuietMarkers } from '../../src/archive/watermark/quiet-markers.ts';
-import { must } from '../../src/base/assert.ts';
-import { openHostStore } from '../../src/replica/sites/host-store.ts';
-import { runCommand } from './clusters/cli.ts';
-import { type CostKind, totals } from './clusters/costs.ts';
-import { MeasuredSites } from './clusters/measured.ts';
-import { type DayLoad, OrdinaryDay, type Work } from './clusters/ordinary-day.ts';
-import type { Server } from './clusters/server.ts';
+import type { TenantInfo } from '../../../src/api/tenant-types.ts';
+import { probeKeptMs } from '../../../src/archive/limits.ts';
+import { isBeacon } from '../../../src/archive/watermark/beacon.ts';
+import { QuietMarkers } from '../../../src/archive/watermark/quiet-markers.ts';
+import { must } from '../../../src/base/assert.ts';
+import { openHostStore } from '../../../src/replica/sites/host-store.ts';
+import { runCommand } from '../clusters/cli.ts';
+import { type CostKind, totals } from '../clusters/costs.ts';
+import { MeasuredSites } from '../clusters/measured.ts';
+import { type DayLoad, OrdinaryDay, type Work } from '../clusters/ordinary-day.ts';
+import type { Server } from '../clusters/server.ts';
 
 const name = 'shop';
 

@@ -1,9 +1,9 @@
 /** What the wake of a cold tenant may cost, on a cluster of three with a standby site and an archive. */
 import { expect, test, vi } from 'vitest';
-import { must } from '../../src/base/assert.ts';
-import { servingAt } from './clusters/cold-sites.ts';
-import { totals } from './clusters/costs.ts';
-import { answersEarly, logInAndWrite, withSites } from './clusters/wakes.ts';
+import { must } from '../../../src/base/assert.ts';
+import { servingAt } from '../clusters/cold-sites.ts';
+import { totals } from '../clusters/costs.ts';
+import { answersEarly, logInAndWrite, withSites } from '../clusters/wakes.ts';
 
 /**
  * Until the first commit is acknowledged. The timers are those of all four servers, their routine work

@@ -1,8 +1,8 @@
 /** A plan of the sys tenant whose rows change before it commits is discarded, and must leave no trace. */
 import { expect, onTestFinished, test } from 'vitest';
-import { ColdTable } from '../../src/sys/cold-table.ts';
-import { SiteRoles } from './clusters/site-roles.ts';
-import { applyPatches, wrap } from './patch.ts';
+import { ColdTable } from '../../../src/sys/cold-table.ts';
+import { SiteRoles } from '../clusters/site-roles.ts';
+import { applyPatches, wrap } from '../patch.ts';
 
 test('a cold primary that wakes while its handover is planned is not reported as given', () =>
   new SiteRoles({ tenants: 1, cools: true }, async world => {

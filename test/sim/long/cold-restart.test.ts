@@ -1,13 +1,13 @@
 /** What cold tenants may cost a restarted cluster while its tenants in use recover, and afterwards. */
 import { rmSync } from 'node:fs';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { CatalogueStore } from '../../src/ops/catalogue/catalogue-store.ts';
-import { Vouching } from '../../src/ops/cold/vouching.ts';
-import { JobStore } from '../../src/ops/jobs/job-store.ts';
-import { wakeMsMax } from '../../src/replica/limits.ts';
-import { tenantPaths } from '../../src/replica/storage/tenant-paths.ts';
-import { servingAt } from './clusters/cold-sites.ts';
-import { withSites } from './clusters/wakes.ts';
+import { CatalogueStore } from '../../../src/ops/catalogue/catalogue-store.ts';
+import { Vouching } from '../../../src/ops/cold/vouching.ts';
+import { JobStore } from '../../../src/ops/jobs/job-store.ts';
+import { wakeMsMax } from '../../../src/replica/limits.ts';
+import { tenantPaths } from '../../../src/replica/storage/tenant-paths.ts';
+import { servingAt } from '../clusters/cold-sites.ts';
+import { withSites } from '../clusters/wakes.ts';
 
 test.for(['ends', 'never ends'])('work for cold tenants waits for a recovery that %s', outcome =>
   withSites(async sites => {

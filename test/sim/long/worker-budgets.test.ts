@@ -1,10 +1,10 @@
 /** How much an operation, and an idle tenant, may ask of the SQLite workers. */
 import { getCallSites } from 'node:util';
 import { expect, test } from 'vitest';
-import { proxyParameterDefaults } from '../../src/api/proxy/proxy-parameters.ts';
-import { ProbingProxy } from './clusters/probing-proxy.ts';
-import { SiteRoles } from './clusters/site-roles.ts';
-import { recordWorkerRequests, type WorkerRequest } from './clusters/worker-requests.ts';
+import { proxyParameterDefaults } from '../../../src/api/proxy/proxy-parameters.ts';
+import { ProbingProxy } from '../clusters/probing-proxy.ts';
+import { SiteRoles } from '../clusters/site-roles.ts';
+import { recordWorkerRequests, type WorkerRequest } from '../clusters/worker-requests.ts';
 
 /** `holding` requests belong to a transaction that keeps the writer between them. */
 function sysTrips(requests: readonly WorkerRequest[]): Record<'reads' | 'whole' | 'holding', number> {

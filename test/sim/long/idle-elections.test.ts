@@ -1,9 +1,9 @@
 /** What the layers above tell the election queue, on the real components under virtual time. */
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { writtenMs } from '../../src/base/limits.ts';
-import { shippingWaitMs } from '../../src/replica/limits.ts';
-import { mayLoginWait, SourceServers } from '../../src/standby/network/source-servers.ts';
-import { SimFleet } from './clusters/fleet.ts';
+import { writtenMs } from '../../../src/base/limits.ts';
+import { shippingWaitMs } from '../../../src/replica/limits.ts';
+import { mayLoginWait, SourceServers } from '../../../src/standby/network/source-servers.ts';
+import { SimFleet } from '../clusters/fleet.ts';
 
 test('followers know of unshipped log, and a takeover with nothing to do goes quiet at once and stays so', async () => {
   const fleet = new SimFleet();

@@ -1,9 +1,9 @@
 /** The control plane with several tenants at once, on the real components under virtual time. */
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { SiteRoutes } from '../../src/api/proxy/route-core.ts';
-import { TenantHandlers } from '../../src/ops/tenant-handlers.ts';
-import { TenantSession } from '../../src/tenant/main/engine-session.ts';
-import { SimFleet } from './clusters/fleet.ts';
+import { SiteRoutes } from '../../../src/api/proxy/route-core.ts';
+import { TenantHandlers } from '../../../src/ops/tenant-handlers.ts';
+import { TenantSession } from '../../../src/tenant/main/engine-session.ts';
+import { SimFleet } from '../clusters/fleet.ts';
 
 const zoneOf = (index: number) => `zone${(index % 3) + 1}`;
 const names = (prefix: string) => Array.from({ length: 6 }, (_, index) => `${prefix}${index}`);

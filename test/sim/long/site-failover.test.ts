@@ -3,9 +3,9 @@
  * lease.
  */
 import { expect, test } from 'vitest';
-import type { SiteInfo } from '../../src/api/site/site-types.ts';
-import type { TenantInfo } from '../../src/api/tenant-types.ts';
-import { SiteRoles, unlessRefused } from './clusters/site-roles.ts';
+import type { SiteInfo } from '../../../src/api/site/site-types.ts';
+import type { TenantInfo } from '../../../src/api/tenant-types.ts';
+import { SiteRoles, unlessRefused } from '../clusters/site-roles.ts';
 
 const request = { kind: 'failover', overrides: ['primary'], parallel: 1, maxLagMs: 4_000 } as const;
 

@@ -1,13 +1,13 @@
 /** The simulator's half-failures reach the product as a real directory's or bucket's would. */
 import { expect, test } from 'vitest';
-import { openObjectStore } from '../../src/archive/store/open.ts';
-import { must } from '../../src/base/assert.ts';
-import type { ObError } from '../../src/base/errors.ts';
-import type { ObjectStore } from '../../src/platform/object-store.ts';
-import { SimRandom } from '../support/sim/random.ts';
-import { ColdSites, servingAt } from './clusters/cold-sites.ts';
-import type { Site } from './clusters/server.ts';
-import { halfFailures } from './clusters/store-views.ts';
+import { openObjectStore } from '../../../src/archive/store/open.ts';
+import { must } from '../../../src/base/assert.ts';
+import type { ObError } from '../../../src/base/errors.ts';
+import type { ObjectStore } from '../../../src/platform/object-store.ts';
+import { SimRandom } from '../../support/sim/random.ts';
+import { ColdSites, servingAt } from '../clusters/cold-sites.ts';
+import type { Site } from '../clusters/server.ts';
+import { halfFailures } from '../clusters/store-views.ts';
 
 const outcomeOf = (work: Promise<unknown>): Promise<string> =>
   work.then(

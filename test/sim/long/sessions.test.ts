@@ -1,0 +1,4 @@
+/** Histories of SQL sessions, and the mutants that they catch. */
+import { testSwarm } from '../swarm-tests.ts';
+
+testSwarm('sessions');
