@@ -1,10 +1,11 @@
 /** Gives a restore the newest users of its origin, whose leader is asked if this site has that tenant. */
+import type { ServerOperations } from '../../api/operations.ts';
 import { isSurvivable } from '../../base/errors.ts';
 import { rootOrderMs, routedFindMs } from '../../base/limits.ts';
 import { scn } from '../../base/scalars.ts';
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
 import type { WhileAwake } from '../../ops/while-awake.ts';
-import type { PlanEdit } from '../../replica/creation/restored-state.ts';
+import type { PlanEdit, RestoredOrigin } from '../../replica/creation/restored-state.ts';
 import type { TenantHost } from '../../replica/host.ts';
 import type { NodeCalls } from '../../rpc/node-calls.ts';
 import type { SecretBox } from '../../rpc/secret-box.ts';
@@ -16,22 +17,22 @@ interface LiveUsersOptions {
   readonly host: TenantHost;
   readonly calls: NodeCalls;
   readonly box: SecretBox;
-  readonly node: () => ClusterNode;
+  readonly control: () => { readonly node: ClusterNode; readonly operations: ServerOperations };
   readonly whileAwake: WhileAwake;
 }
 
 export function planNewestUsers(options: LiveUsersOptions): PlanEdit {
   const [newest, liveUsers] = [new NewestUsers(options.host), connectLiveUsers(options)];
-  return async (origin, warn) => newest.editFor(origin, await liveUsers(origin.incarnation), warn);
+  return async (origin, warn) => newest.editFor(origin, await liveUsers(origin), warn);
 }
 
 /** Serves the call, and returns the function that makes it. */
 function connectLiveUsers({
   calls,
   box,
-  node,
+  control,
   whileAwake,
-}: LiveUsersOptions): (incarnation: string) => Promise<LiveUsers | null> {
+}: LiveUsersOptions): (origin: RestoredOrigin) => Promise<LiveUsers | null> {
   const encrypted = new EncryptedCalls(box);
   encrypted.serve(calls, 'tenant.users', id =>
     whileAwake(
@@ -51,13 +52,17 @@ function connectLiveUsers({
       'guest',
     ),
   );
-  return async incarnation => {
-    const tenants = (await node().freshTopology())?.tenants ?? [];
+  return async ({ incarnation, endScn }) => {
+    const { node, operations } = control();
+    const tenants = (await node.freshTopology())?.tenants ?? [];
     const tenant = tenants.find(each => each.incarnation === incarnation && each.status === 'NORMAL');
     if (tenant === undefined) return null;
     const { tenantId, name } = tenant;
-    const send = toLeader(node(), tenantId, { findMs: routedFindMs, timeoutMs: rootOrderMs }, name);
+    const send = toLeader(node, tenantId, { findMs: routedFindMs, timeoutMs: rootOrderMs }, name);
     try {
+      // A cold tenant stays cold if the archive has all its log.
+      const { cold, log } = await operations.tenant(name);
+      if (cold && log.endScn <= endScn) return null;
       const live = await encrypted.ask(send, 'tenant.users', tenantId);
       const users = live.users.map(row =>
         row.map(cell => (typeof cell === 'object' ? Buffer.from(cell.hex, 'hex') : cell)),

@@ -369,7 +369,7 @@ export class TenantComponents {
           host: this.host,
           calls,
           box: this.box,
-          node: () => this.control.node,
+          control: () => this.control,
           whileAwake: this.local.whileAwake,
         }),
       }),
