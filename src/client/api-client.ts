@@ -78,6 +78,7 @@ interface Failure {
   readonly code?: string;
   readonly syscall?: string;
   readonly message?: string;
+  readonly nextStep?: string;
 }
 
 const causeOf = (error: unknown): Failure => (error as { cause?: Failure }).cause ?? {};
@@ -280,7 +281,7 @@ export class ApiClient {
       if (cause.code === 'ECONNRESET' && (await expectsTls(this.#send, url)))
         throw new ObError('OBS_API_TLS', { url, why: 'the server accepts only https://' }, error);
       if (init.method === 'GET' || isUnsent(cause))
-        throw new ObError('OBS_API_UNREACHABLE', { url, why }, error);
+        throw new ObError('OBS_API_UNREACHABLE', { url, why, nextStep: cause.nextStep }, error);
       throw outcomeUnknown(path, error);
     }
     if (!response.ok) {

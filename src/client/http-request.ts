@@ -7,6 +7,7 @@ import https from 'node:https';
 import { isLocalHost } from '../base/address.ts';
 import { names } from '../platform/name-cache.ts';
 import { connectService } from '../platform/pinned-tls.ts';
+import { TunnelAgent } from '../platform/tunnel-agent.ts';
 import { ApiClient, type ApiTarget, type HttpRequest, isUntrusted } from './api-client.ts';
 import { pinOfUrl } from './pinned-url.ts';
 
@@ -30,12 +31,20 @@ pinnedAgent.createConnection = ({ host, port, servername: pin = '' }: https.Requ
   return undefined;
 };
 
+const tunnelAgents = new WeakMap<https.Agent, TunnelAgent>();
+
+/** The program's own agent, or one with its settings if that uses a web proxy. */
+const remoteAgent = (own = https.globalAgent): https.Agent =>
+  own.options.proxyEnv === undefined
+    ? own
+    : tunnelAgents.getOrInsertComputed(own, () => new TunnelAgent(own.options));
+
 function routeTo(url: URL, isLocal: boolean): https.RequestOptions {
   if (url.protocol !== 'https:') return { agent: plainAgent };
   const pin = pinOfUrl(url.href);
   if (pin !== undefined) return { agent: pinnedAgent, servername: pin, auth: null };
   const isDirect = isLocal || isLocalHost(url.hostname.replaceAll(/[[\]]/g, ''));
-  return { agent: isDirect ? localTlsAgent : https.globalAgent };
+  return { agent: isDirect ? localTlsAgent : remoteAgent() };
 }
 
 /** `isLocal`: the server runs on this machine, whatever its URL says. Rejects with Node's error. */
@@ -52,7 +61,7 @@ export function sendRequest(
     limitSilence(request);
     request.on('error', error => {
       // A direct request gets its socket at once, and one through a web proxy only when the tunnel is open.
-      const lacksTunnel = route.agent === https.globalAgent && !request.socket && !init.signal?.aborted;
+      const lacksTunnel = route.agent instanceof TunnelAgent && !request.socket && !init.signal?.aborted;
       reject(lacksTunnel ? webProxyError(error) : error);
     });
     request.end(body);
@@ -87,8 +96,9 @@ function webProxyError(cause: NodeJS.ErrnoException & { statusCode?: number }): 
   const host = URL.parse(lower || upper)?.host;
   if (host === undefined) return cause;
   const why = cause.statusCode === undefined ? (cause.code ?? cause.message) : `status ${cause.statusCode}`;
-  const message = `the web proxy ${host} of HTTPS_PROXY gave no connection (${why}); NO_PROXY lists exceptions`;
-  return Object.assign(new Error(message, { cause }), { syscall: 'connect' });
+  const message = `the web proxy ${host} of HTTPS_PROXY gave no connection (${why})`;
+  const nextStep = 'Check that web proxy, or put the server into NO_PROXY. Nothing was changed.';
+  return Object.assign(new Error(message, { cause }), { syscall: 'connect', nextStep });
 }
 
 /** Like `fetch`, but it follows no redirect. */

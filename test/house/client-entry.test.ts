@@ -16,6 +16,6 @@ test('the client library loads nothing of the server', async () => {
   });
   const imports = Object.values(metafile.inputs).flatMap(input => input.imports.map(({ path }) => path));
   const allowed =
-    /^(node:|mysql2$|zod$|src\/(api|base|client|mysql)\/|src\/platform\/(clock|name-cache|pinned-key|pinned-tls|signed-urls)\.ts$)/;
+    /^(node:|mysql2$|zod$|src\/(api|base|client|mysql)\/|src\/platform\/(clock|name-cache|pinned-key|pinned-tls|signed-urls|tunnel-agent)\.ts$)/;
   expect(imports.filter(path => !allowed.test(path))).toEqual([]);
 });

@@ -1,8 +1,9 @@
 /** Sends a bucket's requests through the HTTP proxy that HTTPS_PROXY or HTTP_PROXY names. */
 import { Agent as HttpAgent } from 'node:http';
-import { Agent as HttpsAgent } from 'node:https';
+import type { Agent as HttpsAgent } from 'node:https';
 import { isIP, isIPv4 } from 'node:net';
 import { ObError } from '../../base/errors.ts';
+import { TunnelAgent } from '../../platform/tunnel-agent.ts';
 
 type Variables = Readonly<Record<string, string | undefined>>;
 
@@ -32,18 +33,6 @@ export function proxyAgents(
   const options = { proxyEnv, keepAlive: true, maxSockets: socketsMax, timeout: connectMs };
   // The SDK also accepts options for agents of its own, but would then send large uploads without them.
   return { httpAgent: new HttpAgent(options), httpsAgent: new TunnelAgent(options) };
-}
-
-/** Node leaves the connection open when a proxy refuses a tunnel, and handles none of its later errors. */
-class TunnelAgent extends HttpsAgent {
-  override createConnection(
-    ...[options, done]: Parameters<HttpsAgent['createConnection']>
-  ): ReturnType<HttpsAgent['createConnection']> {
-    return super.createConnection(options, (error, socket) => {
-      if (error) socket.destroy();
-      done?.(error, socket);
-    });
-  }
 }
 
 /** As in curl, the name in lower case takes precedence. */

@@ -18,6 +18,7 @@ const [plain, secure] = [http.createServer(serve), https.createServer({ cert, ke
 const proxy = http.createServer();
 const undo: (() => void)[] = [];
 let seen: string[];
+let closed: Promise<unknown>;
 
 const portOf = (server: http.Server): number => server.address().port;
 const call = (url: string, isLocal = false) => connectApi({ url, token }, isLocal).call('tenant-list', {});
@@ -28,7 +29,8 @@ beforeAll(async () => {
   for (const server of [plain, secure, proxy]) await once(server.listen(0, '127.0.0.1'), 'listening');
   const refuse = request => {
     seen.push(`${request.method} ${request.headers.authorization}`);
-    request.socket.end('HTTP/1.1 403 Forbidden\r\ncontent-length: 0\r\n\r\n');
+    closed = once(request.socket.resume(), 'end');
+    request.socket.write('HTTP/1.1 403 Forbidden\r\ncontent-length: 0\r\n\r\n');
   };
   proxy.on('request', refuse).on('connect', refuse);
   const url = `http://me:hidden@127.0.0.1:${portOf(proxy)}`;
@@ -71,4 +73,6 @@ test.each([call, routes])('TLS to another machine uses the proxy, and a failure 
   );
   expect(error.message).not.toContain('hidden');
   expect(seen).toEqual(['CONNECT undefined']);
+  // An open connection would keep a command from ending.
+  await closed;
 });
