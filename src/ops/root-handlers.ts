@@ -24,6 +24,7 @@ import type { SiteFinding, SiteOperations } from '../api/site/site-types.ts';
 import type { ReinstateOutcome } from '../api/site/rejoin-types.ts';
 import type { TemplateCopy, TemplateStager } from '../api/sign-up.ts';
 import type { Progress } from '../api/tenant-types.ts';
+import { encryptedName } from '../archive/store/location.ts';
 import { isObError, isSurvivable, ObError, unlessFailed } from '../base/errors.ts';
 import { hasOrigin, withOrigin } from '../base/origin-mark.ts';
 import { isTenantName } from '../base/tenant-name.ts';
@@ -134,7 +135,7 @@ export class RootHandlers
     checkTenantName(name);
     checkTenantName(template);
     await tenants.clearName(name);
-    const { names } = this.#options.site().catalogue;
+    const { names, destinations } = this.#options.site().catalogue;
     const accepts = ({ incarnation }: { incarnation: string }): boolean => hasOrigin(incarnation, origin);
     const known = rootState.named(name);
     // This site may still hold a copy of a tenant that the catalogue records as dropped, erased or
@@ -168,7 +169,14 @@ export class RootHandlers
       rootPassword: credentials.rootPassword,
     });
     const incarnation = withOrigin(random.uuid(), origin);
-    const place = { ...placeOf({}), supersedes, confirm, protection: this.#protectionOf(name) };
+    const copiedArchive = await destinations.encryptedArchiveOf(template);
+    const place = {
+      ...placeOf({}),
+      supersedes,
+      copiedArchive,
+      confirm,
+      protection: this.#protectionOf(name),
+    };
     await tenants.copyTenant(name, incarnation, pageBytes, place, stage, progress).catch((error: unknown) => {
       // A concurrent call has taken the name. A retry shows whether it had the same secret.
       if (!isObError(error, 'OBS_SERVER_TENANT_EXISTS')) throw error;
@@ -205,7 +213,11 @@ export class RootHandlers
     const continues: Claim['continues'] = ({ incarnation }) => source === name || source === incarnation;
     // A restore of the whole site, which passes an origin, takes its names from the archive's catalogue.
     const supersedes = options.origin === undefined ? await this.#claim(name, { continues }) : null;
-    const place = { ...placeOf(options), supersedes: supersedes ?? [] };
+    const place = {
+      ...placeOf(options),
+      supersedes: supersedes ?? [],
+      copiedArchive: encryptedName(from) ?? undefined,
+    };
     try {
       await this.#root.rootState.whileReceiving(() =>
         this.#copy(name, place, { kind: 'restore', from, untilScn }, progress, options.origin),

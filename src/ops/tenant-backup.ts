@@ -13,6 +13,7 @@ import { SerialQueue } from '../base/serial-queue.ts';
 import type { BackupRecord } from '../codec/backup.ts';
 import { changeSearchBytes } from '../replica/cold/limits.ts';
 import type { TenantHost } from '../replica/host.ts';
+import { mustKeepEncryption } from '../replica/leader/encryption-guard.ts';
 import { lastChangeScn } from '../replica/leader/log-suffix.ts';
 import { withHostStore } from '../replica/sites/host-store.ts';
 import { userLogStream } from '../replica/storage/replica-log.ts';
@@ -91,6 +92,7 @@ async function backUp(
   const startTime = host.clock.wall();
   const { name, incarnation } = userTenant.record;
   const { row } = userTenant.role.view();
+  mustKeepEncryption(userTenant, row, location);
   const isOwnDest = userTenant.archive.dest?.location === location;
   const isShared = isOwnDest && row.role !== 'PRIMARY';
   // Check before copying: a later failure would waste the copy and leave its pieces behind.

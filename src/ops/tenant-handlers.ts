@@ -28,7 +28,7 @@ import type { ColumnstoreComparison, ColumnstoreInfo } from '../api/columnstore-
 import type { Verification } from '../api/verify-types.ts';
 import { mustHaveKey } from '../archive/archive-format.ts';
 import type { PurgeOutcome } from '../archive/purge.ts';
-import type { StoreAccess } from '../archive/store/location.ts';
+import { isEncrypted, type StoreAccess } from '../archive/store/location.ts';
 import type { ArchiveAudit } from '../archive/verify.ts';
 import { ObError } from '../base/errors.ts';
 import { storePreflightMs, storePreflightRequestMs } from '../base/limits.ts';
@@ -36,6 +36,8 @@ import { type Lsn, type Scn, scnUnlimited, type TenantId } from '../base/scalars
 import type { TenantHost } from '../replica/host.ts';
 import { withHostStore } from '../replica/sites/host-store.ts';
 import { mustKeepConfirming, mustNotBeAwaited } from '../replica/leader/awaited-standby.ts';
+import { encryptedArchiveOf, mustKeepEncryption } from '../replica/leader/encryption-guard.ts';
+import { isOfOwnHistory } from '../replica/leader/leader-services.ts';
 import { storedSource } from '../replica/leader/restore-source-text.ts';
 import { refuseDeferred } from '../replica/leader/tenant-archive.ts';
 import { expireTenantCells } from '../replica/cell-expiry.ts';
@@ -272,19 +274,25 @@ export class TenantHandlers implements LocalOperations {
     if (old?.enabled === true && parsed?.location !== old.location) {
       throw new ObError('OBS_ARCHIVE_ALREADY_ON', { tenant: name });
     }
-    if (parsed !== null)
-      await this.#preflight(
-        userTenant,
-        parsed.location,
-        parsed.location === old?.location ? 'write' : 'begin',
-      );
-    const dest = parsed && { enabled: false, deferred: false, ...old, ...parsed };
-    await this.#storeDest(userTenant, dest);
+    const { row } = userTenant.role.view();
+    const isPrimary = isOfOwnHistory(row);
+    if (parsed === null) {
+      // A primary without a destination gets the site's default, which may have no key.
+      if (isPrimary && old !== null) mustKeepEncryption(userTenant, row, '');
+      return userTenant.lead().storeDest(null);
+    }
+    const { endsEncryption = false, ...terms } = parsed;
+    const { location } = terms;
+    if (!endsEncryption || !isPrimary) mustKeepEncryption(userTenant, row, location);
+    await this.#preflight(userTenant, location, location === old?.location ? 'write' : 'begin');
+    const kept = isEncrypted(location) ? undefined : old?.unencryptedIn;
+    const unencryptedIn = endsEncryption && isPrimary ? row.epoch : kept;
+    await userTenant.lead().storeDest({ enabled: false, deferred: false, ...old, ...terms, unencryptedIn });
   }
 
   async setLogArchiveDestState(name: string, state: 'ENABLE' | 'DEFER'): Promise<void> {
     const userTenant = this.#registry.get(name);
-    await this.#storeDest(userTenant, { ...destOf(userTenant), deferred: state === 'DEFER' });
+    await userTenant.lead().storeDest({ ...destOf(userTenant), deferred: state === 'DEFER' });
   }
 
   async archivelog(name: string): Promise<void> {
@@ -293,7 +301,7 @@ export class TenantHandlers implements LocalOperations {
     refuseDeferred(dest);
     if (dest.enabled) throw new ObError('OBS_ARCHIVE_ALREADY_ON', { tenant: name });
     await this.#preflight(userTenant, dest.location, 'write');
-    await this.#storeDest(userTenant, { ...dest, enabled: true });
+    await userTenant.lead().storeDest({ ...dest, enabled: true });
     await backUpIfRecycled(this.#host, userTenant, { location: dest.location, onBackup: this.#onBackup });
   }
 
@@ -301,7 +309,7 @@ export class TenantHandlers implements LocalOperations {
     const userTenant = this.#registry.get(name);
     const dest = destOf(userTenant);
     if (!dest.enabled) throw new ObError('OBS_ARCHIVE_ALREADY_OFF', { tenant: name });
-    await this.#storeDest(userTenant, { ...dest, enabled: false });
+    await userTenant.lead().storeDest({ ...dest, enabled: false });
   }
 
   /** Opens the destination, so that a bad one fails now with a specific error. */
@@ -310,11 +318,6 @@ export class TenantHandlers implements LocalOperations {
     await withHostStore(this.#host, { location, access, timing }, store =>
       mustHaveKey(store, userTenant.record.incarnation),
     );
-  }
-
-  async #storeDest(userTenant: UserTenant, dest: StoredArchiveDest | null): Promise<void> {
-    await this.#host.store.setArchiveDest(userTenant.record.id, dest);
-    await userTenant.archive.setDest(dest);
   }
 
   async backup(
@@ -396,8 +399,9 @@ export class TenantHandlers implements LocalOperations {
     { verify }: { verify: boolean },
     progress?: Progress,
   ): Promise<StepReport[]> {
-    const { role } = this.#registry.get(name);
-    await this.#mustHaveLease(role.view().row);
+    const tenant = this.#registry.get(name);
+    const { role } = tenant;
+    await this.#mustBeAbleToSwitch(tenant);
     return steps(await role.command({ kind: 'switchover-to-primary', verify }, progress));
   }
 
@@ -406,8 +410,9 @@ export class TenantHandlers implements LocalOperations {
     { planOnly }: { planOnly: boolean },
     progress?: Progress,
   ): Promise<SwitchoverOutcome> {
-    const { role, archive } = this.#registry.get(name);
-    await this.#mustHaveLease(role.view().row);
+    const tenant = this.#registry.get(name);
+    const { role, archive } = tenant;
+    await this.#mustBeAbleToSwitch(tenant);
     const operationId = this.#host.random.uuid();
     if (!planOnly) await archive.prepareSwitchover();
     const result = await role.command({ kind: 'switchover', operationId, planOnly }, progress);
@@ -454,6 +459,14 @@ export class TenantHandlers implements LocalOperations {
       throw new ObError('OBS_FAILOVER_NO_LEASE', { tenant: row.tenant });
   }
 
+  /** Refuses a switchover to a site that could not keep the tenant as protected as it is. */
+  async #mustBeAbleToSwitch(tenant: UserTenant): Promise<void> {
+    const { row } = tenant.role.view();
+    await this.#mustHaveLease(row);
+    if (row.role === 'STANDBY' && !isUnfinished(row))
+      await this.#host.catalogue.mustContinueArchive(row.incarnation, encryptedArchiveOf(tenant, row));
+  }
+
   async resume(name: string, progress?: Progress): Promise<StepReport[]> {
     return steps(await this.#registry.get(name).role.command({ kind: 'resume' }, progress));
   }
@@ -472,12 +485,8 @@ export class TenantHandlers implements LocalOperations {
     const { role, archive, sharedProbe } = tenant.lead();
     const { kind } = command;
     if (kind === 'switchover-to-standby') await this.#mustHaveSuccessor(tenant);
-    if (
-      kind === 'switchover' ||
-      kind === 'switchover-to-primary' ||
-      (kind === 'activate' && command.automatic === undefined)
-    )
-      await this.#mustHaveLease(role.view().row);
+    if (kind === 'switchover' || kind === 'switchover-to-primary') await this.#mustBeAbleToSwitch(tenant);
+    if (kind === 'activate' && command.automatic === undefined) await this.#mustHaveLease(role.view().row);
     if (kind === 'switchover' && command.catchesUp === true) await archive.prepareSwitchover();
     return sharedProbe.during(silentSite ?? undefined, () => role.command(command, progress));
   }

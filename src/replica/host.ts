@@ -153,6 +153,8 @@ export interface CatalogueCalls {
   /** Marks the standbys whose drop has reached only the archive. */
   refresh(): Promise<unknown>;
   noteBackup(incarnation: string, location: string): Promise<unknown>;
+  /** Throws OBS_ARCHIVE_NOT_INHERITED unless this site could archive the standby as its primary does. */
+  mustContinueArchive(incarnation: string, encrypted: string | null): Promise<void>;
   /** Adds the credentials that this site has for an archive of a paired site. */
   withKeys(name: string): Promise<string>;
 }

@@ -66,6 +66,7 @@ export class PeerNetworkSource implements NetworkSource {
       });
     };
     askLater();
+    connection.onDescribed(peer => this.#learn(peer));
     connection.onQuietChange(peer => (peer === null ? askLater() : this.#learn(peer)));
   }
 

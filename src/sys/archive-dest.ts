@@ -1,7 +1,8 @@
 /**
  * Parses LOG_ARCHIVE_DEST:
- * `LOCATION=uri [BINDING=Optional|Mandatory] [PIECE_SWITCH_INTERVAL=1d] [LAG_TARGET=1s]`. As in OceanBase,
- * the text replaces the whole setting: omitted options revert to their defaults. '' means no destination.
+ * `LOCATION=uri [BINDING=Optional|Mandatory] [PIECE_SWITCH_INTERVAL=1d] [LAG_TARGET=1s] [ENCRYPTION=None]`.
+ * As in OceanBase, the text replaces the whole setting: omitted options revert to their defaults. '' means no
+ * destination.
  */
 import { parseDuration } from '../base/duration.ts';
 import { ObError } from '../base/errors.ts';
@@ -15,6 +16,8 @@ export interface ArchiveDest {
   readonly pieceSwitchIntervalMs: number;
   /** Null selects the server's configured default. */
   readonly lagTargetMs: number | null;
+  /** ENCRYPTION=None: the location may lack a key although the tenant has been encrypted. */
+  readonly endsEncryption?: true;
 }
 
 const secondMs = 1000;
@@ -26,7 +29,11 @@ export function parseArchiveDest(text: string): ArchiveDest | null {
   const problems: string[] = [];
   if (text.length > archiveDestLengthMax)
     problems.push(`it is longer than ${archiveDestLengthMax} characters`);
-  const items = readKeyValues(text, ['LOCATION', 'BINDING', 'PIECE_SWITCH_INTERVAL', 'LAG_TARGET'], problems);
+  const items = readKeyValues(
+    text,
+    ['LOCATION', 'BINDING', 'PIECE_SWITCH_INTERVAL', 'LAG_TARGET', 'ENCRYPTION'],
+    problems,
+  );
   const location = locationUri(items.get('LOCATION') ?? '') ?? '';
   if (location === '') problems.push(`LOCATION must be ${locationForms}`);
   const bindingText = (items.get('BINDING') ?? 'Optional').toLowerCase();
@@ -34,12 +41,16 @@ export function parseArchiveDest(text: string): ArchiveDest | null {
     problems.push('BINDING must be Optional or Mandatory');
   const pieceSwitchIntervalMs = duration(items, 'PIECE_SWITCH_INTERVAL', dayMs, 7 * dayMs, problems) ?? dayMs;
   const lagTargetMs = duration(items, 'LAG_TARGET', 10, archiveLagTargetMsMax, problems);
+  const encryption = items.get('ENCRYPTION')?.toLowerCase();
+  if (encryption !== undefined && (encryption !== 'none' || /[?&]key_file=/.test(location)))
+    problems.push('ENCRYPTION must be None, and goes only with a LOCATION that has no key_file');
   if (problems.length > 0) throw new ObError('OBS_ARCHIVE_DEST_INVALID', { problems: problems.join('; ') });
   return {
     location,
     binding: bindingText === 'mandatory' ? 'Mandatory' : 'Optional',
     pieceSwitchIntervalMs,
     lagTargetMs,
+    ...(encryption !== undefined && { endsEncryption: true }),
   };
 }
 

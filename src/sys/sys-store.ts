@@ -38,13 +38,15 @@ export interface StoredRestoreSource {
   readonly delayMs: number;
 }
 
-export interface StoredArchiveDest extends ArchiveDest {
+export interface StoredArchiveDest extends Omit<ArchiveDest, 'endsEncryption'> {
   /** True in ARCHIVELOG mode. */
   readonly enabled: boolean;
   /** True if LOG_ARCHIVE_DEST_STATE is DEFER. */
   readonly deferred: boolean;
   /** An end of the archive that the log does not pass through. It means nothing once that end moves. */
   readonly forkedAt?: LogPosition | undefined;
+  /** The role epoch in which an operator has ended the tenant's encryption. */
+  readonly unencryptedIn?: number | undefined;
 }
 
 export interface StoredFollower {

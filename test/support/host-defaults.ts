@@ -75,6 +75,11 @@ export function hostDefaults(clock: Clock, onFatal: (error: unknown) => void) {
     sourceContacts: { latest: (_key, stored) => stored, track: () => () => {} },
     groups: () => ({ progress: { completeScn: async () => scn(0) } }),
     cold: () => ({ standing: () => null, state: () => undefined, noteProbe: () => {} }),
-    catalogue: { refresh: async () => {}, noteBackup: async () => {}, withKeys: async name => name },
+    catalogue: {
+      refresh: async () => {},
+      noteBackup: async () => {},
+      mustContinueArchive: async () => {},
+      withKeys: async name => name,
+    },
   };
 }

@@ -72,6 +72,10 @@ export const tenantRecord = z.object({
   window: retentionWindow.optional(),
   /** The options of its archive destination that are not the defaults, as in LOG_ARCHIVE_DEST. */
   archiveOptions: text.optional(),
+  /** Its stopped destination, or null for none. Absent while it archives to the last of `archives`. */
+  idleDestination: text.nullable().optional(),
+  /** An operator has ended its encryption. */
+  isUnencrypted: z.literal(true).optional(),
   group: text.nullable(),
   /** Null if no mode was ever set. */
   protection: z

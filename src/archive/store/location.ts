@@ -11,7 +11,7 @@
  * The printed form never includes keys.
  */
 import { ObError } from '../../base/errors.ts';
-import { locationForms, locationUri } from '../../base/location.ts';
+import { locationForms, locationUri, placeOf } from '../../base/location.ts';
 import { momentText, parseMoment } from '../../base/moment.ts';
 
 interface S3Credentials {
@@ -192,13 +192,31 @@ export function publicLocation(text: string): string {
   const place = isDirectory ? rest : rest.slice(rest.lastIndexOf('@') + 1);
   const shown = query
     .split(/[?&]/)
-    // An endpoint is a URL, which may have its own user info.
-    .filter(pair => publicKeys.has(pair.replace(/=.*$/s, '')) && !decode(pair).includes('@'));
+    .filter(pair => publicKeys.has(pair.replace(/=.*$/s, '')))
+    // An endpoint is a URL, which may have its own user info. A key file must stay, whatever its name.
+    .filter(pair => !decode(pair).includes('@') || decode(pair).startsWith('key_file=/'));
   return `${scheme}${place}${shown.length === 0 ? '' : `?${shown.join('&')}`}`;
 }
 
 /** The bucket and prefix, or the directory, whatever the credentials and options. */
 export const archivePlace = (text: string): string => publicLocation(text).replace(/\/*(\?.*)?$/s, '');
+
+/** The value of one parameter of a location, or undefined. */
+export const locationParameter = (location: string, name: string): string | undefined =>
+  parseQuery(locationUri(location)?.split(/\?(.*)/s)[1] ?? '').get(name);
+
+export const isEncrypted = (location: string): boolean =>
+  locationParameter(location, 'key_file') !== undefined;
+
+/** The archive without credentials or a choice of tenant, if the location has a key. Otherwise null. */
+export const encryptedName = (location: string | null): string | null =>
+  location !== null && isEncrypted(location) ? withoutTenant(publicLocation(location)) : null;
+
+/** Whether two locations have the same place and key file, whatever their credentials. */
+export const isSameArchive = (one: string, other: string): boolean =>
+  one === other ||
+  (placeOf(one) === placeOf(other) &&
+    locationParameter(one, 'key_file') === locationParameter(other, 'key_file'));
 
 /** The location without the parameter that selects one of its tenants. */
 export function withoutTenant(location: string): string {

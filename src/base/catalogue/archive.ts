@@ -66,6 +66,14 @@ export const archiveErrors = {
     message: 'archive {dest} is {found}, but the location has {given}',
     hint: 'Use the key_file that the archive was started with. To change the encryption, archive to an empty location.',
   },
+  OBS_ARCHIVE_KEY_REQUIRED: {
+    message: 'tenant {tenant} has been encrypted in {archive}, so it needs a location with key_file',
+    hint: "Give it one: obstandby archive dest {tenant} 'URI?key_file=PATH'; obstandby archive start {tenant}. To end its encryption instead, add --unencrypted to the first command, at the primary's site.",
+  },
+  OBS_ARCHIVE_NOT_INHERITED: {
+    message: 'this site cannot archive tenant {tenant} to {archive}: {why}',
+    hint: 'Make that location and its key file available on every server of this site. To supply credentials, or another location: obstandby archive dest {tenant} URI; obstandby archive start {tenant}',
+  },
   OBS_RESTORE_NO_SPACE: {
     message: 'the copy of tenant {tenant} does not fit on the disk: {why}',
     hint: 'Free disk space or raise the limit that is named, then run the command again. A newer base backup needs less log.',

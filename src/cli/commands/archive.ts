@@ -32,6 +32,7 @@ export function addArchive(program: CliCommand): void {
     )
     .option('--piece-switch-interval <time>', 'time span of one archive piece', '1d')
     .option('--lag-target <time>', 'how far the archive may lag (default: as in the configuration)')
+    .option('--unencrypted', 'end the encryption of a tenant whose archive has had a key')
     .description('Set the archive destination (LOG_ARCHIVE_DEST)')
     .examples('archive dest orders file:///mnt/archive/orders --config site-a.yaml')
     .runOnServer(
@@ -39,16 +40,22 @@ export function addArchive(program: CliCommand): void {
         context,
         first: string | undefined,
         second: string | undefined,
-        options: SelectionOptions & { binding: string; pieceSwitchInterval: string; lagTarget?: string },
+        options: SelectionOptions & {
+          binding: string;
+          pieceSwitchInterval: string;
+          lagTarget?: string;
+          unencrypted?: boolean;
+        },
       ) => {
         const [given, uri] =
           options.all === true && second === undefined ? [undefined, first] : [first, second];
         if (uri === undefined) throw usageError('specify a tenant, a pattern or --all, and the destination');
         const lag = options.lagTarget === undefined ? '' : ` LAG_TARGET=${durationMs(options.lagTarget)}ms`;
+        const encryption = options.unencrypted === true ? ' ENCRYPTION=None' : '';
         const destAt = (location: string): string =>
           uri === ''
             ? ''
-            : `LOCATION=${location} BINDING=${options.binding} PIECE_SWITCH_INTERVAL=${options.pieceSwitchInterval}${lag}`;
+            : `LOCATION=${location} BINDING=${options.binding} PIECE_SWITCH_INTERVAL=${options.pieceSwitchInterval}${lag}${encryption}`;
         const setDest = onEachTenant(async ({ api, output }, name) => {
           await api.call('archive-dest', { name, dest: destAt(uri) });
           output.result(

@@ -26,7 +26,7 @@ export interface StoredParameter {
   /** 0 for a cluster-wide parameter. */
   readonly tenantId: number;
   /** Only an upgrade sets `binds_integers`. */
-  readonly name: ParameterName | 'binds_integers' | 'balance_schedule';
+  readonly name: ParameterName | 'binds_integers' | 'balance_schedule' | 'copied_from_archive';
   readonly value: string;
 }
 

@@ -54,6 +54,8 @@ import type { RootJob } from './root-store.ts';
 export interface NewTenant extends TenantPlace {
   /** See `base/succession.ts`. */
   readonly supersedes?: readonly string[];
+  /** The encrypted archive of the tenant whose rows it gets. It then needs a key too. */
+  readonly copiedArchive?: string | undefined;
   /** Runs just before the tenant is published. If it throws, the tenant is removed. */
   readonly confirm?: () => Promise<void>;
   /** The protection mode with which a primary is published, if any. */
@@ -292,6 +294,12 @@ export class RootTenants {
       await options.store.alterLocality(record, locality, options.clock.wall());
       if (place.arbitration === true) await this.#arbitration.note(record);
       if (place.supersedes?.length) await options.store.setSuccession(record.id, place.supersedes);
+      if (place.copiedArchive !== undefined)
+        await options.arbitration.setParameter({
+          tenantId: record.id,
+          name: 'copied_from_archive',
+          value: place.copiedArchive,
+        });
       const setting = place.protection?.() ?? null;
       if (setting !== null) await protectNew(this.#context, record, setting);
       await place.confirm?.();

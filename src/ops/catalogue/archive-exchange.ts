@@ -284,7 +284,15 @@ export class ArchiveExchange {
     this.#plannedFor = state;
     this.#owed = new Map();
     const { entries } = store;
-    for (const [location, archived] of Map.groupBy(entries, ({ dest }) => dest?.location)) {
+    const byLocation = Map.groupBy(entries, ({ dest }) => dest?.location);
+    // A default that all its tenants have left must still tell a takeover which of them need a key.
+    const used = new Set([...byLocation.keys()].map(location => withKeyFile(location ?? '')));
+    for (const location of new Set(
+      entries.flatMap(({ origin, locations = [] }) => (origin === null ? locations : [])),
+    ))
+      if (shared.includes(withKeyFile(location)) && !used.has(withKeyFile(location)))
+        byLocation.set(location, []);
+    for (const [location, archived] of byLocation) {
       if (location === undefined) continue;
       const own = (shared.includes(withKeyFile(location)) ? entries : archived).filter(
         ({ origin }) => origin === null,

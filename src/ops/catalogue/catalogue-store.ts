@@ -37,6 +37,7 @@ import {
   type Settings,
   tenantOf,
   unseenDrop,
+  withFollowedArchive,
   withWindow,
 } from './entries.ts';
 import { catalogueRowsMax, windowDisputeMs } from './limits.ts';
@@ -53,7 +54,7 @@ export interface CatalogueStoreOptions {
   readonly onArchiveLoss?: () => void;
   /** The names of the tokens of invited proxies. */
   readonly proxyTokens: () => readonly string[];
-  readonly site: () => Pick<SiteState, 'pairings' | 'defaultArchive'>;
+  readonly site: () => Pick<SiteState, 'pairings' | 'defaultArchive' | 'archiving'>;
   /** Returns the same object until the configuration changes. */
   readonly config: () => SharedSettings;
   /** The window in effect, which replaces that of `config`. */
@@ -203,7 +204,9 @@ export class CatalogueStore {
             'another site had opened an erased tenant; erase it there',
           );
         if (entry !== undefined && record.kind === 'site') return [entry, ...this.#repeatedFor(record)];
-        return entry ?? [];
+        return entry === undefined
+          ? []
+          : withFollowedArchive(entry, this.copiesOf(keyOf(record)), this.#options.site());
       }),
     );
   }
@@ -387,7 +390,11 @@ export class CatalogueStore {
       return next.record === before?.record || supersedes(next.record, before?.record) ? next : undefined;
     }
     const known = tenantOf(before);
-    if (before?.isHeld !== true || known === undefined) return undefined;
+    if (before === undefined || known === undefined) return undefined;
+    if (before.isHeld !== true) {
+      const followed = withFollowedArchive(before, copies, this.#options.site());
+      return followed === before ? undefined : followed;
+    }
     const drop =
       this.drops.get(incarnation) ?? (copies.length === 0 ? (before.dropping ?? unseenDrop) : null);
     return {
@@ -399,10 +406,12 @@ export class CatalogueStore {
 
   #primaryEntry(before: Entry | undefined, copy: Copy, sites: SiteLookup): Entry {
     const { siteId: site } = this.#options;
-    const { pairings, defaultArchive } = this.#options.site();
+    const { pairings, defaultArchive, archiving } = this.#options.site();
     const partner = pairings.find(({ id }) => id !== undefined && id !== site)?.id;
     const history = { known: tenantOf(before), isHeld: before?.isHeld === true, partner };
-    const entry = primaryEntry(before, copy, site, primaryWindow({ ...copy, ...history, site }, sites));
+    const window = primaryWindow({ ...copy, ...history, site }, sites);
+    const isSettingUp = copy.dest?.enabled === false && archiving.includes(copy.incarnation);
+    const entry = primaryEntry(before, copy, site, window, isSettingUp);
     const defaults = [defaultArchive, ...pairings.map(each => each.archive ?? each.reportedArchive)];
     const location = copy.dest?.location;
     const isDefault = location !== undefined && defaults.some(each => locationUri(each ?? '') === location);

@@ -7,6 +7,7 @@ import { BackgroundWork } from '../../platform/background-work.ts';
 import { earliestWall } from '../../platform/clock.ts';
 import { signUpScopeOf } from '../sign-up.ts';
 import { stuckFindings } from '../stuck-findings.ts';
+import type { Destinations } from './destinations.ts';
 import {
   droppedRecord,
   dropTimeOf,
@@ -31,16 +32,18 @@ export class Chores {
   readonly #ports: CataloguePorts;
   readonly #erasure: Erasure;
   readonly #names: Names;
+  readonly #destinations: Destinations;
   readonly #work: BackgroundWork;
   readonly #startedAt: number;
   /** The keys of the entries that may have work, now or later. */
   #keys: readonly string[] = [];
   #revision = -1;
 
-  constructor(ports: CataloguePorts, erasure: Erasure, names: Names) {
+  constructor(ports: CataloguePorts, erasure: Erasure, names: Names, destinations: Destinations) {
     this.#ports = ports;
     this.#erasure = erasure;
     this.#names = names;
+    this.#destinations = destinations;
     this.#work = new BackgroundWork(ports, {
       subject: 'catalogue',
       what: 'act on one of its records',
@@ -108,7 +111,8 @@ export class Chores {
       const { name, scope, hash } = record;
       return this.#followsItsTemplate(record, entry) ? () => then(tokens.add(name, scope, hash)) : null;
     }
-    if (isUnconfirmed(entry)) return null;
+    const following = this.#destinations.choreOf(entry);
+    if (following !== null || isUnconfirmed(entry)) return following;
     if (entry.revokes !== undefined && entry.isHeld) return () => applyRevocations(this.#ports, key);
     // A copy that was still being created when its tenant was erased can appear after the cleanup has ended.
     const isLeft = record.kind === 'erased' && store.copiesOf(key).some(({ epoch }) => epoch < record.epoch);
@@ -206,9 +210,9 @@ export class Chores {
       inherits ? { ...inherits, key: keyOf(record) } : [],
     );
     const notes: string[] = [];
-    for (const { key, jobs } of pending)
+    for (const { key, jobs, leftJobs } of pending)
       for (const copy of store.copiesOf(key))
-        if (copy.isPrimary) notes.push(...(await applyJobs(this.#ports, copy, jobs)));
+        if (copy.isPrimary) notes.push(...(await applyJobs(this.#ports, copy, jobs, leftJobs)));
     for (const [id, origin] of new Map(pending.map(each => [each.site, each.origin]))) {
       const theirs = (): Entry[] => store.entries.filter(entry => entry.origin === origin);
       const isWhole = site().pairings.some(each => each.site === origin && each.pattern === '*');

@@ -31,7 +31,7 @@ export interface SettingsFacts extends Pick<SiteState, 'pairings' | 'defaultArch
 
 const namesMax = 3;
 /** These jobs usually have a schedule at only one site of a pair. */
-const siteBoundKinds: readonly string[] = ['drill', 'reinstate', 'restore-test'];
+export const siteBoundKinds: readonly string[] = ['drill', 'reinstate', 'restore-test'];
 
 export const namesText = (names: readonly string[]): string =>
   `${names.slice(0, namesMax).join(', ')}${names.length > namesMax ? ` and ${names.length - namesMax} more` : ''}`;

@@ -9,7 +9,9 @@ import { placeOf } from '../../base/location.ts';
 import { wallMicros } from '../../base/scalars.ts';
 import { successionParameter, successionText } from '../../base/succession.ts';
 import { shellQuoted } from '../../base/shell-word.ts';
+import { archiveOptionsText } from '../../sys/archive-dest.ts';
 import type { ArchiveExchange } from './archive-exchange.ts';
+import type { Destinations } from './destinations.ts';
 import {
   type Copy,
   type Drop,
@@ -38,6 +40,7 @@ function defaultArchiveOf({ site, store }: CataloguePorts, tenant: string): stri
 /** Stops the primary's writes and archives its last commits. Throws OBS_SITE_REMOVAL_REFUSED. */
 export async function prepareDrop(
   ports: CataloguePorts,
+  destinations: Destinations,
   copy: Copy,
   { force, withStandbys = false }: DropOptions,
 ): Promise<Drop> {
@@ -46,13 +49,15 @@ export async function prepareDrop(
   // The reconciler sets up a new tenant's archive in the background, and may not have finished. A drop that
   // also removes the standbys starts the archive itself, because an undrop restores from it.
   const isOwed = dest === null || (!dest.enabled && site().archiving.includes(copy.incarnation));
-  const owed = isOwed && withStandbys ? (dest?.location ?? defaultArchiveOf(ports, tenant)) : null;
   let isArchived = false;
   try {
-    if (owed !== null) await operations.setLogArchiveDest(tenant, `LOCATION=${owed}`);
-    if (owed !== null)
-      await failures.attempt('start the archive before a drop', operations.archivelog(tenant));
-    if (owed !== null || dest?.enabled === true) {
+    const owed = isOwed && withStandbys;
+    const next =
+      owed && dest === null ? await destinations.next(copy, defaultArchiveOf(ports, tenant)) : null;
+    if (next !== null) await operations.setLogArchiveDest(tenant, next.text);
+    const starts = owed && (dest !== null || next?.isStopped === false);
+    if (starts) await failures.attempt('start the archive before a drop', operations.archivelog(tenant));
+    if (starts || dest?.enabled === true) {
       if (withStandbys)
         await operations.backup(tenant, { reuse: { since: wallMicros(0), standbySince: null } }, () => {});
       isArchived = await askLeader(copy, { kind: 'close' });
@@ -154,11 +159,8 @@ export async function undrop(
     await store.setParameter(copy.id, successionParameter, successionText(reclaim(record)));
     await ports.root().rootState.refreshTenant(copy.id);
     if (copy.dest?.enabled !== true) {
-      const lag = dest?.lagTargetMs ? ` LAG_TARGET=${dest.lagTargetMs}ms` : '';
-      const terms = dest
-        ? ` BINDING=${dest.binding} PIECE_SWITCH_INTERVAL=${dest.pieceSwitchIntervalMs}ms${lag}`
-        : '';
-      await operations.setLogArchiveDest(name, `LOCATION=${location}${terms}`);
+      const options = record.archiveOptions ?? (dest === undefined ? '' : archiveOptionsText(dest));
+      await operations.setLogArchiveDest(name, `LOCATION=${location} ${options}`);
       await operations.archivelog(name);
     }
     await operations.activateStandby(name, {

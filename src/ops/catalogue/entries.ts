@@ -16,9 +16,15 @@ import {
 import { publicLocation } from '../../archive/store/location.ts';
 import type { TenantId } from '../../base/scalars.ts';
 import { namedPeriod, successionIds, successionParameter } from '../../base/succession.ts';
-import { archiveOptionsText } from '../../sys/archive-dest.ts';
 import type { StoredArchiveDest } from '../../sys/sys-store.ts';
 import type { Pairing } from '../site/site-store.ts';
+import {
+  type ArchiveSetting,
+  destinationFields,
+  isOutdated,
+  settingOf,
+  type SiteArchives,
+} from './destination-core.ts';
 
 export type Drop = NonNullable<TenantRecord['drop']>;
 export type Settings = Pick<TenantRecord, 'jobs' | 'parameters'>;
@@ -49,11 +55,16 @@ interface Cleanup {
 }
 
 /** A tenant's settings at a paired site. */
-export interface RemoteSettings {
+interface RemoteSettings {
   /** The pairing. */
   readonly origin: string;
   readonly jobs?: Settings['jobs'] | undefined;
-  readonly archive?: { readonly location: string; readonly options: string } | undefined;
+}
+
+interface Inheritance extends Pick<TenantRecord, 'jobs' | 'site'> {
+  readonly origin: string;
+  /** `heldJobs` before this promotion. The previous primary has had the last word on those. */
+  readonly leftJobs?: Settings['jobs'] | undefined;
 }
 
 /** A record with this site's private notes on it. Only `record` is sent to other sites and to archives. */
@@ -77,13 +88,22 @@ export interface Entry {
   readonly dest?: StoredArchiveDest;
   readonly placement?: TenantPlacement;
   /** The settings of the previous primary that have yet to be applied here. */
-  readonly inherits?: (Pick<TenantRecord, 'jobs' | 'site'> & { readonly origin: string }) | undefined;
+  readonly inherits?: Inheritance | undefined;
+  /** The tenant's schedules and pauses when it was last primary here. */
+  readonly heldJobs?: Settings['jobs'] | undefined;
   /** The tenant tokens that were revoked while it was dropped, and that its data may still have. */
   readonly revokes?: readonly string[] | undefined;
   /** The terms of a drop in progress, for the case that a crash interrupts it. */
   readonly dropping?: Drop | undefined;
   /** The settings of the previous primary, each until an operator changes it here. */
   readonly previous?: RemoteSettings | undefined;
+  /** The destination that the tenant had before it became primary here, until it has one here. */
+  readonly owedArchive?: ArchiveSetting | undefined;
+  /**
+   * The primary's setting with which the standbys' destinations last agreed. An operator may change those
+   * afterwards, and they then stay until the primary's setting changes.
+   */
+  readonly followedArchive?: string | undefined;
   /** The last destination of the tenant that was the default of this site. */
   readonly defaultLocation?: string;
   readonly cleanup?: Cleanup | undefined;
@@ -226,27 +246,29 @@ export function withWindow(entry: Entry, next: RetentionWindow): Entry {
   return { ...entry, record: { ...record, window, version: record.version + 1 } };
 }
 
-export function remoteSettings(
-  origin: string,
-  { jobs, archives, archiveOptions: options = '' }: TenantRecord,
-): RemoteSettings {
-  const location = archives.at(-1);
-  return { origin, jobs, archive: location === undefined ? undefined : { location, options } };
-}
-
-function previousOf(before: Entry | undefined, { jobs, dest }: Copy): RemoteSettings | undefined {
+function previousOf(before: Entry | undefined, { jobs }: Copy): RemoteSettings | undefined {
   const known = tenantOf(before);
   if (before === undefined || known === undefined) return undefined;
-  if (before.origin !== null) return remoteSettings(before.origin, known);
+  if (before.origin !== null) return { origin: before.origin, jobs: known.jobs };
   const isRescheduled = before.inherits === undefined && !isDeepStrictEqual(jobs, known.jobs);
-  const isRedirected = before.dest !== undefined && !isDeepStrictEqual(dest, before.dest);
-  return (
-    before.previous && {
-      ...before.previous,
-      ...(isRescheduled && { jobs: undefined }),
-      ...(isRedirected && { archive: undefined }),
-    }
-  );
+  return before.previous && { ...before.previous, ...(isRescheduled && { jobs: undefined }) };
+}
+
+const settingText = (record: TenantRecord): string => JSON.stringify({ ...settingOf(record), options: '' });
+
+/** Whether the primary's site has changed the tenant's destination, and this copy's has not followed yet. */
+export function hasOutdatedDest(entry: Entry, { dest }: Copy, site: SiteArchives): boolean {
+  const record = tenantOf(entry);
+  if (record === undefined || entry.origin === null || dest === null) return false;
+  return entry.followedArchive !== settingText(record) && isOutdated(site, dest, record, entry.origin);
+}
+
+/** Notes that no copy has a destination to give up, if that is so. Otherwise returns the same object. */
+export function withFollowedArchive(entry: Entry, copies: readonly Copy[], site: SiteArchives): Entry {
+  const record = entry.origin === null ? undefined : tenantOf(entry);
+  if (record?.drop !== null || entry.followedArchive === settingText(record)) return entry;
+  if (copies.some(copy => hasOutdatedDest(entry, copy, site))) return entry;
+  return { ...entry, followedArchive: settingText(record) };
 }
 
 /** Puts `location` last, in place of the same one with other credentials. */
@@ -266,18 +288,22 @@ function withSuccession(
   return isCurrent ? parameters : { ...parameters, [successionParameter]: recorded };
 }
 
-/** The entry of a tenant that is primary at `site`. */
+/** The entry of a tenant that is primary at `site`. `isSettingUp`: the site is about to start its archive. */
 export function primaryEntry(
   before: Entry | undefined,
   copy: Copy,
   site: string,
   window: RetentionWindow,
+  isSettingUp: boolean,
 ): Entry {
-  const { name, incarnation, epoch, group, protection, jobs, dest, placement, createTime } = copy;
+  const { name, incarnation, epoch, group, protection, jobs, placement, createTime } = copy;
+  const dest = isSettingUp ? null : copy.dest;
   const known = tenantOf(before);
   const { periods = [], archives = [], version = 0 } = known ?? {};
   const end = periods.length === 0 ? 0 : (periods.at(-1)?.to ?? null);
-  const archiveOptions = dest === null ? '' : archiveOptionsText(dest);
+  const origin = before?.origin ?? null;
+  const inherited = known && origin !== null ? (settingOf(known) ?? undefined) : before?.owedArchive;
+  const owedArchive = dest === null ? inherited : undefined;
   const record: TenantRecord = {
     kind: 'tenant',
     incarnation,
@@ -292,10 +318,9 @@ export function primaryEntry(
     periods: end === null ? periods : [...periods, { from: Math.max(end, createTime), to: null }],
     drop: null,
     window,
-    ...(archiveOptions !== '' && { archiveOptions }),
+    ...destinationFields(dest, owedArchive, archives.length > 0),
     archives: dest?.enabled === true ? withLocation(archives, publicLocation(dest.location)) : archives,
   };
-  const origin = before?.origin ?? null;
   const previous = previousOf(before, copy);
   return {
     ...before,
@@ -304,8 +329,14 @@ export function primaryEntry(
     isHeld: true,
     placement,
     ...(previous && { previous }),
+    ...((owedArchive ?? before?.owedArchive) && { owedArchive }),
+    ...(before?.followedArchive !== undefined && { followedArchive: undefined }),
     ...(dest?.enabled === true && { dest, locations: withLocation(before?.locations ?? [], dest.location) }),
-    ...(known && origin !== null && { inherits: { jobs: known.jobs, site: known.site, origin } }),
+    ...(known &&
+      origin !== null && {
+        inherits: { jobs: known.jobs, site: known.site, origin, leftJobs: before?.heldJobs },
+      }),
+    ...((jobs.length > 0 || before?.heldJobs) && { heldJobs: jobs }),
     ...(known?.drop?.revokedTokens && { revokes: [...(before?.revokes ?? []), ...known.drop.revokedTokens] }),
     ...(before?.cleanup && { cleanup: undefined }),
   };

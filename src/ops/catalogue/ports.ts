@@ -1,6 +1,7 @@
 /** What the parts of the site's catalogue share, and what they need from outside the root service. */
 import type { ServerOperations } from '../../api/operations.ts';
 import type { TenantRecord } from '../../archive/catalogue/records.ts';
+import type { StoreAccess } from '../../archive/store/location.ts';
 import type { Responsiveness } from '../../archive/store/responsiveness.ts';
 import type { NodeId } from '../../base/scalars.ts';
 import type { RootService } from '../../cluster/root/root-service.ts';
@@ -20,6 +21,8 @@ export type LeaderOrder =
   /** Stops writes and archives the remaining log. The result says whether the archive can restore it all. */
   | { readonly kind: 'close' }
   | { readonly kind: 'fence'; readonly epoch: number; readonly site: string }
+  /** Gives a standby's destination these options, or with null removes it. Any other role refuses. */
+  | { readonly kind: 'archive'; readonly options: string | null }
   | { readonly kind: 'protect'; readonly protection: NonNullable<TenantRecord['protection']> };
 
 export interface FilesOrder {
@@ -63,6 +66,7 @@ export interface CataloguePorts {
   readonly withArchive: <Value>(
     location: string,
     use: (store: ObjectStore) => Promise<Value>,
+    access?: StoreAccess,
   ) => Promise<Value>;
   readonly askSite: (from: string, secret: string, message: object) => Promise<unknown>;
   readonly askLeader: (tenant: Copy, order: LeaderOrder) => Promise<boolean>;

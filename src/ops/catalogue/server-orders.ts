@@ -5,9 +5,12 @@ import { roleEpoch } from '../../base/scalars.ts';
 import { within } from '../../platform/clock.ts';
 import type { FailureLog } from '../../platform/failure-log.ts';
 import type { TenantHost } from '../../replica/host.ts';
+import { isOfOwnHistory } from '../../replica/leader/leader-services.ts';
 import type { TenantRegistry } from '../../replica/lifecycle/tenant-registry.ts';
 import { eraseReplicaAt, unlistedReplicas } from '../../replica/storage/replica-file.ts';
 import type { UserTenant } from '../../replica/user-tenant.ts';
+import { isUnfinished } from '../../role/row.ts';
+import { parseArchiveDest } from '../../sys/archive-dest.ts';
 import { dropDrainMs, dropFlushMs, dropHoldMs } from './limits.ts';
 import type { FilesOrder, FilesReport, LeaderOrder } from './ports.ts';
 
@@ -19,6 +22,7 @@ export async function serveLeaderOrder(
 ): Promise<boolean> {
   const { role } = tenant.lead();
   if (order.kind === 'close') return archiveLastCommits(host, failures, tenant);
+  if (order.kind === 'archive') return followDestination(tenant, order.options);
   if (order.kind === 'fence') {
     role.epochSeen({
       epoch: roleEpoch(order.epoch),
@@ -39,6 +43,16 @@ export async function serveLeaderOrder(
     pending: { mode, maxLagMs },
   } as const;
   await role.command({ kind: 'protection', change: { kind: 'set', setting } });
+  return true;
+}
+
+async function followDestination(tenant: UserTenant, options: string | null): Promise<boolean> {
+  const leader = tenant.lead();
+  const { row } = leader.role.view();
+  const { dest } = leader.archive;
+  if (isOfOwnHistory(row) || isUnfinished(row)) return false;
+  const terms = dest && options !== null ? parseArchiveDest(`LOCATION=${dest.location} ${options}`) : null;
+  await leader.storeDest(dest && terms && { ...dest, ...terms });
   return true;
 }
 

@@ -1,8 +1,9 @@
 /**
  * Applies the settings of a catalogue to this site: after a restore, an undrop or a role change. A schedule
- * that an operator has set here stays. Every function can be repeated, and returns a note for each setting
- * that was refused.
+ * that an operator has set for the copy here stays. Every function can be repeated, and returns a note for
+ * each setting that was refused.
  */
+import { isDeepStrictEqual } from 'node:util';
 import { jobKinds } from '../../api/cluster/job-types.ts';
 import {
   keyOf,
@@ -11,6 +12,7 @@ import {
   type TokenRecord,
 } from '../../archive/catalogue/records.ts';
 import { failureOf } from '../../base/errors.ts';
+import { siteBoundKinds } from './differences.ts';
 import type { Copy, Settings } from './entries.ts';
 import type { CataloguePorts } from './ports.ts';
 
@@ -21,23 +23,28 @@ export async function noteOn(what: string, work: Promise<unknown>): Promise<stri
   return error === null ? [] : [`${what} was not restored: ${error.message}`];
 }
 
+/** `left` are the copy's jobs as a former primary. Those that are unchanged since give way to `jobs`. */
 export async function applyJobs(
   { operations, setSchedule, store, siteId }: CataloguePorts,
   copy: Copy | null,
   jobs: Settings['jobs'],
+  left: Settings['jobs'] = [],
 ): Promise<string[]> {
   const tenant = copy?.name ?? null;
   const own = (copy ?? store.site(siteId))?.jobs ?? [];
   const notes: string[] = [];
   for (const kind of jobKinds) {
-    const job = jobs.find(each => each.kind === kind);
-    if (job === undefined || own.some(each => each.kind === kind && each.schedule !== null)) continue;
-    if (job.paused) await operations.pauseJobs({ kind, tenant });
-    if (job.schedule === null) continue;
+    const [job, here, before] = [jobs, own, left].map(all => all.find(each => each.kind === kind));
+    const isLeft = here !== undefined && isDeepStrictEqual(here, before) && !siteBoundKinds.includes(kind);
+    if (!isLeft && (here?.schedule ?? null) !== null) continue;
+    const { paused = false, schedule = null } = job ?? {};
+    if (paused) await operations.pauseJobs({ kind, tenant });
+    else if (isLeft && here.paused) await operations.resumeJobs({ kind, tenant });
+    if (isDeepStrictEqual(schedule, here?.schedule ?? null)) continue;
     notes.push(
       ...(await noteOn(
         `the ${kind} schedule of ${tenant ?? 'the site'}`,
-        setSchedule(kind, tenant, job.schedule),
+        setSchedule(kind, tenant, schedule),
       )),
     );
   }

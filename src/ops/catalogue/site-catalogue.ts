@@ -18,9 +18,10 @@ import type { StoredTenant } from '../../sys/sys-store.ts';
 import { userOf } from '../site/credential.ts';
 import { listedSources, type Observation, type RemoteTenant } from '../site/reconcile-core.ts';
 import type { Pairing } from '../site/site-store.ts';
-import { archiveDifferences } from './archive-differences.ts';
 import { ArchiveExchange } from './archive-exchange.ts';
 import { Chores } from './chores.ts';
+import { defaultArchiveAdvice } from './default-archive-advice.ts';
+import { Destinations, settingAfterTakeover } from './destinations.ts';
 import { configDifferences, settingDifferences } from './differences.ts';
 import { droppedAmong, prepareDrop, undrop } from './drops.ts';
 import {
@@ -65,6 +66,7 @@ export class SiteCatalogue {
   readonly archives: ArchiveExchange;
   readonly windows: RetentionWindows;
   readonly names: Names;
+  readonly destinations: Destinations;
   readonly strangers: Strangers;
   readonly #ports: CataloguePorts;
   readonly sites: SiteExchange;
@@ -124,6 +126,7 @@ export class SiteCatalogue {
   constructor(ports: CataloguePorts) {
     this.#ports = ports;
     this.sites = new SiteExchange(ports);
+    this.destinations = new Destinations(ports, this.sites);
     this.windows = new RetentionWindows(ports);
     this.strangers = new Strangers(ports);
     this.archives = new ArchiveExchange(ports, this.windows, this.strangers);
@@ -135,7 +138,7 @@ export class SiteCatalogue {
       if (!this.#isStopped && (await this.#tryUpdate()))
         await within(ports.clock, refreshWaitMs, this.#chores.settle());
     });
-    this.#chores = new Chores(ports, this.#erasure, this.names);
+    this.#chores = new Chores(ports, this.#erasure, this.names, this.destinations);
     this.#revocations = new Revocations(ports, this.sites, this.archives);
     this.#recovery = new Recovery(ports);
     this.#ticks = new Periodic(
@@ -215,7 +218,7 @@ export class SiteCatalogue {
   /** The settings that differ between the sites, or from the configuration. */
   get advice(): SiteFinding[] {
     const facts = { ...this.#ports, ...this.#ports.site() };
-    return [...settingDifferences(facts), ...archiveDifferences(facts), ...this.strangers.advice];
+    return [...settingDifferences(facts), ...defaultArchiveAdvice(facts), ...this.strangers.advice];
   }
 
   async serve(user: string, request: unknown): Promise<object> {
@@ -239,7 +242,7 @@ export class SiteCatalogue {
     // and is removed like any other copy, without archiving its log or recording another drop.
     if (primary === undefined || isUnconfirmed(store.entry(incarnation)))
       return root().tenants.dropTenant(tenant);
-    const drop = await prepareDrop(this.#ports, primary, options);
+    const drop = await prepareDrop(this.#ports, this.destinations, primary, options);
     await this.#tryUpdate();
     store.drops.set(incarnation, drop);
     try {
@@ -383,6 +386,7 @@ export class SiteCatalogue {
     if (kind === 'switchover') await within(clock, refreshWaitMs, this.sites.send('reachable'));
     else await this.refresh('now');
     await within(clock, housekeepingMs, this.#chores.settle());
+    if (kind === 'switchover') await this.destinations.mustContinueAll(pattern);
     const missing = (): Missing[] => this.#missing().filter(({ name }) => matchesGlob(pattern, name));
     const before = missing();
     const looksAgain = !planOnly && kind !== 'resume';
@@ -472,6 +476,8 @@ export class SiteCatalogue {
       // operator may have issued a new token under one of those names, and that token must stay valid.
       const revokes = store.entry(record.incarnation) === undefined ? record.drop?.revokedTokens : undefined;
       if (revokes !== undefined) await store.amend(copy.incarnation, () => ({ revokes }));
+      if (copy.dest === null)
+        await store.amend(copy.incarnation, () => ({ owedArchive: settingAfterTakeover(record, location) }));
       await applyRevocations(this.#ports, copy.incarnation);
       notes.push(...(await applyToTenant(this.#ports, copy, record)));
     }

@@ -34,6 +34,8 @@ export interface ColdArchivesOptions {
   readonly store: Pick<SysTables, 'cold' | 'archiveDest' | 'addArchiveDests'>;
   /** Where this site archives the tenants that it takes over from `peer`. */
   readonly defaultArchive: (peer: string | null) => string | null;
+  /** The options of the primary's destination, as in LOG_ARCHIVE_DEST. */
+  readonly optionsOf: (incarnation: string) => string;
   readonly openStore: (location: string, access: StoreAccess) => Promise<ObjectStore>;
   readonly random: Random;
   readonly logger: Logger;
@@ -207,12 +209,13 @@ export class ColdArchives {
 
   /** Tenants without a destination get this one, so that they archive from their first write. */
   async #setDestination(location: string, standbys: readonly ColdStandby[]): Promise<void> {
-    const parsed = parseArchiveDest(`LOCATION=${location}`);
-    if (parsed === null) return;
-    const dest = { ...parsed, enabled: true, deferred: false };
+    const { store, optionsOf } = this.#options;
     for (const page of pagesOf(standbys))
-      await this.#options.store.addArchiveDests(
-        page.map(({ record }): [TenantId, StoredArchiveDest] => [record.id, dest]),
+      await store.addArchiveDests(
+        page.flatMap(({ record, row }): [TenantId, StoredArchiveDest][] => {
+          const parsed = parseArchiveDest(`LOCATION=${location} ${optionsOf(row.incarnation)}`);
+          return parsed === null ? [] : [[record.id, { ...parsed, enabled: true, deferred: false }]];
+        }),
       );
   }
 

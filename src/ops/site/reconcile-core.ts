@@ -45,6 +45,8 @@ export interface Handovers {
 
 export interface Observation {
   readonly handovers?: Handovers;
+  /** Whether a primary has brought an archive location of its own from another site. */
+  readonly hasOwnArchive?: (incarnation: string) => boolean;
   readonly state: SiteState;
   readonly local: readonly TenantInfo[];
   /** The remote tenants, by pairing. A site that did not respond is absent. */
@@ -53,7 +55,13 @@ export interface Observation {
 
 export type Task =
   | { readonly kind: 'create-standby' | 'set-source'; readonly name: string; readonly source: string }
-  | { readonly kind: 'archive'; readonly name: string; readonly incarnation: string; readonly dest: string };
+  /** `dest` is the default that applies to the tenant. */
+  | {
+      readonly kind: 'archive';
+      readonly name: string;
+      readonly incarnation: string;
+      readonly dest: string | null;
+    };
 
 export interface Plan {
   readonly tasks: readonly Task[];
@@ -301,7 +309,7 @@ function tenantsToArchive(
 
 /** Only primaries archive. A site without a default continues the archive of a site that it took over. */
 function archiveTasks(observation: Observation): Task[] {
-  const { state, local } = observation;
+  const { state, local, hasOwnArchive = () => false } = observation;
   const primaries = local.filter(
     info =>
       knowsRole(info) &&
@@ -321,8 +329,10 @@ function archiveTasks(observation: Observation): Task[] {
   return primaries.flatMap(({ name, incarnation, archive }) => {
     const dest = state.defaultArchive ?? inherited.get(name) ?? null;
     // A destination that an operator has set, or stopped, is left alone.
-    const isOwed = !hasDestination(archive) || state.archiving.includes(incarnation);
-    return dest !== null && isOwed ? [{ kind: 'archive' as const, name, incarnation, dest }] : [];
+    const isOwed =
+      (!hasDestination(archive) && (dest !== null || hasOwnArchive(incarnation))) ||
+      state.archiving.includes(incarnation);
+    return isOwed ? [{ kind: 'archive' as const, name, incarnation, dest }] : [];
   });
 }
 

@@ -7,11 +7,12 @@ import type { ServerOperations } from '../../api/operations.ts';
 import { unlistedProblem } from '../../api/status/problem.ts';
 import type { UnreadyTenant } from '../../api/status/readiness.ts';
 import type { SiteFinding } from '../../api/site/site-types.ts';
-import { isSurvivable } from '../../base/errors.ts';
+import { isObError, isSurvivable } from '../../base/errors.ts';
 import { wallMicros } from '../../base/scalars.ts';
 import { isSilence } from '../../base/silence.ts';
 import { type Timer, within } from '../../platform/clock.ts';
 import type { ServicePorts } from '../../platform/service-ports.ts';
+import type { Destinations } from '../catalogue/destinations.ts';
 import { reconcileRefreshMs } from './limits.ts';
 import {
   ComparisonPace,
@@ -52,6 +53,9 @@ export interface ReconcilerOptions extends ServicePorts {
   /** The number of the catalogue's last change. */
   readonly changes: () => number;
   readonly handovers: () => Handovers;
+  readonly catalogue: { readonly destinations: Pick<Destinations, 'hasOwn' | 'next'> };
+  /** A takeover applies its tenants' settings last, so their archives wait for its end. */
+  readonly isRestoring?: () => boolean;
   readonly onObserved?: (observation: Observation) => Promise<void>;
 }
 
@@ -200,7 +204,9 @@ export class Reconciler {
       if (revision !== this.#revision || this.#isStopped) return 'ended';
       this.#pace.compared({ local, remote }, changes, clock.now());
       const handovers = this.#options.handovers();
-      const { tasks, findings } = planOf({ state: store.state, local, remote, handovers });
+      const hasOwnArchive = (incarnation: string): boolean =>
+        this.#options.catalogue.destinations.hasOwn(incarnation);
+      const { tasks, findings } = planOf({ state: store.state, local, remote, handovers, hasOwnArchive });
       // A task that ended while the tenants were read may not show in them yet.
       const stillBusy = new Set(this.#queue.pending);
       this.#queue.plan(tasks.filter(({ name }) => !busy.has(name) || stillBusy.has(name)));
@@ -249,12 +255,30 @@ export class Reconciler {
       else await operations.createStandbyTenant({ name, source, ifNotExists: true }, () => {});
       return;
     }
-    const { incarnation, dest } = task;
+    if (this.#options.isRestoring?.() === true) return;
+    const { incarnation } = task;
     const others = (all: readonly string[]): string[] => all.filter(each => each !== incarnation);
-    // Recorded first: after a crash, a half-configured archive would look like one that an operator stopped.
-    await store.update(({ archiving }) => ({ archiving: [...others(archiving), incarnation] }));
     const { archive, logMode } = await operations.tenant(name);
-    if (!hasDestination(archive)) await operations.setLogArchiveDest(name, `LOCATION=${dest}`);
+    if (hasDestination(archive) && !store.state.archiving.includes(incarnation)) return;
+    const setDest = async (encrypted: string | null): Promise<boolean> => {
+      const next = await this.#options.catalogue.destinations.next(task, task.dest, encrypted);
+      const starts = next?.isStopped === false;
+      // Recorded first: after a crash, a half-configured archive would look like a stopped one.
+      await store.update(({ archiving }) => ({
+        archiving: [...others(archiving), ...(starts ? [incarnation] : [])],
+      }));
+      if (next !== null) await operations.setLogArchiveDest(name, next.text);
+      return starts;
+    };
+    // The leader refuses a plain location if it knows of an encryption that the catalogue has missed.
+    const starts =
+      hasDestination(archive) ||
+      (await setDest(null).catch((error: unknown) =>
+        isObError(error, 'OBS_ARCHIVE_KEY_REQUIRED')
+          ? setDest(String(error.details['archive']))
+          : Promise.reject(error),
+      ));
+    if (!starts) return;
     if (logMode !== 'ARCHIVELOG') await operations.archivelog(name);
     // After a role change, the previous primary's backup is still valid.
     if (!hasBackup(await operations.tenant(name)))

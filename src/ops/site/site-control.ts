@@ -30,6 +30,7 @@ import type { Random } from '../../platform/random.ts';
 import type { ServicePorts } from '../../platform/service-ports.ts';
 import { parseArchiveDest } from '../../sys/archive-dest.ts';
 import type { FailoverControl } from '../auto-failover/failover-control.ts';
+import { defaultAfter } from '../catalogue/destination-core.ts';
 import type { SiteCatalogue } from '../catalogue/site-catalogue.ts';
 import { stuckFindings } from '../stuck-findings.ts';
 import type { ArchiveKeeper } from './archive-keeper.ts';
@@ -138,6 +139,7 @@ export class SiteControl extends Invitations implements Omit<SiteOperations, 'si
       local: options.ports.tenants,
       changes: () => this.catalogue.changes,
       handovers: () => this.catalogue.sites.handovers,
+      isRestoring: () => this.#isRestoring,
       onObserved: async observation => {
         this.#reports.observe(observation);
         await this.catalogue.observe(observation);
@@ -172,8 +174,7 @@ export class SiteControl extends Invitations implements Omit<SiteOperations, 'si
 
   /** Where the reconciler archives a tenant that this site has taken over from the site with that id. */
   archiveAfter(peer: string | null): string | null {
-    const pairing = this.pairings.find(({ id }) => id === peer);
-    return this.#options.store.state.defaultArchive ?? pairing?.archive ?? pairing?.reportedArchive ?? null;
+    return defaultAfter(this.#options.store.state, this.pairings.find(({ id }) => id === peer)?.site);
   }
 
   sharedArchive(user: string): SharedArchive {

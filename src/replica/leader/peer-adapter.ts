@@ -8,6 +8,7 @@ import { protectionOf } from '../../role/protection/record.ts';
 import type { PeerIdentity, PeerTenant } from '../../standby/network/peer-tenant.ts';
 import type { PeerRoute } from '../../sys/peer-route.ts';
 import { forkPagesOp } from '../rejoin/fork-state.ts';
+import { encryptedArchiveOf } from './encryption-guard.ts';
 import { isOfOwnHistory, type TenantLeaderOptions } from './leader-services.ts';
 import { neededLogOp } from './needed-log.ts';
 import { archiveBefore } from './next-step.ts';
@@ -142,9 +143,16 @@ async function rememberPeer(
   }
 }
 
-/** Returns the primary's archive, or the previous primary's if none has been set since a role change. */
-function archivedTo({ role, pull, archive: { dest } }: TenantLeader): string | null {
+/**
+ * Returns the primary's archive, or the previous primary's if none has been set since a role change. An
+ * encrypted one is reported even while it is stopped, because a standby learns from it that it needs a key.
+ */
+function archivedTo(leader: TenantLeader): string | null {
+  const { role, pull } = leader;
+  const { dest } = leader.archive;
   const { row } = role.view();
+  const encrypted = encryptedArchiveOf(leader, row);
+  if (encrypted !== null) return encrypted;
   if (!isOfOwnHistory(row)) return pull.archive;
   if (dest === null) return archiveBefore(row, pull.archive);
   return dest.enabled ? publicLocation(dest.location) : null;

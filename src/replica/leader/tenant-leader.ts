@@ -8,6 +8,7 @@
  */
 
 import type { ProtectionInfo } from '../../api/site/protection-types.ts';
+import { isEncrypted } from '../../archive/store/location.ts';
 import { addressText } from '../../base/address.ts';
 import { must } from '../../base/assert.ts';
 import { ObError } from '../../base/errors.ts';
@@ -20,9 +21,10 @@ import { laterScn } from '../../standby/closed-scn.ts';
 import type { PeerTenant } from '../../standby/network/peer-tenant.ts';
 import { joinAddresses, parseSiteAddress } from '../../standby/site-address.ts';
 import type { PeerRoute } from '../../sys/peer-route.ts';
-import type { TenantStartState } from '../../sys/sys-store.ts';
+import type { StoredArchiveDest, TenantStartState } from '../../sys/sys-store.ts';
 import type { ReplyHold } from '../../tenant/main/commit-pipeline.ts';
 import type { Leadership } from '../leader-term.ts';
+import { encryptedArchiveOf } from './encryption-guard.ts';
 import { KeepAwake } from './keep-awake.ts';
 import { LeaderServices, type TenantLeaderOptions } from './leader-services.ts';
 import { LeaseHold } from './lease-hold.ts';
@@ -263,7 +265,32 @@ export class TenantLeader extends LeaderServices implements Leadership {
           cut: opening.kind === 'activate' ? opening.cut : null,
         }
       : null;
+    if (writes) this.#removePlainDest(row);
     this.archive.serve(archived).catch(this.#options.host.onFatal);
+  }
+
+  async storeDest(dest: StoredArchiveDest | null): Promise<void> {
+    const { host, record } = this.#options;
+    await host.store.setArchiveDest(record.id, dest);
+    await this.archive.setDest(dest);
+  }
+
+  /**
+   * This site may have a destination from before the tenant was encrypted. It is removed in memory before the
+   * archiver can start. If the stored one remains, the next leader removes it in the same way.
+   */
+  #removePlainDest(row: RoleRow): void {
+    const { host, record } = this.#options;
+    const { dest } = this.archive;
+    if (dest === null || isEncrypted(dest.location) || encryptedArchiveOf(this, row) === null) return;
+    host.logger.warn(
+      { tenant: record.name },
+      'removing the plain archive destination of an encrypted tenant',
+    );
+    this.archive.setDest(null).catch(host.onFatal);
+    host.roleFailures
+      .attempt('remove a plain archive destination', host.store.setArchiveDest(record.id, null))
+      .catch(host.onFatal);
   }
 
   /** A member orders its commits with those of the others, and applies no log beyond theirs. */

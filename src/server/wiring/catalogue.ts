@@ -39,9 +39,11 @@ const leaderOrder = z.object({
   order: z.discriminatedUnion('kind', [
     z.object({ kind: z.literal('close') }),
     z.object({ kind: z.literal('fence'), epoch: z.int(), site: z.string() }),
+    z.object({ kind: z.literal('archive'), options: z.string().nullable() }),
     z.object({ kind: z.literal('protect'), protection: tenantRecord.shape.protection.unwrap() }),
   ]),
 });
+const continuation = z.object({ incarnation: z.string(), encrypted: z.string().nullable() });
 const filesOrder = z.object({
   incarnation: z.string(),
   names: z.array(z.string()),
@@ -67,6 +69,10 @@ export function catalogueCalls(
     refresh: () => failureOf(askRoot('catalogue.refresh', {}, refreshCallMs)),
     noteBackup: (incarnation, location) =>
       failureOf(encrypted.ask(toRoot(rootOrderMs), 'catalogue.backup', [location, { incarnation }])),
+    mustContinueArchive: async (incarnation, encrypted) => {
+      const error = await failureOf(askRoot('catalogue.continue', { incarnation, encrypted }, refreshCallMs));
+      if (error?.code === 'OBS_ARCHIVE_NOT_INHERITED') throw error;
+    },
     withKeys: async name => {
       if (!name.startsWith('s3:') && !name.includes('key_file=')) return name;
       try {
@@ -89,6 +95,10 @@ export function serveCatalogue(
     return control().catalogue.serve(user, request);
   });
   calls.onRequest('catalogue.refresh', async () => control().catalogue.refresh());
+  calls.onRequest('catalogue.continue', async body => {
+    const request = parseBody(continuation, body);
+    return control().catalogue.destinations.mustContinue([request.incarnation], request.encrypted);
+  });
   encrypted.serve(calls, 'catalogue.keys', async name => control().catalogue.archives.withKeys(name));
   encrypted.serve(calls, 'catalogue.backup', async ([location, { incarnation }]) =>
     control().catalogue.noteBackup(incarnation, location),
@@ -102,8 +112,10 @@ export function serveCatalogue(
   const failures = new FailureLog(host, 'catalogue');
   calls.onRequest('catalogue.order', async body => {
     const { name, order } = parseBody(leaderOrder, body);
-    return whileAwake(name, order.kind === 'fence' ? 'leading' : 'serving', tenant =>
-      serveLeaderOrder(host, failures, tenant, order),
+    return whileAwake(
+      name,
+      order.kind === 'fence' || order.kind === 'archive' ? 'leading' : 'serving',
+      tenant => serveLeaderOrder(host, failures, tenant, order),
     );
   });
   const restoreUsers = userRestorer(host);
@@ -175,8 +187,8 @@ export function leadCatalogue(
     // The catalogue also writes to this store. It opens it for 'read' because it needs no conditional writes,
     // and so can skip the probes that an archiver runs.
     stores: responsivenessOf(host),
-    withArchive: async (location, use) => {
-      const store = await openHostStore(host, location, 'read', timing);
+    withArchive: async (location, use, access = 'read') => {
+      const store = await openHostStore(host, location, access, timing);
       try {
         return await use(store);
       } finally {

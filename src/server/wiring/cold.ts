@@ -256,6 +256,7 @@ export class ColdComponents implements Service {
         ...host,
         store,
         defaultArchive: peer => control.archiveAfter(peer),
+        optionsOf: incarnation => control.catalogue.destinations.optionsOf(incarnation),
         openStore: (location, access) => openHostStore(host, location, access, storeTiming),
       }),
       vouching: this.#vouching,

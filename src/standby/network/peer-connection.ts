@@ -35,6 +35,7 @@ export class PeerConnection {
   #stream: PullStream | null = null;
   #links: ServerLinks | null = null;
   #onQuietChange: ((peer: PeerDescription | null) => void) | null = null;
+  #onDescribed: ((peer: PeerDescription) => void) | null = null;
   #snapshot: { readonly id: number; readonly download: SnapshotDownload } | null = null;
   #closed: ObError | null = null;
   #lastMessage: { readonly at: number; readonly scn: Scn } | null = null;
@@ -73,6 +74,11 @@ export class PeerConnection {
   /** Sets the sole listener. It gets the source's description when a quiet period begins, and null after. */
   onQuietChange(listener: (peer: PeerDescription | null) => void): void {
     this.#onQuietChange = listener;
+  }
+
+  /** Sets the sole listener for the descriptions that the source sends unasked, ahead of its log. */
+  onDescribed(listener: (peer: PeerDescription) => void): void {
+    this.#onDescribed = listener;
   }
 
   /** Reports the last link heartbeat to a quiet subscription's `onLinkHeartbeat`. */
@@ -176,6 +182,9 @@ export class PeerConnection {
   #message(message: PeerMessage): void {
     switch (message.kind) {
       case 'described':
+        if (message.id !== 0) this.#waiting.take(message.id)?.resolve(message);
+        else this.#onDescribed?.({ ...this.#reachable(message.peer), archive: message.peer.archive });
+        return;
       case 'reply':
       case 'subscribed':
       case 'snapshot-begin':
@@ -193,9 +202,7 @@ export class PeerConnection {
         this.#stream?.heartbeat(message);
         return;
       case 'quiet':
-        this.#onQuietChange?.(
-          addressRefusal(message.peer, this.channel) === undefined ? message.peer : this.peer,
-        );
+        this.#onQuietChange?.(this.#reachable(message.peer));
         this.#stream?.quiet(message);
         return;
       case 'snapshot-piece':
@@ -213,6 +220,11 @@ export class PeerConnection {
           }),
         );
     }
+  }
+
+  /** Keeps the description of the login if the new one has an address that a login would refuse. */
+  #reachable(peer: PeerDescription): PeerDescription {
+    return addressRefusal(peer, this.channel) === undefined ? peer : this.peer;
   }
 
   #ended(error: ObError): void {

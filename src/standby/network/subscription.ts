@@ -12,6 +12,7 @@
  * commit leaves it quiet if the log is sent at once, because the chunk then precedes the next link heartbeat.
  */
 import { compressIfSmaller } from '../../archive/compression.ts';
+import { isEncrypted } from '../../archive/store/location.ts';
 import { ObError } from '../../base/errors.ts';
 import { peerCreditBytesMax } from '../../base/limits.ts';
 import type { LogChunk, LogPosition, LogReader, LogTailReader } from '../../base/log-access.ts';
@@ -76,6 +77,8 @@ export class Subscription implements QuietSubscription {
   #closed = false;
   #sentSinceHeartbeat = false;
   #toldEpoch: RoleEpoch | null = null;
+  /** The source's revision and archive when the last chunk was sent. */
+  #told: { readonly revision: number; readonly archive: string | null } | null = null;
   #toldClosedScn: Scn | undefined;
   /** The last heartbeat had no news: the source has no lease, is closed, or has lost its own source. */
   #isStalled = false;
@@ -218,6 +221,7 @@ export class Subscription implements QuietSubscription {
     // Chunks carry no epoch and a busy tenant skips heartbeats, so a new epoch is sent ahead of its log.
     if (roleEpoch !== this.#toldEpoch) this.wake();
     if (roleEpoch !== this.#toldEpoch) this.#sendHeartbeat();
+    this.#reportArchive();
     this.#next = chunk.end.lsn;
     this.#creditBytes -= chunk.bytes.length;
     this.#sentSinceHeartbeat = this.#quiet === null;
@@ -234,6 +238,18 @@ export class Subscription implements QuietSubscription {
     });
     const closed = closedBefore(chunk);
     if (closed > chunk.start.scn) this.#options.onClosed?.({ lsn: chunk.start.lsn, scn: closed });
+  }
+
+  /** A standby must know of its tenant's encryption before it gets the rows written since (H11). */
+  #reportArchive(): void {
+    const { quiet, channel } = this.#options;
+    const revision = quiet?.source.revision();
+    if (quiet === undefined || revision === undefined || revision === this.#told?.revision) return;
+    const peer = quiet.describe();
+    const archive = peer.archive ?? null;
+    const isNews = this.#told === null ? isEncrypted(archive ?? '') : archive !== this.#told.archive;
+    this.#told = { revision, archive };
+    if (isNews) channel.send({ kind: 'described', id: 0, peer });
   }
 
   #sendHeartbeat(): void {

@@ -192,15 +192,11 @@ test("a restored copy gets the site's window", () =>
     { tenants: 1 },
   ));
 
-test('status leads to the destinations and schedules that a role change has left behind', () =>
+test('status leads to the schedules that a role change has left behind', () =>
   play([14, 14], async world => {
-    const { a, b, archive } = world;
+    const { a, b } = world;
     expect([await adviceAt(a), await adviceAt(b)]).toEqual([[], []]);
     for (const line of [
-      'archive stop t0',
-      `archive dest t0 ${archive.location}-own?create=true`,
-      'archive start t0',
-      `archive dest t1 ${archive.location} --binding Mandatory --lag-target 5s`,
       ['jobs', 'schedule', 'backup', '--cron', '30 2 * * *', '--jitter', '5m'],
       'jobs pause retention',
       'jobs schedule verify t0 --every 3h',
@@ -212,13 +208,7 @@ test('status leads to the destinations and schedules that a role change has left
     await run(world, b, 'switchover t0');
     await world.mustWrite(b, 't0');
     await world.scheduler.sleep(4_000);
-    for (const text of [
-      't0: the archive',
-      't1: the archive',
-      'the backup job',
-      'job is paused',
-      't0: the verify job',
-    ])
+    for (const text of ['the backup job', 'job is paused', 't0: the verify job'])
       await follow(world, b, text);
     expect(await adviceAt(b)).toMatchObject([{ problem: expect.stringContaining('API tokens deploy') }]);
     await run(world, b, 'token create deploy');

@@ -43,7 +43,14 @@ function planeOver(
     markOpened: () => Promise.resolve(),
   };
   const waits = { next: () => Promise.resolve() };
-  const userTenant = { role, pull, leadership, lead: () => leadership, replica: { leads: true, waits } };
+  const userTenant = {
+    role,
+    pull,
+    archive: { dest: null },
+    leadership,
+    lead: () => leadership,
+    replica: { leads: true, waits },
+  };
   const clock = new ManualClock();
   const host = {
     ...hostDefaults(clock, expect.unreachable),
@@ -105,7 +112,7 @@ test.each([
   siteLease.require();
   await new Promise(resolve => setImmediate(resolve));
   if (expected === 'promoted') askRoot = async () => ({ grant: null });
-  const outcome = planeOver(standby, {}, { siteLease })
+  const outcome = planeOver(standby, { archive: null }, { siteLease })
     .plane.switchoverToPrimary('orders', { verify: false })
     .then(
       () => 'promoted',

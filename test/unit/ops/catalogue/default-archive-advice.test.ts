@@ -1,16 +1,18 @@
 import { expect, test } from 'vitest';
-import { archiveDifferences } from '../../../../src/ops/catalogue/archive-differences.ts';
+import { defaultArchiveAdvice } from '../../../../src/ops/catalogue/default-archive-advice.ts';
 import { parseArchiveDest } from '../../../../src/sys/archive-dest.ts';
 import { tenantRecordOf } from '../../../support/catalogue-records.ts';
 
 /** The advice for a primary that archives to `location`, as text. */
-function adviceFor(location: string, defaultArchive: string, entry: object, pairings: object[] = []): string {
+function adviceFor(location: string, defaultArchive: string, entry: object): string {
   const dest = { ...parseArchiveDest(`LOCATION=${location}`), enabled: true };
   const store = {
     copies: [{ name: 'shop', incarnation: 'x', isPrimary: true, dest }],
     entry: () => ({ record: tenantRecordOf('x', {}), origin: null, ...entry }),
   };
-  return JSON.stringify(archiveDifferences({ store, defaultArchive, configuredArchive: null, pairings }));
+  return JSON.stringify(
+    defaultArchiveAdvice({ store, defaultArchive, configuredArchive: null, pairings: [] }),
+  );
 }
 
 test('a tenant is named when the default has left it, but not when it has left the default', () => {
@@ -28,11 +30,8 @@ test('outdated credentials are named, and not shown', () => {
   expect(advice).not.toContain('hunter');
 });
 
-test('each site may have its own default, unless that ends the encryption', () => {
-  const after = (location: string): string =>
-    adviceFor('s3://b', 's3://b', { previous: { origin: 'a', archive: { location, options: '' } } }, [
-      { site: 'a', archive: null, reportedArchive: location },
-    ]);
-  expect(after('s3://a')).toBe('[]');
-  expect(after('s3://a?key_file=/key')).toContain('s3://a?key_file=/key at a, but s3://b here');
+test('no move is suggested that would end an encryption, or undo what a role change has brought along', () => {
+  expect(adviceFor('s3://own', 's3://new', {})).toContain('archive dest --all s3://new');
+  expect(adviceFor('s3://own?key_file=/key', 's3://new', {})).toBe('[]');
+  expect(adviceFor('s3://own', 's3://new', { previous: { origin: 'a' } })).toBe('[]');
 });
