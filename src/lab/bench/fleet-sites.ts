@@ -116,10 +116,6 @@ export class Fleet {
     this.#archive = servers === 1 ? null : pathToFileURL(join(data, 'archive')).href;
   }
 
-  get hasArchive(): boolean {
-    return this.#archive !== null;
-  }
-
   static async make(options: FleetOptions): Promise<Fleet> {
     const { coolOthersAfterMs, tenants, data, layouts, servers } = options;
     const settings = { tenant: { coolOthersAfterMs, warmMax: warmOf(tenants) } };
