@@ -31,11 +31,14 @@ export const hasColdTenants = (release: string): boolean => hasObserver(release)
 /** The releases that have pruned manifests, durable ends and cold debts. */
 export const hasColdDebts = (release: string): boolean => hasColdTenants(release) && release !== '0.4.0';
 
-/** The releases that have levels of defaults, archive ids and stamps, and settings in exports. */
+/** The releases that have archive ids and stamps, settings in exports, and a window by default or by level. */
 export const hasLevels = (release: string): boolean => hasColdDebts(release) && release !== '0.5.0';
 
 /** The releases that store the outcomes of a proxy's writes, and standbys' reports in the archive. */
 export const hasOutcomes = (release: string): boolean => hasLevels(release) && release !== '0.6.0';
+
+/** The releases that have the archive as an observer, staged commits and vectors, and no levels any more. */
+export const hasLeases = (release: string): boolean => hasOutcomes(release) && release !== '0.7.0';
 
 /** The label of the last row that `outage.tar.gz` has in the log of `notes`. */
 export const lastLabel = 'the last write before the kill';
@@ -109,7 +112,7 @@ export class Deployment {
   async queryThroughProxy(name: string, user: string, sql: string): Promise<void> {
     const [port, httpPort] = [portOf('proxy', 'sql'), portOf('proxy', 'http')];
     const flags = ['--site', `${name}.yaml`, '--port', String(port), '--http-port', String(httpPort)];
-    await this.#run(['proxy', 'init', ...flags]);
+    await this.run(['proxy', 'init', ...flags]);
     const path = join(this.directory, 'proxy.yaml');
     appendFileSync(path, 'workers: 1\ndrainMs: 0\n');
     await this.start('proxy', 'proxy run');
@@ -125,10 +128,11 @@ export class Deployment {
 
   /** Runs the checkout's command against a server, and rejects unless it exits with 0. */
   command(name: string, ...words: string[]): Promise<void> {
-    return this.#run([...words, '--config', `${name}.yaml`]);
+    return this.run([...words, '--config', `${name}.yaml`]);
   }
 
-  async #run(words: string[]): Promise<void> {
+  /** Runs the checkout's command in the directory, and rejects unless it exits with 0. */
+  async run(words: string[]): Promise<void> {
     await promisify(execFile)(process.execPath, [this.#program, ...words], {
       cwd: this.directory,
       env: { ...process.env, OBSTANDBY_PASSWORD: password },
@@ -155,6 +159,20 @@ export class Deployment {
     try {
       await connection.query("SET ob_read_consistency = 'WEAK'");
       return (await connection.query({ sql, values, rowsAsArray: true }))[0] as unknown[];
+    } finally {
+      connection.destroy();
+    }
+  }
+
+  /** Runs statements in SQLite's dialect, and returns the rows of the last. */
+  async querySqlite(name: string, tenant: string, ...statements: string[]): Promise<unknown[]> {
+    const { port } = this.#config(name).sql;
+    const connection = await createConnection({ host: '127.0.0.1', port, user: `root@${tenant}`, password });
+    try {
+      let rows: unknown;
+      for (const sql of ["SET ob_read_consistency = 'WEAK'", "SET ob_sql_dialect = 'sqlite'", ...statements])
+        [rows] = await connection.query({ sql, rowsAsArray: true });
+      return rows as unknown[];
     } finally {
       connection.destroy();
     }

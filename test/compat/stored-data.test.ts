@@ -8,6 +8,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import Database from 'better-sqlite3';
 import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { isOlderRelease } from '../../src/base/release.ts';
 import { ApiClient } from '../../src/client/api-client.ts';
 import { resolveOutcome } from '../../src/tenant/stored-outcomes.ts';
 import {
@@ -19,6 +20,7 @@ import {
   groupMembers,
   hasColdDebts,
   hasColdTenants,
+  hasLeases,
   hasLevels,
   hasObserver,
   hasOperations,
@@ -81,11 +83,15 @@ async function expectSiteRecords(sites: Deployment, { token, records: { events, 
   });
 }
 
+const retentionAt = async (sites: Deployment, server: string) =>
+  (await until(() => sites.api(server).call('jobs', {}))).defaults.find(({ kind }) => kind === 'retention');
+const defaultWindow = { schedule: { keepMs: 14 * 86_400_000 } };
+
 describe.each(releases())('release %s', release => {
-  test('a site without a retention window gets none', async () => {
+  test('a site that has configured no retention window keeps what its release gave it', async () => {
     const { sites } = await open(release, 'sites', ['single']);
-    const { defaults } = await until(() => sites.api('single').call('jobs', {}));
-    expect(defaults.find(({ kind }) => kind === 'retention')).toMatchObject({ schedule: { when: 'off' } });
+    const kept = hasLeases(release) ? defaultWindow : { schedule: { when: 'off' } };
+    expect(await retentionAt(sites, 'single')).toMatchObject(kept);
   });
 
   test('a single server and a cluster keep their rows and roles, take writes, and switch over', async () => {
@@ -106,7 +112,7 @@ describe.each(releases())('release %s', release => {
     const show = (server: string) => until(() => sites.api(server).call('tenant-show', { name: 'orders' }));
     expect(await show('single')).toMatchObject({ role: 'PRIMARY', roleEpoch: 2 });
     expect(await show('cluster-1')).toMatchObject({ role: 'STANDBY' });
-    const rule = release < '0.3.0' ? 'integer' : 'real';
+    const rule = isOlderRelease(release, '0.3.0') ? 'integer' : hasLeases(release) ? 'auto' : 'real';
     const ruleAt = (server: string, tenant: string) =>
       sites.query(server, `root@${tenant}`, 'SELECT @@ob_whole_doubles');
     for (const server of allServers)
@@ -304,9 +310,10 @@ describe.each(releases().filter(hasColdDebts))('release %s', release => {
 });
 
 describe.each(releases().filter(hasLevels))('release %s', release => {
-  test('a primary restarts on the word of the promised archive', async () => {
+  test('a primary restarts on the word of the promised archive, and keeps its window', async () => {
     const { sites, expected } = await openWithBucket(release, 'level');
     await sites.start('single');
+    expect(await retentionAt(sites, 'single')).toMatchObject(defaultWindow);
     const row = await append(sites, ['single'], 'orders', 1000);
     await sites.start('remote');
     await expectRows(sites, ['single', 'remote'], 'orders', [...expected.rows, row]);
@@ -380,5 +387,65 @@ describe.each(releases().filter(hasOutcomes))('release %s', release => {
       outcome: 'committed',
       results: [{ kind: 'done', changes: 2 }],
     });
+  });
+});
+
+describe.each(releases().filter(hasLeases))('release %s', release => {
+  test('the lease entries keep a failover in force, and vectors, settings and accounts are whole', async () => {
+    const { sites, expected } = await openWithBucket(release, 'leases');
+    const stateAt = (server: string) => async () =>
+      (await sites.api(server).call('site-status', {})).autoFailover;
+    // The other site is not running, so `single` learns this from the lease entries alone.
+    await sites.start('single');
+    await expect.poll(stateAt('single')).toMatchObject({ replaced: 'this', holdsLease: false });
+    await expect(sites.query('single', 'root@orders', 'DELETE FROM items')).rejects.toThrow();
+
+    await sites.start('remote');
+    await expect.poll(stateAt('remote')).toMatchObject({ ...expected.settings, holdsLease: true });
+    expect(sites.hiddenRows('remote', '__obs_past_failover')).toEqual(expected.pastFailovers);
+    const row = await append(sites, ['remote'], 'orders', 1000);
+    await sites.querySqlite(
+      'remote',
+      'orders',
+      "INSERT INTO note VALUES (4, vector32('[7, 0]'))",
+      "INSERT INTO passage (rowid, embedding) VALUES (4, '[7, 0]')",
+    );
+    const last = await append(sites, ['remote'], 'orders', 1001);
+    await expectRows(sites, ['remote', 'single'], 'orders', [...expected.rows, row, last]);
+    for (const server of ['remote', 'single']) {
+      const inSqlite = async (sql: string) => (await sites.querySqlite(server, 'orders', sql)).flat();
+      const inMysql = (sql: string) => sites.query(server, 'root@orders', sql);
+      expect(await inSqlite("SELECT id FROM vector_top_k('note_near', '[6.5, 0]', 3)")).toEqual([4, 2, 3]);
+      expect(await inSqlite("SELECT rowid FROM passage WHERE embedding MATCH '[6.5, 0]' AND k = 3")).toEqual([
+        4, 2, 3,
+      ]);
+      expect(await inSqlite("SELECT datetime(0, 'unixepoch', 'localtime')")).toEqual(['1970-01-01 09:00:00']);
+      expect(await inMysql('SELECT @@ob_refuse_differences')).toEqual([[0]]);
+      expect(await inMysql("SHOW GRANTS FOR 'far'@'10.%'")).toEqual(expected.grants);
+      await expect(sites.query(server, 'far@orders', 'SELECT 1')).rejects.toMatchObject({ errno: 1045 });
+    }
+  });
+
+  test('the files that init wrote are valid', async () => {
+    const { sites } = await open(release, 'leases', []);
+    await expect(
+      sites.run(['server', '--check', '--config', 'init/obstandby.yaml']),
+    ).resolves.toBeUndefined();
+  });
+
+  test('a staged commit is restored whole or not at all, wherever the restore ends', async () => {
+    const { sites, expected } = await open(release, 'staged', ['single']);
+    const from = `file://${join(sites.directory, 'archive')}`;
+    for (const [name, untilScn, letter] of [
+      ['first', expected.firstPassScn, 'a'],
+      ['second', expected.secondPassScn, 'b'],
+      ['whole', undefined, 'b'],
+    ]) {
+      await sites.api('single').call('restore', { name, from, untilScn });
+      const sql = `SELECT count(*), sum(body = replace(hex(zeroblob(500000)), '0', '${letter}')) FROM large`;
+      const [counts] = await until(() => sites.querySqlite('single', name, sql));
+      expect(counts.map(Number), name).toEqual([expected.count, expected.count]);
+    }
+    await expectRows(sites, ['single'], 'whole', expected.rows);
   });
 });

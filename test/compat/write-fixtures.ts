@@ -38,15 +38,31 @@
  *
  * From 0.7.0 on, `reports.tar.gz` has two sites that share only their bucket, where `remote` has reported its
  * standby. `orders` has the stored outcome of a write that came through a proxy.
+ *
+ * From 0.8.0 on, `leases.tar.gz` has two paired sites whose bucket is their observer, and its lease entries.
+ * `single` was killed, and does not know that `remote` then took over. `gone` was dropped after that, which
+ * left a past failover. `orders` has vectors, a local zone and an account with a host. `init/` has the files of
+ * `obstandby init`. `staged.tar.gz` is an archive with a staged commit that relocates its pages.
  */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  cpSync,
+  existsSync,
+  globSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { stringify } from 'yaml';
 import type { TenantInfo } from '../../src/api/tenant-types.ts';
+import { dumpArchiveObject } from '../../src/archive/dump.ts';
 import { decodeDurableEnds } from '../../src/codec/durable-ends-file.ts';
+import { splitManifest } from '../../src/codec/manifest.ts';
 import {
   allServers,
   bucketLocation,
@@ -56,6 +72,7 @@ import {
   groupMembers,
   hasColdDebts,
   hasColdTenants,
+  hasLeases,
   hasLevels,
   hasObserver,
   hasOperations,
@@ -105,9 +122,13 @@ try {
       log: { blockBytes: 262_144, quiesceAfterMs: 1 },
       tenant: { collation: 'utf8mb4_0900_ai_ci', coolAfterMs: 10_000 },
     });
-  const level = { defaults: release.replace(/\.\d+$/, '') };
+  const level = hasLeases(release) ? {} : { defaults: release.replace(/\.\d+$/, '') };
   if (hasLevels(release)) await record('level', ['single', 'remote'], writeLevel, level);
   if (hasOutcomes(release)) await record('reports', ['single', 'remote'], writeReports, level);
+  if (hasLeases(release)) {
+    await record('leases', ['single', 'remote'], writeLeases);
+    await record('staged', ['single'], writeStaged);
+  }
   writeFileSync(join(output, 'surface.txt'), `${(await surfaceOf(checkout)).join('\n')}\n`);
   cpSync(output, target, { recursive: true });
 } finally {
@@ -291,12 +312,17 @@ async function writeCold(sites: Deployment): Promise<object> {
     );
     mustSucceed(await remote.call('site-role-change', { kind: 'switchover', pattern: 'stock' }));
     await sites.kill(['single']);
-    await remote.call('site-role-change', { kind: 'failover' });
+    await remote.call('site-role-change', {
+      kind: 'failover',
+      ...(hasLeases(release) && { overrides: ['primary'] }),
+    });
     const roleOf = (name: string) => stored('__obs_role', 'row').find(({ tenant }) => tenant === name);
     await until(async () => assert(roleOf('orders').order.isArchived && roleOf('stock').unopened));
     await sites.kill();
     const objects = [...bucket.objects].map(([key, bytes]) => [key, Buffer.from(bytes).toString('base64')]);
-    for (const part of ['/inline-log', '/catalogue/', '/watermarks/cold-'])
+    const manifests = [...bucket.objects.values()].flatMap(bytes => dumpArchiveObject(bytes)?.manifest ?? []);
+    assert(JSON.stringify(manifests).includes('"inManifest"'), 'no manifest has inline log');
+    for (const part of ['/catalogue/', '/watermarks/cold-'])
       assert(
         objects.some(([key]) => key.includes(part)),
         `the bucket lacks ${part}`,
@@ -438,6 +464,101 @@ async function writeReports(sites: Deployment): Promise<object> {
   } finally {
     await bucket.close();
   }
+}
+
+async function writeLeases(sites: Deployment): Promise<object> {
+  const [single, remote] = [sites.api('single'), sites.api('remote')];
+  const names = ['orders', 'gone', 'notes'];
+  const bucket = await serveBucket();
+  try {
+    await sites.run(['init', 'init', '--cluster', '--libsql']);
+    for (const api of [single, remote]) await api.call('archive-default', { dest: bucketLocation });
+    for (const name of names) await createTenant(sites, ['single'], name);
+    await sites.querySqlite(
+      'single',
+      'orders',
+      'CREATE TABLE note (id INTEGER PRIMARY KEY, embedding F32_BLOB(2))',
+      "CREATE INDEX note_near ON note (libsql_vector_idx(embedding, 'metric=l2'))",
+      "INSERT INTO note VALUES (1, vector32('[1, 0]')), (2, vector32('[5, 0]')), (3, vector32('[9, 0]'))",
+      'CREATE VIRTUAL TABLE passage USING vec0(embedding float[2])',
+      'INSERT INTO passage (rowid, embedding) SELECT id, embedding FROM note',
+    );
+    for (const sql of [
+      "SET GLOBAL ob_local_time_zone = 'Asia/Tokyo'",
+      'SET GLOBAL ob_refuse_differences = OFF',
+      `CREATE USER 'far'@'10.%' IDENTIFIED BY '${password}' REQUIRE SSL`,
+      "GRANT SELECT, INDEX ON *.* TO 'far'@'10.%'",
+    ])
+      await sites.query('single', 'root@orders', sql);
+    const grants = await sites.query('single', 'root@orders', "SHOW GRANTS FOR 'far'@'10.%'");
+    await remote.call('standby-follow', await single.call('standby-credential', { site: 'remote' }));
+    await untilFollowing({ api: remote }, names.length);
+    for (const name of names)
+      await until(() => single.call('tenant-protection', { name, mode: 'maximum-availability' }));
+    const settings = { others: 'leave', reinstates: true } as const;
+    await until(() => single.call('auto-failover-enable', { observer: 'archive', ...settings }));
+    await untilReady(single, names.length);
+    await single.call('tenant-protection', { name: 'notes', mode: 'maximum-performance' });
+    await untilReady(single, names.length - 1);
+
+    await sites.kill(['single']);
+    for (const name of ['gone', 'orders']) await change(sites, ['remote'], name, 100);
+    const rows = await settledRows(sites, ['remote'], 'orders', 100);
+    await until(() => remote.call('tenant-drop', { name: 'gone', force: true }));
+    const pastFailovers = await until(
+      'a past failover',
+      () => sites.hiddenRows('remote', '__obs_past_failover'),
+      found => found.length === 1,
+    );
+    await sites.kill();
+    const entries = [...bucket.objects].flatMap(([key, bytes]) =>
+      /\/leases\/.*\/\d{10}$/.test(key) ? JSON.parse(Buffer.from(bytes).toString()) : [],
+    );
+    assert(
+      entries.some(({ state }) => state.revocation !== null),
+      'no lease entry has a revocation',
+    );
+    const objects = [...bucket.objects].map(([key, bytes]) => [key, Buffer.from(bytes).toString('base64')]);
+    return { rows, grants, settings, pastFailovers, objects: Object.fromEntries(objects) };
+  } finally {
+    await bucket.close();
+  }
+}
+
+async function writeStaged(sites: Deployment): Promise<object> {
+  const name = 'orders';
+  const api = sites.api('single');
+  const show = async () => (await api.call('tenant-show', { name })) as TenantInfo;
+  const archive = join(sites.directory, 'archive');
+  await createTenant(sites, ['single'], name);
+  await api.call('archive-dest', { name, dest: `LOCATION=file://${archive}?create=true` });
+  await api.call('archive-start', { name });
+  await api.call('backup', { name });
+  // A commit is staged from 32 MiB on. The update also changes that much in pages that are in use.
+  const [count, filled] = [36, (letter: string) => `replace(hex(zeroblob(500000)), '0', '${letter}')`];
+  await sites.querySqlite(
+    'single',
+    name,
+    'CREATE TABLE large (id INTEGER PRIMARY KEY, body TEXT)',
+    `WITH RECURSIVE n (id) AS (SELECT 1 UNION ALL SELECT id + 1 FROM n WHERE id < ${count})
+     INSERT INTO large SELECT id, ${filled('a')} FROM n`,
+  );
+  const before = (await show()).log;
+  await sites.querySqlite('single', name, `UPDATE large SET body = ${filled('b')}`);
+  // This write waits for the second pass.
+  await change(sites, ['single'], name, 100);
+  const rows = await settledRows(sites, ['single'], name, 100);
+  const { endLsn } = (await show()).log;
+  await until(async () => assert(((await show()).archive?.archivedLsn ?? 0) >= endLsn));
+  assert(endLsn - before.endLsn > 2 * count * 1e6, 'the update has not written its pages twice');
+  // This log compresses so well that its segments are inline.
+  const slices = globSync(join(archive, '*/manifest/*'))
+    .flatMap(file => dumpArchiveObject(splitManifest(readFileSync(file)).inline)?.groups ?? [])
+    .flatMap(({ entries }) => entries)
+    .filter(({ last, scn, endLsn: end }) => last && scn > before.endScn && end < endLsn - 1e6)
+    .toSorted((one, other) => one.scn - other.scn);
+  assert(slices.length > 16, `the update has only ${slices.length} entries`);
+  return { rows, count, firstPassScn: slices[2].scn, secondPassScn: slices.at(-2).scn };
 }
 
 async function writeEncrypted(sites: Deployment): Promise<object> {
