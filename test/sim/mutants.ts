@@ -8,6 +8,7 @@ import { protectedMutants } from './clusters/protected-mutants.ts';
 import { equalSitesMutants } from './clusters/equal-sites-runs.ts';
 import { movedRootMutants } from './clusters/moved-root-runs.ts';
 import { overviewMutants } from './clusters/overview-runs.ts';
+import { splitEntryMutants } from './clusters/split-entry-runs.ts';
 import { transportMutants } from './clusters/transport-runs.ts';
 import { demandMutants } from './clusters/demand-runs.ts';
 import { warmSetMutants } from './clusters/warm-set-runs.ts';
@@ -79,6 +80,7 @@ export const allMutants = [
   ...inSwarm('moved-root', movedRootMutants),
   ...inSwarm('equal-sites', equalSitesMutants),
   ...inSwarm('transports', transportMutants),
+  ...inSwarm('split-entries', splitEntryMutants),
   ...inSwarm('warm-set', warmSetMutants),
   ...inSwarm('demand', demandMutants),
   ...inSwarm('overview', overviewMutants),

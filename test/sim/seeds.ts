@@ -34,6 +34,7 @@ const scriptCounts = {
   'moved-root': 6,
   'equal-sites': 16,
   transports: 3,
+  'split-entries': 6,
   'warm-set': 8,
   demand: 1,
   overview: 4,

@@ -124,6 +124,8 @@ const withRealIo = {
   demand: twoSites(async (...run) => (await import('./clusters/demand-runs.ts')).runDemand(...run)),
   'equal-sites': async (seed, { trace } = {}) =>
     (await import('./clusters/equal-sites-runs.ts')).runEqualSites(seed, trace),
+  'split-entries': async (seed, { trace } = {}) =>
+    (await import('./clusters/split-entry-runs.ts')).runSplitEntries(seed, trace),
   transports: async (seed, { trace } = {}) =>
     (await import('./clusters/transport-runs.ts')).runTransports(seed, trace),
   overview: async (seed, { trace } = {}) =>

@@ -207,6 +207,15 @@ const situations: Record<SwarmName, Counts> = {
     'switches back to a replaced primary',
     'interrupted handovers',
   ),
+  'split-entries': once(
+    'failovers inside an entry',
+    'third standbys',
+    'cluster',
+    'group',
+    'takeover',
+    'cuts inside an entry',
+    'protection',
+  ),
   transports: once(
     'directory',
     'bucket',
