@@ -1,22 +1,22 @@
 /**
  * Command output. Results go to standard output and everything else to standard error, so that `--json`
- * output can be piped. Live progress is drawn only on a terminal. Control characters are escaped, because
- * names and messages may come from a tenant.
+ * output can be piped. Live progress is drawn only on a terminal. Control characters and line breaks are
+ * escaped here, because names and messages may come from a tenant.
  */
 import type { StepReport } from '../api/tenant-types.ts';
 import { isObError, ObError } from '../base/errors.ts';
 import { type NamesOf, withSiteNames } from '../client/site-names.ts';
 import { clearLiveLine, printAboveLiveLine, showLiveLine } from './live-line.ts';
-import { printable, printableLines } from './text/printable.ts';
+import { type Lines, linesText, printable, printableLines } from './text/printable.ts';
 
 export interface Output {
   readonly json: boolean;
   /** Long lists of tenants may be shortened. */
   readonly isBrief: boolean;
   /** `rows` are the results of queries. They come before the text, and a pipe gets them unchanged. */
-  result(value: unknown, text: string, rows?: string): void;
+  result(value: unknown, text: Lines, rows?: string): void;
   readonly progress: (report: StepReport) => void;
-  readonly note: (text: string) => void;
+  readonly note: (text: Lines) => void;
   error(error: unknown): void;
   /** From now on, text output shows these sites by name instead of id; JSON keeps the ids. */
   nameSites(names: NamesOf): void;
@@ -32,7 +32,7 @@ export function createOutput(json: boolean, isBrief = false): Output {
       clearLiveLine();
       if (json) return printJson(value);
       const data = process.stdout.isTTY ? printableLines(rows) : rows;
-      console.log([data, printableLines(named(text))].filter(part => part !== '').join('\n\n'));
+      console.log([data, printableLines(named(linesText(text)))].filter(part => part !== '').join('\n\n'));
     },
     progress(report) {
       if (json) return;
@@ -43,7 +43,7 @@ export function createOutput(json: boolean, isBrief = false): Output {
       console.error(printable(line));
     },
     note: text => {
-      if (!json) printAboveLiveLine(printableLines(text));
+      if (!json) printNote(text);
     },
     error(error) {
       clearLiveLine();
@@ -67,6 +67,9 @@ export function createOutput(json: boolean, isBrief = false): Output {
   };
 }
 
+/** Goes to standard error, also with `--json`. */
+export const printNote = (text: Lines): void => printAboveLiveLine(linesText(text));
+
 const printJson = (value: unknown): void => console.log(printable(JSON.stringify(value ?? null, bigintText)));
 
 const marks = { planned: '·', running: '…', done: '✓', failed: '✗' } as const;
@@ -79,21 +82,24 @@ const progressLine = (report: StepReport): string => {
 
 /** `S3 drain writes and seal the log — detail`. */
 export const stepText = ({ step, title, detail }: Pick<StepReport, 'step' | 'title' | 'detail'>): string =>
-  printable(`${step}${title === undefined ? '' : ` ${title}`}${detail === '' ? '' : ` — ${detail}`}`);
+  `${step}${title === undefined ? '' : ` ${title}`}${detail === '' ? '' : ` — ${detail}`}`;
 
 const bigintText = (_key: string, value: unknown): unknown =>
   typeof value === 'bigint' ? value.toString() : value;
 
 type Rows = readonly (readonly string[])[];
 
-/** Each row stays on one line. */
-export const table = (header: readonly string[], rows: Rows): string =>
-  verbatimTable(
+/** The cells are escaped first, so that the columns line up. */
+export const table = (header: readonly string[], rows: Rows): string[] =>
+  tableLines(
     header,
     rows.map(row => row.map(printable)),
   );
 
-export function verbatimTable(header: readonly string[], rows: Rows): string {
+export const verbatimTable = (header: readonly string[], rows: Rows): string =>
+  tableLines(header, rows).join('\n');
+
+function tableLines(header: readonly string[], rows: Rows): string[] {
   const widths = header.map((title, column) =>
     rows.reduce((width, row) => Math.max(width, row[column]?.length ?? 0), title.length),
   );
@@ -102,5 +108,5 @@ export function verbatimTable(header: readonly string[], rows: Rows): string {
       .map((cell, column) => cell.padEnd(widths[column] ?? 0))
       .join('  ')
       .trimEnd();
-  return [line(header), line(widths.map(width => '─'.repeat(width))), ...rows.map(line)].join('\n');
+  return [line(header), line(widths.map(width => '─'.repeat(width))), ...rows.map(line)];
 }

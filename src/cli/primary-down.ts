@@ -8,7 +8,7 @@ import { twoPrimariesRisk } from '../base/catalogue/failover.ts';
 const unproven = 'OBS_ROLE_STOP_UNPROVEN';
 
 const confirms = async (refusal: string): Promise<boolean> =>
-  (await ask(`${refusal}\n${twoPrimariesRisk} Type "down" if you know that it has stopped: `)) === 'down';
+  (await ask([refusal, `${twoPrimariesRisk} Type "down" if you know that it has stopped: `])) === 'down';
 
 /**
  * Runs the command, and repeats it with the operator's word if that is given. `outcomesOf` is for a failover

@@ -3,10 +3,11 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { type Finding, newFinding } from '../api/status/findings.ts';
 import { problemText } from '../api/status/problem.ts';
 import type { AboutServer, ApiClient } from '../client/api-client.ts';
+import type { Lines } from './text/printable.ts';
 
 interface Obstacle {
   readonly finding: Finding;
-  readonly text: string;
+  readonly text: Lines;
 }
 
 const waitingStep =
@@ -30,7 +31,7 @@ export function obstacleOf({ state, isDiskHung, clusterName, pid }: AboutServer)
     const problem = { problem: 'This server belongs to no cluster', nextStep: waitingStep };
     return {
       finding: newFinding('critical', 'cluster', problem),
-      text: `${clusterName}: waiting to join a cluster, pid ${pid}\n${waitingStep}`,
+      text: [`${clusterName}: waiting to join a cluster, pid ${pid}`, waitingStep],
     };
   }
   if (isDiskHung !== true) return null;

@@ -22,16 +22,15 @@ import type { ApiClient } from '../client/api-client.ts';
 import { ArchiveLocation } from '../server/archive-location.ts';
 import { copyForAdoption, finishExport, needsKeyChoice, prepareCopy } from '../server/sqlite/sqlite-files.ts';
 import { plainSource } from './adoption-source.ts';
-import { printAboveLiveLine } from './live-line.ts';
 import type { ForeignKeyChoice } from './options/foreign-keys.ts';
-import { printable } from './text/printable.ts';
+import { printNote } from './output.ts';
 
 type Adoption = Omit<OperationInput<'tenant-adopt'>, 'upload' | 'origin' | 'foreignKeys'> & {
   readonly dialect?: 'mysql' | 'sqlite' | undefined;
   readonly foreignKeys?: ForeignKeyChoice;
 };
 
-const printWarning = (text: string): void => printAboveLiveLine(`warning: ${printable(text)}`);
+const printWarning = (text: string): void => printNote(`warning: ${text}`);
 
 const temporaryDirectories = new Set<string>();
 

@@ -12,7 +12,6 @@ import { exitCodes } from '../exit-codes.ts';
 import { ForeignKeyChoice, type ForeignKeys } from '../options/foreign-keys.ts';
 import { placementOf } from '../options/placement.ts';
 import { stepText } from '../output.ts';
-import { linesText } from '../text/printable.ts';
 import { adopt, originOf } from '../transfer.ts';
 
 export interface AdoptOptions extends TenantPlacement {
@@ -146,7 +145,7 @@ export async function adoptAll(
       `${count('skipped')} already there, ${failed.length} refused.`,
     ...(count('done') === 0 ? [] : await backupText(context)),
   ];
-  output.result({ ok: failed.length === 0, tenants, warnings }, linesText(lines));
+  output.result({ ok: failed.length === 0, tenants, warnings }, lines);
   if (failed.length === 0) return exitCodes.done;
   if (failed.length < tenants.length) return exitCodes.incomplete;
   return failed.some(({ error }) => error?.kind === 'unknown') ? exitCodes.unknown : exitCodes.failed;

@@ -20,7 +20,6 @@ import { exitCodeOf, exitCodes, usageError } from '../exit-codes.ts';
 import { clearLiveLine, showLiveLine } from '../live-line.ts';
 import { type Output, table } from '../output.ts';
 import { inRounds } from './rounds.ts';
-import { printable } from '../text/printable.ts';
 
 export interface SelectionOptions {
   readonly all?: boolean;
@@ -142,15 +141,13 @@ export function reportOutcomes(
     ([first, ...others]) =>
       `${first?.tenant}${others.length === 0 ? '' : ` and ${others.length} more`}: ${first?.error?.hint}`,
   );
-  output.result(
-    { ok: failed.length === 0, tenants: outcomes, ...(warnings.length > 0 && { warnings }) },
-    [
-      table(['TENANT', 'RESULT', 'TIME', 'DETAIL'], rows),
-      ...rest,
-      outcomeSummary(outcomes),
-      ...[...hints, ...warnings].map(printable),
-    ].join('\n'),
-  );
+  output.result({ ok: failed.length === 0, tenants: outcomes, ...(warnings.length > 0 && { warnings }) }, [
+    table(['TENANT', 'RESULT', 'TIME', 'DETAIL'], rows),
+    ...rest,
+    outcomeSummary(outcomes),
+    hints,
+    warnings,
+  ]);
   return batchExitCode(outcomes);
 }
 

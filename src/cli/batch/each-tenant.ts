@@ -5,6 +5,7 @@ import type { Exit } from '../cli-command.ts';
 import type { CommandContext } from '../command.ts';
 import { exitCodes } from '../exit-codes.ts';
 import type { Output } from '../output.ts';
+import { flatLines } from '../text/printable.ts';
 
 interface EachOptions {
   /** Selects the lines of the command's text for a tenant's row. By default the row has all of them. */
@@ -37,7 +38,7 @@ export const onEachTenant =
           ...context.output,
           progress: () => {},
           result(value, text) {
-            const kept = text.split('\n').filter(line => lines.test(line));
+            const kept = flatLines(text).filter(line => lines.test(line));
             row.result = value;
             row.detail = kept.map(line => line.replace(`${name}: `, '').trim()).join('; ');
           },

@@ -7,7 +7,6 @@ import type { CliCommand } from '../cli-command.ts';
 import { exitCodes, usageError } from '../exit-codes.ts';
 import type { Output } from '../output.ts';
 import { inRounds } from './rounds.ts';
-import { printable } from '../text/printable.ts';
 
 export interface TenantOptions {
   readonly tenant?: string;
@@ -52,7 +51,7 @@ export async function forTenants(
         if (!isObError(error)) throw error;
         if (error.code === isDone) skipped.push(name);
         else failed.push({ tenant: name, error: error.toJSON() });
-        output.note(`Skipped ${name}: ${printable(error.message)}`);
+        output.note(`Skipped ${name}: ${error.message}`);
       }
     }
   };
@@ -65,7 +64,7 @@ export async function forTenants(
       tenant: name,
       error: error ?? new ObError('OBS_SERVER_TENANT_BUSY', { tenant: name }).toJSON(),
     });
-    output.note(`Skipped ${name}: ${printable(detail)}`);
+    output.note(`Skipped ${name}: ${detail}`);
   }
   lines.sort((a, b) => (a.text < b.text ? -1 : 1));
   const tokens = lines.map(({ value }) => value);
@@ -73,7 +72,7 @@ export async function forTenants(
   if (output.json || lines.length > 0)
     output.result(
       { ok: failed.length === 0, tokens, skipped, failed, unconfirmedCopies },
-      lines.map(({ text }) => text).join('\n'),
+      lines.map(({ text }) => text),
     );
   return failed.length === 0 && !unconfirmedCopies?.length ? exitCodes.done : exitCodes.incomplete;
 }

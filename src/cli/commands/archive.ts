@@ -16,7 +16,7 @@ import { exitCodeOf, usageError } from '../exit-codes.ts';
 import { type Output, table } from '../output.ts';
 import { connectTarget } from '../options/target.ts';
 import { durationMs } from '../options/times.ts';
-import { linesText } from '../text/printable.ts';
+import type { Lines } from '../text/printable.ts';
 
 export function addArchive(program: CliCommand): void {
   const archive = program
@@ -232,14 +232,14 @@ function printAudit(output: Output, audit: OperationResult<'archive-verify'>): n
   ];
   output.result(
     { ok: error === null, ...summary, ...(error === null ? {} : { error: error.toJSON() }) },
-    linesText(lines),
+    lines,
   );
   if (error === null) return 0;
   if (!output.json) output.error(error);
   return exitCodeOf(error);
 }
 
-function listingText(tenant: string, listing: OperationResult<'archive-list'>): string {
+function listingText(tenant: string, listing: OperationResult<'archive-list'>): Lines {
   const { dest, backups, omittedBackups, ranges } = listing;
   const rows = backups.map(backup => [
     backup.backupId,
@@ -258,10 +258,10 @@ function listingText(tenant: string, listing: OperationResult<'archive-list'>): 
     rows.length === 0
       ? `No base backups. To take one: obstandby backup ${tenant}`
       : table(['BACKUP', 'COMPLETED', 'DATABASE', 'STORED', 'RESTORABLE', 'SITE'], rows),
-  ].join('\n');
+  ];
 }
 
-function purgeText(tenant: string, purge: OperationResult<'archive-purge'>, planOnly: boolean): string {
+function purgeText(tenant: string, purge: OperationResult<'archive-purge'>, planOnly: boolean): Lines {
   if (purge.keptBackup === null)
     return `${tenant}: nothing to delete, because no base backup predates the retention window. To take one: obstandby backup ${tenant}`;
   const { backups, backupBytes, segments, segmentBytes } = purge;
@@ -278,16 +278,16 @@ function purgeText(tenant: string, purge: OperationResult<'archive-purge'>, plan
           `The bucket is versioned, so these ${bytesText(backupBytes + segmentBytes)} stay as noncurrent versions until a lifecycle rule expires them.`,
         ]
       : []),
-  ].join('\n');
+  ];
 }
 
-function archiveText({ name, archive, log, nextStep }: TenantInfo): string {
+function archiveText({ name, archive, log, nextStep }: TenantInfo): Lines {
   if (archive === null) return `${name} has no archive destination`;
   const { dest, state, roundId, pieceId, archivedLsn, comment } = archive;
   const reached =
     archivedLsn === null
       ? ''
       : `, round ${roundId}, piece ${pieceId}, ${bytesText(log.endLsn - archivedLsn)} behind`;
-  const step = archive.fault === undefined || nextStep === null ? '' : `\n${nextStep}`;
-  return `${dest}: ${state}${reached}${comment === '' ? '' : `; ${comment}`}${step}`;
+  const step = archive.fault === undefined || nextStep === null ? [] : nextStep;
+  return [`${dest}: ${state}${reached}${comment === '' ? '' : `; ${comment}`}`, step];
 }

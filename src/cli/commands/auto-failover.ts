@@ -12,6 +12,7 @@ import { type CommonOptions, withTarget } from '../command.ts';
 import { exitCodes, usageError } from '../exit-codes.ts';
 import { readSecretInput, secretVariable } from '../options/target.ts';
 import { durationMs } from '../options/times.ts';
+import type { Lines } from '../text/printable.ts';
 
 interface EnableOptions extends CommonOptions {
   readonly observer?: string;
@@ -122,7 +123,7 @@ const withReadiness = (info: AutoFailoverInfo): object => ({ ready: isAutoFailov
 function disableText(
   { wasEnabled, site, isPeerDone }: Awaited<ReturnType<AutoFailoverOperations['disableAutoFailover']>>,
   { force, planOnly }: { readonly force: boolean; readonly planOnly: boolean },
-): string {
+): Lines {
   if (!wasEnabled) return notEnabled;
   const where = isPeerDone ? `at this site and at ${site}` : 'at this site';
   const lines = [
@@ -138,7 +139,7 @@ function disableText(
     lines.push(
       `With --force, the primaries here need no lease. If ${site} was promoted, both sites accept writes.`,
     );
-  return lines.join('\n');
+  return lines;
 }
 
 function othersOf({ others, manual }: EnableOptions): AutoFailoverInfo['others'] {

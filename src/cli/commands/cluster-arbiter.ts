@@ -4,6 +4,7 @@ import type { CliCommand } from '../cli-command.ts';
 import { withTarget } from '../command.ts';
 import { exitCodes } from '../exit-codes.ts';
 import { table } from '../output.ts';
+import type { Lines } from '../text/printable.ts';
 
 const eventsShown = 10;
 
@@ -58,7 +59,7 @@ export function addArbiterOf(cluster: CliCommand): void {
     });
 }
 
-function statusText(info: ArbitrationInfo, events: readonly ServerEventInfo[]): string {
+function statusText(info: ArbitrationInfo, events: readonly ServerEventInfo[]): Lines {
   const { service, problem, policy, tenants, servers, streams } = info;
   if (service === null)
     return 'No arbiter is registered. To add one: obstandby cluster arbiter add HOST:PORT';
@@ -79,5 +80,5 @@ function statusText(info: ArbitrationInfo, events: readonly ServerEventInfo[]): 
     '',
     table(['TENANT', 'ARBITRATION', 'TIMEOUT', '', ''], rows),
     ...(lines.length === 0 ? [] : ['', ...lines]),
-  ].join('\n');
+  ];
 }

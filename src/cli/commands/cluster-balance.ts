@@ -5,6 +5,7 @@ import type { CliCommand } from '../cli-command.ts';
 import { withTarget } from '../command.ts';
 import { usageError } from '../exit-codes.ts';
 import { table } from '../output.ts';
+import type { Lines } from '../text/printable.ts';
 
 interface BalanceOptions {
   readonly plan?: boolean;
@@ -39,7 +40,7 @@ export function addBalance(cluster: CliCommand): void {
     });
 }
 
-function balanceText({ moves, servers, schedule }: BalanceOutcome, planOnly: boolean): string {
+function balanceText({ moves, servers, schedule }: BalanceOutcome, planOnly: boolean): Lines {
   const planned = moves.map(({ tenant, kind, from, to }) => [tenant, kind, from, to]);
   const shares = servers.map(({ address, zone, before, after }) => [
     address,
@@ -60,5 +61,5 @@ function balanceText({ moves, servers, schedule }: BalanceOutcome, planOnly: boo
       ),
     ),
     ...(schedule === null ? [] : [`Balance schedule: ${schedule.when} (${schedule.timeZone})`]),
-  ].join('\n');
+  ];
 }

@@ -11,7 +11,6 @@ import type { CliCommand } from '../cli-command.ts';
 import { exitCodes, usageError } from '../exit-codes.ts';
 import type { Output } from '../output.ts';
 import { configDefaultText, configPath, processEnvironment } from '../options/program-options.ts';
-import { printable } from '../text/printable.ts';
 
 interface RecoverOptions {
   readonly config?: string;
@@ -95,7 +94,7 @@ async function recover(output: Output, options: RecoverOptions): Promise<number>
     if (!options.plan && (isExport || !existsSync(file))) {
       makeFolder(folder);
       for (const warning of await writeExport(file, isSalvage, path => replica.copyTo(path)))
-        output.note(`warning: ${file}: ${printable(warning)}`);
+        output.note(`warning: ${file}: ${warning}`);
     }
     const note = ended.has(tenant.id) ? '; its archive says that it was dropped or erased' : '';
     if (isExport) return { state: 'done', detail: `${file}; ${reach}${note}` };

@@ -25,7 +25,7 @@ async function playArbitration(shape: ArbitratedShape, output: Output): Promise<
     `${commits} acknowledged commits, ${lostCommits} lost`,
     `Write downtime: follower killed ${followerKill.gapMs} ms, leader killed ${leaderKill.gapMs} ms; replicas upgraded after ${followerKill.upgradeMs} and ${leaderKill.upgradeMs} ms`,
     result.ok ? 'VERDICT: PASSED' : 'VERDICT: FAILED',
-  ].join('\n');
+  ];
   output.result(result, text);
   return result.ok ? exitCodes.done : exitCodes.failed;
 }
@@ -90,7 +90,7 @@ export function addDemo(program: CliCommand): void {
         '  Any error fails the demo.',
         `Sites identical: ${sitesEqual}; certificate exact: ${failover.certificateExact}`,
         result.ok ? 'VERDICT: PASSED' : 'VERDICT: FAILED',
-      ].join('\n');
+      ];
       output.result(result, text);
       return result.ok ? exitCodes.done : exitCodes.failed;
     });

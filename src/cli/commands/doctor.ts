@@ -11,6 +11,7 @@ import {
   processEnvironment,
 } from '../options/program-options.ts';
 import { connectTarget } from '../options/target.ts';
+import type { Lines } from '../text/printable.ts';
 
 const exitGraceMs = 1_000;
 
@@ -74,14 +75,10 @@ export function addDoctor(program: CliCommand): void {
     });
 }
 
-function diagnosisText({ running, checks }: Diagnosis): string {
+function diagnosisText({ running, checks }: Diagnosis): Lines {
   const lines = checks.flatMap(({ check, grade, detail, fix }) => [
     `${grade.padEnd(9)}${check.padEnd(13)}${detail}`,
     ...(fix === null ? [] : [`${' '.repeat(22)}→ ${fix}`]),
   ]);
-  return [
-    running ? 'The server is running.' : 'The server is stopped or does not respond.',
-    '',
-    ...lines,
-  ].join('\n');
+  return [running ? 'The server is running.' : 'The server is stopped or does not respond.', '', ...lines];
 }

@@ -15,7 +15,6 @@ import { restoreWarnings } from '../text/restore-warnings.ts';
 import { type UntilOptions, untilReport, untilScnOf } from '../options/times.ts';
 import { drillMany, reinstateMany } from './rejoin.ts';
 import { type FailoverFlags, guardsOf, withFailoverOptions } from './role.ts';
-import { linesText } from '../text/printable.ts';
 
 export function addGroup(program: CliCommand): void {
   const group = program.command('group').description('Give related tenants one role and one recovery point');
@@ -53,7 +52,7 @@ export function addGroup(program: CliCommand): void {
         table(['GROUP', 'ROLE', 'STATUS', 'SYNC SCN', 'MEMBERS'], rows),
         ...groups.flatMap(nextLines),
       ];
-      output.result({ ok: true, groups }, rows.length === 0 ? 'There are no groups.' : text.join('\n'));
+      output.result({ ok: true, groups }, rows.length === 0 ? 'There are no groups.' : text);
     });
 
   command(
@@ -73,7 +72,7 @@ export function addGroup(program: CliCommand): void {
       table(['MEMBER', 'ROLE', 'STATUS', 'EPOCH', 'SYNC SCN', 'READABLE SCN'], rows),
       ...nextLines(info),
     ];
-    context.output.result({ ok: true, ...info }, text.join('\n'));
+    context.output.result({ ok: true, ...info }, text);
     return info.nextStep === null ? exitCodes.done : exitCodes.incomplete;
   });
 
@@ -120,7 +119,10 @@ export function addGroup(program: CliCommand): void {
     } as const;
     if (options.certificate !== true) return changeRole(context, request, 'is now primary at this site');
     const { certificate } = await groupNamed(context, name);
-    context.output.result({ ok: true, group: name, certificate }, groupCertificateText(certificate));
+    context.output.result(
+      { ok: true, group: name, certificate },
+      groupCertificateText(certificate).split('\n'),
+    );
     return exitCodes.done;
   });
 
@@ -219,7 +221,7 @@ async function changeRole(
     ...(left.length === 0 ? [`Group ${request.name} ${done}`] : ['Some members have not finished:', ...left]),
   ];
   const lines = request.planOnly === true ? planLines(outcome) : ended;
-  output.result({ ok: true, group: request.name, ...outcome }, linesText(lines));
+  output.result({ ok: true, group: request.name, ...outcome }, lines);
   return left.length === 0 ? exitCodes.done : exitCodes.incomplete;
 }
 

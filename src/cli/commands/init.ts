@@ -151,7 +151,7 @@ async function init(output: Output, directory: string, options: InitOptions): Pr
         : `Every tenant will be backed up to ${publicLocation(location)}, and can be restored for ${options.keep}.`,
       `Start the server: ${next}`,
       'Then, in that directory, adopt your databases: obstandby adopt FOLDER',
-    ].join('\n'),
+    ],
   );
 }
 

@@ -40,15 +40,15 @@ export function addInvite(program: CliCommand): void {
         const validMs = durationMs(valid);
         makeOutputPrivate();
         const created = await api.call('invitation-create', { kind, invitee, validMs, autoFailover });
-        output.note(
-          `This invitation is a secret. It works once, until ${timeText(created.expireTime)}.\n` +
-            'On the other machine, run obstandby join and paste it, or: obstandby join --invitation-file FILE',
-        );
+        output.note([
+          `This invitation is a secret. It works once, until ${timeText(created.expireTime)}.`,
+          'On the other machine, run obstandby join and paste it, or: obstandby join --invitation-file FILE',
+        ]);
         if (created.observer !== undefined)
-          output.note(
-            `Once ${invitee} has joined, commits wait for it, and either site takes over from the other by itself.\n` +
-              independenceText(created.observer),
-          );
+          output.note([
+            `Once ${invitee} has joined, commits wait for it, and either site takes over from the other by itself.`,
+            independenceText(created.observer),
+          ]);
         for (const warning of created.warnings) output.note(warning);
         output.result({ ok: true, ...created }, created.invitation);
       });

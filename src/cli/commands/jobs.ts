@@ -19,7 +19,7 @@ import { type CommonOptions, withTarget } from '../command.ts';
 import { exitCodes, usageError } from '../exit-codes.ts';
 import { type Output, table } from '../output.ts';
 import { durationMs } from '../options/times.ts';
-import { printable } from '../text/printable.ts';
+import type { Lines } from '../text/printable.ts';
 
 const runPollMs = 200;
 
@@ -97,8 +97,8 @@ export function addJobs(program: CliCommand): void {
       const queued = await api.call('job-run', { kind, tenant });
       const run = options.detach === true ? queued : await untilFinished(api, output, queued);
       const ok = run.state !== 'failed';
-      const hint = ok || run.error === null ? '' : `\n  → ${printable(run.error.hint)}`;
-      output.result({ ok, ...run }, `${tenant}: ${kind} run ${run.id} ${printable(resultText(run))}${hint}`);
+      const hint = ok || run.error === null ? [] : `  → ${run.error.hint}`;
+      output.result({ ok, ...run }, [`${tenant}: ${kind} run ${run.id} ${resultText(run)}`, hint]);
       return ok ? exitCodes.done : exitCodes.failed;
     });
 
@@ -174,7 +174,7 @@ async function untilFinished(api: ApiClient, output: Output, queued: JobRun): Pr
     const waiting =
       run.state === 'queued' && (await api.call('jobs', { tenant, problemsOnly: true })).queue.problem;
     const why = (waiting || run.error)?.message ?? '';
-    if (why !== '' && why !== noted) output.note(`Run ${id} is waiting: ${printable(why)}`);
+    if (why !== '' && why !== noted) output.note(`Run ${id} is waiting: ${why}`);
     noted = why;
     await sleep(runPollMs);
     run = (await api.call('job-history', { tenant, kind, before: id + 1, limit: 1 }))[0] ?? run;
@@ -194,7 +194,7 @@ function stateText({ paused, failed, overdue, activeRun }: JobInfo): string {
   return states.filter(state => state !== false).join(', ');
 }
 
-function listText(list: JobList): string {
+function listText(list: JobList): Lines {
   const defaults = list.defaults.map(({ kind, schedule, paused }) => [
     kind,
     `${scheduleText(schedule)}${paused ? ' (paused)' : ''}`,
@@ -215,11 +215,11 @@ function listText(list: JobList): string {
     table(['JOB', 'SITE DEFAULT'], defaults),
     '',
     table(['TENANT', 'JOB', 'SCHEDULE', 'LAST RUN', 'NEXT RUN', 'STATE'], rows),
-    ...jobSteps(list).map(printable),
-  ].join('\n');
+    jobSteps(list),
+  ];
 }
 
-const historyText = (runs: readonly JobRun[]): string =>
+const historyText = (runs: readonly JobRun[]): Lines =>
   table(
     ['RUN', 'TENANT', 'JOB', 'STARTED', 'TOOK', 'RESULT'],
     runs.map(run => [

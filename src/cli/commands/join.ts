@@ -32,7 +32,7 @@ import {
   trustAuthorities,
 } from '../options/target.ts';
 import { durationMs } from '../options/times.ts';
-import type { Output } from '../output.ts';
+import { type Output, printNote } from '../output.ts';
 import { archiveKeyFile, clusterSecretFile, defaultKeep, portsFrom, writeFirstFiles } from './init.ts';
 import { localSettings, runProxyCommand } from './proxy.ts';
 import { serve } from './server.ts';
@@ -103,7 +103,7 @@ export function addJoin(program: CliCommand): void {
     .examples('join', 'join oslo --invitation-file oslo.invitation --port 3881')
     .run(async (given, directory: string | undefined, options: JoinOptions) => {
       // `--systemd` runs this with `--exit --json`, and its operator must still see the warnings.
-      const output = options.exit === true ? { ...given, note: console.error } : given;
+      const output = options.exit === true ? { ...given, note: printNote } : given;
       if (directory?.startsWith('obinv_') === true)
         throw usageError(
           'other users can read arguments; revoke this invitation, and pass the next in a file or on standard input',

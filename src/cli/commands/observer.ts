@@ -20,9 +20,10 @@ export function addObserver(program: CliCommand): void {
         `ready: sites on ${address}, status on ${httpAddress}`,
       );
       const reachable = address.replace(/^(0\.0\.0\.0|\[::\]):/, 'HOST:');
-      output.note(
-        `To use it, copy ${secretFile} to either site, and run there:\n  obstandby auto-failover enable --observer ${reachable} --secret-file observer.secret --others leave --plan`,
-      );
+      output.note([
+        `To use it, copy ${secretFile} to either site, and run there:`,
+        `  obstandby auto-failover enable --observer ${reachable} --secret-file observer.secret --others leave --plan`,
+      ]);
       // Write the compile cache now, so that the next start is fast even after SIGKILL.
       setImmediate(() => flushCompileCache());
       return ended;

@@ -15,6 +15,7 @@ import type { CliCommand } from '../cli-command.ts';
 import { type CommandContext, type CommonOptions, withTarget } from '../command.ts';
 import { usageError } from '../exit-codes.ts';
 import { durationMs } from '../options/times.ts';
+import type { Lines } from '../text/printable.ts';
 
 interface ProtectionOptions extends CommonOptions, SelectionOptions {
   readonly provisionalReads?: boolean;
@@ -24,7 +25,7 @@ interface ProtectionOptions extends CommonOptions, SelectionOptions {
   readonly standby?: string;
 }
 
-function report(name: string, info: ProtectionInfo | undefined): string {
+function report(name: string, info: ProtectionInfo | undefined): Lines {
   if (info === undefined) return `${name}: its leader does not report a protection mode`;
   return [
     `${name}: ${protectionText(info)}`,
@@ -34,7 +35,7 @@ function report(name: string, info: ProtectionInfo | undefined): string {
       ({ from, to }) => `  degraded from ${timeText(from)} until ${to === null ? 'now' : timeText(to)}`,
     ),
     ...(info.problem === null ? [] : [`  ${info.problem}`]),
-  ].join('\n');
+  ];
 }
 
 const policyText = (site: string, policy: PolicyOutcome['protection'] | undefined): string =>
@@ -48,7 +49,7 @@ async function showPolicies({ api, output }: CommandContext): Promise<void> {
     protection,
   }));
   const lines = policies.map(({ site, protection }) => policyText(site, protection));
-  output.result({ ok: true, policies }, lines.join('\n') || 'This site is not paired.');
+  output.result({ ok: true, policies }, lines.length > 0 ? lines : 'This site is not paired.');
 }
 
 async function setPolicy(
@@ -66,7 +67,7 @@ async function setPolicy(
       `Exceptions with a mode of their own (${exceptions.length}): ${exceptions.slice(0, 10).join(', ')}`,
       'To end them: obstandby protection --all --inherit',
     );
-  output.result({ ok: true, ...outcome }, lines.join('\n'));
+  output.result({ ok: true, ...outcome }, lines);
 }
 
 function orderOf(given: string | undefined, options: ProtectionOptions): ProtectionOrder | undefined {

@@ -22,6 +22,7 @@ import { exitCodes, usageError } from '../exit-codes.ts';
 import { table } from '../output.ts';
 import { durationMs } from '../options/times.ts';
 import { makeOutputPrivate } from '../private-output.ts';
+import { type Lines, paragraphs } from '../text/printable.ts';
 
 /** Of each table; `--json` has all. */
 const rowsMax = 20;
@@ -81,20 +82,20 @@ function change(command: ServerCommand, request: (change: Change, call: Call) =>
         );
       if (unconfirmed.length > 0)
         output.note(`These proxies did not confirm the change: ${unconfirmed.join(', ')}`);
-      output.result({ ok: true, ...result }, joinToken ?? [...(isShown ? [] : lines), summary].join('\n'));
+      output.result({ ok: true, ...result }, joinToken ?? [...(isShown ? [] : lines), summary]);
       return unconfirmed.length === 0 ? exitCodes.done : exitCodes.incomplete;
     },
   );
 }
 
-function tablesText(tables: readonly TextTable[], limit = rowsMax): string {
-  const textOf = ({ title, header, rows }: TextTable): string => {
+function tablesText(tables: readonly TextTable[], limit = rowsMax): Lines {
+  const textOf = ({ title, header, rows }: TextTable): Lines => {
     if (rows.length === 0) return `${title}: none`;
     const titles = header.map(word => word.toUpperCase());
-    const rest = rows.length > limit ? `\n… and ${rows.length - limit} more; use --json to see all` : '';
-    return `${title}\n${table(titles, rows.slice(0, limit))}${rest}`;
+    const rest = rows.length > limit ? `… and ${rows.length - limit} more; use --json to see all` : [];
+    return [title, table(titles, rows.slice(0, limit)), rest];
   };
-  return tables.map(textOf).join('\n\n');
+  return paragraphs(tables.map(textOf));
 }
 
 export function addProxyFleet(proxy: CliCommand): void {
@@ -125,7 +126,10 @@ async function list({ api, output }: Call): Promise<undefined> {
   );
   if (unmanaged.length > 0) tables.push(proxiesTable('In no fleet', unmanaged));
   const none = 'There are no fleets, and no proxy reports here. To start: obstandby proxy fleet create NAME';
-  output.result({ ok: true, fleets, unmanaged }, tablesText(tables, Number.POSITIVE_INFINITY) || none);
+  output.result(
+    { ok: true, fleets, unmanaged },
+    tables.length === 0 ? none : tablesText(tables, Number.POSITIVE_INFINITY),
+  );
 }
 
 async function forget({ api, output, words }: Call): Promise<number> {

@@ -167,11 +167,10 @@ async function join(output: Output, options: JoinOptions): Promise<undefined> {
     const { fleet, name, siteId: id, token, key } = await askConfigServer(request, joinResponseSchema);
     const { urls } = await describeSite(url, token).catch(() => ({ urls: [url] }));
     create(out, proxyConfigText({ name, sites: [{ id, urls, token, key }], ...settings }), 'w');
-    output.result(
-      { ok: true, config: out, fleet, name },
-      `Wrote ${out} for proxy ${name} of fleet ${fleet}. The file contains secrets.\n` +
-        `Start the proxy: obstandby proxy run --config ${out}`,
-    );
+    output.result({ ok: true, config: out, fleet, name }, [
+      `Wrote ${out} for proxy ${name} of fleet ${fleet}. The file contains secrets.`,
+      `Start the proxy: obstandby proxy run --config ${out}`,
+    ]);
   } catch (error) {
     rmSync(out, { force: true });
     throw error;
@@ -207,11 +206,10 @@ async function init(output: Output, options: InitOptions): Promise<undefined> {
     await Promise.allSettled(withToken.map(api => api.call('token-revoke', { name: tokenName })));
     throw error;
   }
-  output.result(
-    { ok: true, config: out, sites: names, tokenName },
-    `Wrote ${out} for ${names.join(', ')}, with the new read token ${tokenName}. The file contains secrets.\n` +
-      `Start the proxy: obstandby proxy run --config ${out}`,
-  );
+  output.result({ ok: true, config: out, sites: names, tokenName }, [
+    `Wrote ${out} for ${names.join(', ')}, with the new read token ${tokenName}. The file contains secrets.`,
+    `Start the proxy: obstandby proxy run --config ${out}`,
+  ]);
 }
 
 /** The shipped systemd unit runs as `obstandby`, which could not read a private file of root. */

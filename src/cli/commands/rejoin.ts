@@ -15,7 +15,6 @@ import type { CliCommand } from '../cli-command.ts';
 import { type CommandContext, type CommonOptions, withTarget } from '../command.ts';
 import { exitCodes, usageError } from '../exit-codes.ts';
 import { type SourceGiven, sourceText } from '../options/source-text.ts';
-import { printable } from '../text/printable.ts';
 
 type Options = CommonOptions & SelectionOptions;
 
@@ -45,7 +44,8 @@ export function addRejoin(program: CliCommand): void {
         if (selection.kind === 'one') {
           const { name } = selection;
           const outcome = await api.call('reinstate', { name, ...input }, output.progress);
-          const text = `${name} ${reinstateLines(outcome, input.planOnly).join('\n  ')}`;
+          const [first, ...rest] = reinstateLines(outcome, input.planOnly);
+          const text = [`${name} ${first}`, rest.map(line => `  ${line}`)];
           const ok = isWhole(outcome);
           output.result({ ok, tenant: name, ...outcome }, text);
           return ok ? exitCodes.done : exitCodes.incomplete;
@@ -70,8 +70,11 @@ export function addRejoin(program: CliCommand): void {
           const { name } = selection;
           const outcome = await api.call('drill', { name, checks });
           const ok = hasPassed(outcome);
-          const lines = [`${name}: ${drillText(outcome)}`, ...outcome.checks.map(checkText)];
-          output.result({ ok, tenant: name, ...outcome }, lines.join('\n  '));
+          const lines = [
+            `${name}: ${drillText(outcome)}`,
+            outcome.checks.map(check => `  ${checkText(check)}`),
+          ];
+          output.result({ ok, tenant: name, ...outcome }, lines);
           return ok ? exitCodes.done : exitCodes.incomplete;
         }
         return drillMany({ api, output }, selection, checks);
@@ -157,7 +160,7 @@ function reinstateLines(outcome: ReinstateOutcome, isPlan: boolean): string[] {
     `follows ${primary} after transferring ${bytesText(outcome.transferredBytes)}`,
     `saved ${saved.database} (${lost})`,
     `wrote ${saved.report} (${rows}: ${saved.changedRows})`,
-    ...(saved.differences ?? []).map(({ name, reason }) => printable(`not restored: ${name} (${reason})`)),
+    ...(saved.differences ?? []).map(({ name, reason }) => `not restored: ${name} (${reason})`),
   ];
 }
 
@@ -171,4 +174,4 @@ function drillText({ firstWriteMs, atRisk }: DrillOutcome): string {
 }
 
 const checkText = ({ sql, passed, result }: DrillOutcome['checks'][number]): string =>
-  `${passed ? '✓' : '✗'} ${sql}: ${printable(result)}`;
+  `${passed ? '✓' : '✗'} ${sql}: ${result}`;

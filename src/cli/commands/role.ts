@@ -38,7 +38,7 @@ import { exitCodes, usageError } from '../exit-codes.ts';
 import { stepText } from '../output.ts';
 import { failOverAsking } from '../primary-down.ts';
 import { durationMs } from '../options/times.ts';
-import { printable } from '../text/printable.ts';
+import { type Lines, paragraphs } from '../text/printable.ts';
 
 /**
  * Runs a role change. A failure partway through is reported as OBS_CLI_ROLE_CHANGE_STOPPED, whatever its
@@ -281,13 +281,13 @@ export function addRoleChanges(program: CliCommand): void {
       const { name } = selection;
       if (options.certificate === true) {
         const certificate = await api.call('certificate', { name });
-        output.result({ ok: true, tenant: name, certificate }, certificateText(certificate));
+        output.result({ ok: true, tenant: name, certificate }, certificateText(certificate).split('\n'));
         return exitCodes.done;
       }
       const request = { name, ...guardsOf(options), verify: planOnly };
       const failover = failOverAsking(request, each => changeRole(api, 'failover', each, output.progress));
       const outcome = await notingLeaseWait({ api, output }, failover);
-      const text = planOnly ? stepsText(outcome.steps) : certificateText(outcome.certificate);
+      const text = planOnly ? stepsText(outcome.steps) : certificateText(outcome.certificate).split('\n');
       output.result({ ok: true, tenant: name, ...outcome }, text);
       const isClosed = !planOnly && (await noteNextStep({ api, output }, name));
       return isClosed || outcome.damage !== undefined ? exitCodes.incomplete : exitCodes.done;
@@ -300,11 +300,14 @@ export function addRoleChanges(program: CliCommand): void {
     .runOnServer(async ({ api, output }, name: string) => {
       output.nameSites(await api.about());
       const changes = await api.call('role-history', { name });
-      const texts = changes.map(
-        ({ startTime, kind, state, steps, automatic }) =>
-          `${timeText(startTime)} ${automatic ? 'automatic ' : ''}${kind}: ${state}\n${stepsText(steps)}`,
+      const texts = changes.map(({ startTime, kind, state, steps, automatic }) => [
+        `${timeText(startTime)} ${automatic ? 'automatic ' : ''}${kind}: ${state}`,
+        stepsText(steps),
+      ]);
+      output.result(
+        { ok: true, tenant: name, changes },
+        texts.length > 0 ? paragraphs(texts) : 'No role changes yet',
       );
-      output.result({ ok: true, tenant: name, changes }, texts.join('\n\n') || 'No role changes yet');
     });
 
   for (const operation of ['resume', 'rollback'] as const) {
@@ -355,9 +358,9 @@ export function addRoleChanges(program: CliCommand): void {
 const incompleteSteps = (steps: readonly StepReport[]): boolean => failedSteps(steps).length > 0;
 
 /** The final message. Steps were already printed as they ended, so only failed ones are repeated. */
-function endText(steps: readonly StepReport[], done: string): string {
+function endText(steps: readonly StepReport[], done: string): Lines {
   const failed = failedSteps(steps);
-  return failed.length === 0 ? done : `${done}\nIncomplete steps:\n${stepsText(failed)}`;
+  return failed.length === 0 ? done : [done, 'Incomplete steps:', stepsText(failed)];
 }
 
 /**
@@ -375,10 +378,10 @@ async function noteNextStep(
   const isDemoted = mayBeDemoted && info.role === 'STANDBY' && info.fenced !== true;
   const why = info.damage?.message ?? (info.settling || isDemoted ? null : whyNotServing(info));
   if (why !== null)
-    output.note(`${name}: ${info.damage === undefined ? 'it takes no writes here: ' : ''}${printable(why)}`);
+    output.note(`${name}: ${info.damage === undefined ? 'it takes no writes here: ' : ''}${why}`);
   if (!info.settling && info.nextStep !== null) output.note(`${name}: ${info.nextStep}`);
   return why !== null;
 }
 
-const stepsText = (steps: readonly StepReport[]): string =>
-  steps.map(step => `  ${step.state.padEnd(8)} ${step.site}: ${stepText(step)}`).join('\n');
+const stepsText = (steps: readonly StepReport[]): Lines =>
+  steps.map(step => `  ${step.state.padEnd(8)} ${step.site}: ${stepText(step)}`);

@@ -8,6 +8,7 @@ import { type CommonOptions, withTarget } from '../command.ts';
 import { usageError } from '../exit-codes.ts';
 import { connectTarget, readSecretFile } from '../options/target.ts';
 import { makeOutputPrivate } from '../private-output.ts';
+import type { Lines } from '../text/printable.ts';
 
 interface FollowOptions extends CommonOptions {
   readonly from?: string;
@@ -34,8 +35,10 @@ export function addSiteCommands(program: CliCommand): void {
         { ok: true, dest: uri === '' ? null : publicLocation(uri) },
         uri === ''
           ? 'Default archive cleared. Tenants that archive continue to do so.'
-          : 'Default archive set. Archiving starts in the background; to watch it: obstandby status\n' +
+          : [
+              'Default archive set. Archiving starts in the background; to watch it: obstandby status',
               'A tenant that has an archive keeps it. To move that, use obstandby archive dest at each of its sites.',
+            ],
       );
     });
 
@@ -60,7 +63,7 @@ export function addSiteCommands(program: CliCommand): void {
 function acceptanceText(
   dest: string,
   { id, formerId, hadFailedTest, acceptedSites }: AcceptedArchive,
-): string {
+): Lines {
   const changes = [
     id !== formerId &&
       `This site now uses ${dest} as it is (id ${id}). Next, at the primary site: obstandby backup --all`,
@@ -70,7 +73,7 @@ function acceptanceText(
   ].filter(line => typeof line === 'string');
   return changes.length === 0
     ? `${dest} is the archive that this site knows (id ${id}). Nothing has changed.`
-    : [...changes, 'Repeat this command at each other site whose status reports the location.'].join('\n');
+    : [...changes, 'Repeat this command at each other site whose status reports the location.'];
 }
 
 function addPairing(standby: CliCommand): void {

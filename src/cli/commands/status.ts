@@ -42,7 +42,6 @@ import { watchStatus } from '../text/status-watch.ts';
 import { withPairings } from '../options/site-option.ts';
 import { connectTarget } from '../options/target.ts';
 import { durationMs } from '../options/times.ts';
-import { linesText } from '../text/printable.ts';
 import { withAbsentStandbys } from '../../api/status/absent-standbys.ts';
 
 type JudgedTenant = TenantInfo & { readonly survival: Survival };
@@ -119,10 +118,10 @@ export function addStatus(program: CliCommand): void {
           const replacement = replaced.get(shown.name);
           if (replacement !== undefined) own.push(replacement);
           const nextSteps = siteSteps(own);
-          output.result(
-            { ...shown, findings: own, nextSteps },
-            linesText([...detailLines(shown, cluster, own), ...nextSteps]),
-          );
+          output.result({ ...shown, findings: own, nextSteps }, [
+            detailLines(shown, cluster, own),
+            nextSteps,
+          ]);
           return exitCodeOf(own);
         }
         const survival = siteSurvival(tenants);
@@ -171,10 +170,10 @@ export function addStatus(program: CliCommand): void {
             findings,
             nextSteps,
           },
-          linesText([
+          [
             ...causeLines(output, causes, time),
             ...overviewLines(server, tenants, cluster, { survival, findings, output }, lines),
-          ]),
+          ],
         );
         // A silent proxy is a cause without a finding.
         const isBroken = causes.some(({ code, severity }) => severity === 'critical' || code === 'proxy');
@@ -318,8 +317,8 @@ function overviewLines(
   ];
   return [
     `${server.clusterName}: SQL on ${server.sqlAddress}, pid ${server.pid}`,
-    ...(isShared ? [...serversText(cluster).split('\n'), ''] : []),
-    ...table(columns, rows).split('\n'),
+    ...(isShared ? [...serversText(cluster), ''] : []),
+    ...table(columns, rows),
     ...rest,
     ...tenants.flatMap(({ tenantId, name }) =>
       columnstoreLines(cluster, tenantId).map(line => `${name}: ${line}`),

@@ -9,7 +9,6 @@ import { type CommandContext, withTarget } from '../command.ts';
 import { onEachTenant } from '../batch/each-tenant.ts';
 import { usageError } from '../exit-codes.ts';
 import { type UntilOptions, untilReport, untilScnOf } from '../options/times.ts';
-import { printable } from '../text/printable.ts';
 
 export function addTenantData(tenant: CliCommand): void {
   withSelection(withTarget(tenant.command('rewind')))
@@ -59,16 +58,13 @@ async function rewind(
   const outcome = await api.call('tenant-rewind', { name, untilScn, once }, output.progress);
   const { undoScn, wasRewound = false, warnings } = outcome;
   const [{ untilTime, text }, undoTime] = [untilReport(untilScn), momentText(undoScn)];
-  output.result(
-    { ok: true, tenant: name, untilScn, untilTime, undoScn, undoTime, wasRewound, warnings },
-    [
-      wasRewound
-        ? `${name}: already rewound to that time, at ${undoTime}; --again would remove its commits since`
-        : `${name}: rewound to ${text}`,
-      ...warnings.map(warning => `Warning: ${printable(warning)}`),
-      `To undo: obstandby tenant rewind ${name} --until-scn ${undoScn}`,
-    ].join('\n'),
-  );
+  output.result({ ok: true, tenant: name, untilScn, untilTime, undoScn, undoTime, wasRewound, warnings }, [
+    wasRewound
+      ? `${name}: already rewound to that time, at ${undoTime}; --again would remove its commits since`
+      : `${name}: rewound to ${text}`,
+    ...warnings.map(warning => `Warning: ${warning}`),
+    `To undo: obstandby tenant rewind ${name} --until-scn ${undoScn}`,
+  ]);
 }
 
 function limitOf(text: string): number | null {

@@ -5,7 +5,7 @@ import { asMany } from '../batch/sql-batch.ts';
 import type { CliCommand } from '../cli-command.ts';
 import { withTarget } from '../command.ts';
 import { type Output, table } from '../output.ts';
-import { printable } from '../text/printable.ts';
+import type { Lines } from '../text/printable.ts';
 
 const namesShownMax = 10;
 
@@ -19,10 +19,7 @@ export function addTenantMigrations(tenant: CliCommand): void {
     .runOnServer(({ api, output }, given: string | undefined, options: SelectionOptions) => {
       const applied = new Map<string, ReadonlyMap<string, string | null>>();
       const result: Output['result'] = (value, text) =>
-        output.result(
-          value,
-          `${migrationTable(applied, output.isBrief ? namesShownMax : Infinity)}\n\n${text}`,
-        );
+        output.result(value, [migrationTable(applied, output.isBrief ? namesShownMax : Infinity), '', text]);
       const selection = asMany(selectionOf(given, options));
       return forEachTenant({ api, output: { ...output, result } }, selection, async ({ name }) => {
         const { dialect, migrations, digests } = await api.call('tenant-migrations', { name });
@@ -33,7 +30,7 @@ export function addTenantMigrations(tenant: CliCommand): void {
     });
 }
 
-function migrationTable(applied: Applied, namesMax: number): string {
+function migrationTable(applied: Applied, namesMax: number): Lines {
   const tenants = [...applied.keys()].sort();
   const listed = (names: readonly string[]): string =>
     names.slice(0, namesMax).join(', ') +
@@ -48,7 +45,7 @@ function migrationTable(applied: Applied, namesMax: number): string {
     byText.delete(null);
     if (byText.size < 2) return [];
     const groups = [...byText.values()].map(names => `one at ${listed(names)}`).join('; ');
-    return `${printable(migration)} has ${byText.size} texts: ${groups}. To choose one, use obstandby sql --replace-record.`;
+    return `${migration} has ${byText.size} texts: ${groups}. To choose one, use obstandby sql --replace-record.`;
   });
-  return [table(['MIGRATION', 'APPLIED', 'MISSING AT'], rows), ...differences].join('\n');
+  return [table(['MIGRATION', 'APPLIED', 'MISSING AT'], rows), ...differences];
 }

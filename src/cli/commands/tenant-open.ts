@@ -44,7 +44,7 @@ export function addOpen(tenant: CliCommand): void {
         return reportOutcomes(
           {
             ...output,
-            result: (_value, text) => output.result({ ok, decision, tenants }, `${text}\n${note}`),
+            result: (_value, text) => output.result({ ok, decision, tenants }, [text, note]),
           },
           tenants,
         );

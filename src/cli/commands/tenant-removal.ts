@@ -18,6 +18,7 @@ import { type CommandContext, nullOnObError, withTarget } from '../command.ts';
 import { exitCodes } from '../exit-codes.ts';
 import { confirmDrop, confirmDropOfMany, confirmErase, lastCopy } from '../last-copy.ts';
 import { table } from '../output.ts';
+import { type Lines, paragraphs } from '../text/printable.ts';
 
 interface Flags {
   readonly yes?: boolean;
@@ -116,19 +117,25 @@ async function dropOne(
   }
 }
 
-const erasureText = (name: string, tenants: readonly ErasedTenant[]): string =>
-  tenants
-    .map(({ incarnation, isLiving, places }) => {
+const erasureText = (name: string, tenants: readonly ErasedTenant[]): Lines =>
+  paragraphs(
+    tenants.map(({ incarnation, isLiving, places }) => {
       const rows = places.map(({ place, state, detail }) => [place, state, detail]);
-      return `${name} (${isLiving ? 'in use' : 'dropped'}, incarnation ${incarnation})\n${table(['PLACE', 'STATE', 'DETAIL'], rows)}`;
-    })
-    .join('\n\n');
+      return [
+        `${name} (${isLiving ? 'in use' : 'dropped'}, incarnation ${incarnation})`,
+        table(['PLACE', 'STATE', 'DETAIL'], rows),
+      ];
+    }),
+  );
 
 async function erase({ api, output }: CommandContext, name: string, flags: Flags): Promise<number> {
   const { incarnation = null, abandon = false } = flags;
   if (flags.plan === true || flags.yes !== true) {
     const tenants = await api.call('tenant-erase', { name, incarnation, planOnly: true });
-    const text = `${erasureText(name, tenants)}\nExported files, and tenants that were restored under other names, are not erased.`;
+    const text = [
+      erasureText(name, tenants),
+      'Exported files, and tenants that were restored under other names, are not erased.',
+    ];
     if (flags.plan === true) {
       output.result({ ok: true, tenant: name, tenants }, text);
       return exitCodes.done;
@@ -142,10 +149,10 @@ async function erase({ api, output }: CommandContext, name: string, flags: Flags
     ? 'The site keeps trying the pending places, and obstandby status shows them until then.'
     : 'The places marked manual are left to you.';
   const ok = left.length === 0;
-  output.result(
-    { ok, tenant: name, tenants },
-    `${erasureText(name, tenants)}\n${ok ? `Tenant ${name} erased` : rest}`,
-  );
+  output.result({ ok, tenant: name, tenants }, [
+    erasureText(name, tenants),
+    ok ? `Tenant ${name} erased` : rest,
+  ]);
   return ok ? exitCodes.done : exitCodes.incomplete;
 }
 
@@ -169,7 +176,7 @@ export function addRemoval(tenant: CliCommand): void {
     .runOnServer(async ({ api, output }, name: string, { incarnation }: Flags) => {
       const { notes } = await api.call('tenant-undrop', { name, incarnation }, output.progress);
       const lines = [`Tenant ${name} is back`, ...notes.map(note => `Warning: ${note}`)];
-      output.result({ ok: true, tenant: name, notes }, lines.join('\n'));
+      output.result({ ok: true, tenant: name, notes }, lines);
       return notes.length === 0 ? exitCodes.done : exitCodes.incomplete;
     });
 

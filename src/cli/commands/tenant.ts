@@ -30,6 +30,7 @@ import { addExport, adoptFiles } from './tenant-files.ts';
 import { addTenantMigrations } from './tenant-migrations.ts';
 import { addOpen } from './tenant-open.ts';
 import { addRemoval, listDropped } from './tenant-removal.ts';
+import type { Lines } from '../text/printable.ts';
 
 interface CreateOptions extends CommonOptions, TenantPlacement, UntilOptions {
   readonly ifNotExists?: boolean;
@@ -46,18 +47,21 @@ interface CreateOptions extends CommonOptions, TenantPlacement, UntilOptions {
 
 type AlterOptions = Omit<TenantPlacement, 'arbitration'> & { readonly arbitration?: string };
 
-/** The command that connects to the new tenant. The address is omitted if the leader is not known yet. */
-async function connectText(api: ApiClient, name: string, hasPassword: boolean): Promise<string> {
+/** Says how to connect to the new tenant. The address is omitted if the leader is not known yet. */
+async function readyText(api: ApiClient, name: string, hasPassword: boolean): Promise<Lines> {
   const info = await api.call('tenant-show', { name }).catch(nullOnObError);
   const leader = parseAddress(info?.placement?.leaderSql ?? '');
   const at =
     leader === undefined
       ? ''
       : `-h ${isWildcardHost(leader.host) ? '127.0.0.1' : leader.host} -P ${leader.port} `;
-  const connect = `mysql ${at}-u root@${name}`;
+  const connect = `Tenant ${name} is ready. To connect: mysql ${at}-u root@${name}`;
   return hasPassword
     ? `${connect} -p`
-    : `${connect}\nNEXT: root has no password, so only root and the owner of the data directory can log in, on the server's machine. To set one: ALTER USER root IDENTIFIED BY '…'`;
+    : [
+        connect,
+        `NEXT: root has no password, so only root and the owner of the data directory can log in, on the server's machine. To set one: ALTER USER root IDENTIFIED BY '…'`,
+      ];
 }
 
 const exists = async (api: ApiClient, name: string): Promise<boolean> =>
@@ -184,10 +188,7 @@ export function addTenant(program: CliCommand): void {
         await api.call('tenant-sql', { name, sql: `SET GLOBAL ob_sql_dialect = '${options.dialect}'` });
       // An existing tenant keeps its users and passwords.
       const isProtected = options.ifNotExists === true || (rootPassword ?? '') !== '';
-      output.result(
-        { ok: true, tenant: name },
-        `Tenant ${name} is ready. To connect: ${await connectText(api, name, isProtected)}`,
-      );
+      output.result({ ok: true, tenant: name }, await readyText(api, name, isProtected));
       return exitCodes.done;
     });
 

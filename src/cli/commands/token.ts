@@ -185,6 +185,6 @@ async function revokeApiToken({ api, output }: CommandContext, name: string): Pr
     );
   if (name.startsWith('proxy-'))
     output.note("Each site admits an invited proxy by itself. Revoke the proxy's token at every site.");
-  output.result({ ok: true, ...revoked }, [`Revoked token '${name}'.`, ...rest].join('\n'));
+  output.result({ ok: true, ...revoked }, [`Revoked token '${name}'.`, ...rest]);
   return rest.length === 0 ? exitCodes.done : exitCodes.incomplete;
 }

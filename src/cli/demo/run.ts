@@ -26,6 +26,7 @@ import { loadChinook } from './chinook.ts';
 import { LagWatch } from './lag-watch.ts';
 import { onStage } from './stage.ts';
 import { type ClientReport, clientText, databaseDigest, isClientUnharmed, judge } from './verdict.ts';
+import type { Lines } from '../text/printable.ts';
 
 export interface DemoOptions {
   readonly archive: ArchiveKind | undefined;
@@ -209,7 +210,7 @@ async function play(
     const [old, kept] = [await ledger.rowsAt(oldPort), await ledger.rowsAt(newPort)];
     const repeated = Number(await ledger.wasRepeated(plainWriter, oldPort, newPort));
     const verdict = judge(ledger, kept, old, certificate, repeated);
-    output.note(certificateText(certificate));
+    output.note(certificateText(certificate).split('\n'));
     const result: DemoResult = {
       ok: verdict.ok && verdict.certifiedLost === 0 && sitesEqual && isClientUnharmed(proxyClient),
       commits: verdict.commits,
@@ -330,7 +331,7 @@ async function leaveRunning(
   observer: LocalObserver | null,
   tenant: string,
   credentials: { user: string; password: string },
-): Promise<string> {
+): Promise<Lines> {
   const servers = [...b.servers, ...a.servers];
   const load = startBackgroundLoad({ port: proxy.sqlPort, ...credentials });
   const [primary, standby] = [await b.leaderOf(tenant), await a.leaderOf(tenant)];
@@ -341,5 +342,5 @@ async function leaveRunning(
     `  Connect through the proxy: mysql -h 127.0.0.1 -P ${proxy.sqlPort} -u ${credentials.user} -p${credentials.password}`,
     ...servers.map(server => `  obstandby status --config ${server.configFile}`),
     `  To stop them: kill ${[load, ...[proxy, observer ?? [], servers].flat().map(({ pid }) => pid)].join(' ')}`,
-  ].join('\n');
+  ];
 }

@@ -27,6 +27,7 @@ import { usageError } from '../exit-codes.ts';
 import { ForeignKeyChoice, type ForeignKeys } from '../options/foreign-keys.ts';
 import { connectTarget } from '../options/target.ts';
 import { type Output, table } from '../output.ts';
+import type { Lines } from '../text/printable.ts';
 
 export interface DevOptions {
   readonly data?: string;
@@ -164,7 +165,7 @@ async function withTokens(api: ApiClient, path: string, names: readonly string[]
   return tenants;
 }
 
-export function readyText(site: DevSite, { data }: DevOptions): string {
+export function readyText(site: DevSite, { data }: DevOptions): Lines {
   const rows = site.tenants.map(({ name, user, token }) => [name, user, token]);
   return [
     `libSQL URL  ${site.libsqlUrl}`,
@@ -175,5 +176,5 @@ export function readyText(site: DevSite, { data }: DevOptions): string {
     table(['TENANT', 'MYSQL USER', 'LIBSQL TOKEN'], rows),
     '',
     `ready: Ctrl-C stops the server${data === undefined ? ' and deletes its data' : ''}`,
-  ].join('\n');
+  ];
 }

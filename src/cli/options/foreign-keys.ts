@@ -1,7 +1,6 @@
 /** The operator's choice of whether adopted tenants enforce foreign keys. */
 import { Option } from 'commander';
 import { ask } from '../question.ts';
-import { printable } from '../text/printable.ts';
 
 export type ForeignKeys = 'on' | 'off';
 
@@ -27,9 +26,9 @@ export class ForeignKeyChoice {
 }
 
 async function askAbout(source: string): Promise<ForeignKeys | undefined> {
-  const answer = await ask(
-    `${printable(source)} has foreign keys that delete or change rows when they are enforced.\n` +
-      'Does the application run with foreign keys on or off? SQLite by itself has them off. Type on or off: ',
-  );
+  const answer = await ask([
+    `${source} has foreign keys that delete or change rows when they are enforced.`,
+    'Does the application run with foreign keys on or off? SQLite by itself has them off. Type on or off: ',
+  ]);
   return (['on', 'off'] as const).find(choice => choice === answer.toLowerCase());
 }

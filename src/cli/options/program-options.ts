@@ -95,7 +95,7 @@ export async function configToRun<Config>(
   if (options.check !== true) return read(path, processEnvironment);
   const advice: string[] = [];
   await read(path, { ...processEnvironment, onRetired: line => advice.push(line) });
-  const text = [`${path ?? 'The configuration'} is valid`, ...advice].join('\n');
+  const text = [`${path ?? 'The configuration'} is valid`, ...advice];
   output.result({ ok: true, config: path, ...(advice.length > 0 && { advice }) }, text);
   return undefined;
 }

@@ -8,6 +8,7 @@ import {
 import type { SiteFinding } from '../../api/site/site-types.ts';
 import { countText, secondsText } from '../../base/quantities.ts';
 import { timeText } from '../../client/time-text.ts';
+import { type Lines, paragraphs } from './printable.ts';
 
 export const othersMeanings: Readonly<Record<AutoFailoverInfo['others'], string>> = {
   block: 'if any standby cannot be promoted, no tenant fails over',
@@ -77,18 +78,22 @@ function stateLines({
 }
 
 /** What an operator must arrange, because no server can check it. */
-export const independenceText = (observer: string): string =>
-  `The observer, ${observer}, must fail independently of both sites.\nIf it runs on a site's machine, or is lost with ` +
-  "that site's power or network, the loss of that site stops the other one too.";
+export const independenceText = (observer: string): Lines => [
+  `The observer, ${observer}, must fail independently of both sites.`,
+  "If it runs on a site's machine, or is lost with that site's power or network, the loss of that site stops the other one too.",
+];
 
-const costText = ({ observer = '', observeOnly, thresholdMs }: AutoFailoverInfo): string =>
+const costText = ({ observer = '', observeOnly, thresholdMs }: AutoFailoverInfo): Lines =>
   observeOnly
     ? 'Observe-only: no tenant fails over and no primary stops. The events record what would have happened.'
-    : `The cost: a site that loses both the observer and the other site stops within ${secondsText(thresholdMs / 1_000)}.\n` +
-      `All its primaries then acknowledge nothing, including tenants without a standby.\n${independenceText(observer)}`;
+    : [
+        `The cost: a site that loses both the observer and the other site stops within ${secondsText(thresholdMs / 1_000)}.`,
+        'All its primaries then acknowledge nothing, including tenants without a standby.',
+        independenceText(observer),
+      ];
 
 /** `plan`: nothing is enabled yet. `enabled`: the result of the command. Both state the cost. */
-export function autoFailoverText(info: AutoFailoverInfo, view: 'plan' | 'enabled' | 'status'): string {
+export function autoFailoverText(info: AutoFailoverInfo, view: 'plan' | 'enabled' | 'status'): Lines {
   const { site, observer, thresholdMs, intervalMs, others, reinstates, takeovers, findings } = info;
   const [usesArchive, isManual] = [info.usesArchive === true, info.manual === true];
   const wait = usesArchive ? ', and as long again for the lease to end' : '';
@@ -105,7 +110,7 @@ export function autoFailoverText(info: AutoFailoverInfo, view: 'plan' | 'enabled
     ...(view === 'plan' ? [] : stateLines(info)),
   ];
   const nothing = view === 'plan' && takeovers.length === 0 && !isManual;
-  return [
+  return paragraphs([
     head,
     ...(info.observeOnly && takeovers.length > 0
       ? [['Without --observe-only, the following would apply.']]
@@ -113,7 +118,5 @@ export function autoFailoverText(info: AutoFailoverInfo, view: 'plan' | 'enabled
     ...takeovers.map(takeoverLines),
     ...(nothing ? [['No tenant has a standby at the other site, so none would fail over.']] : []),
     ...(view === 'status' ? [] : [[costText(info)]]),
-  ]
-    .map(lines => lines.join('\n'))
-    .join('\n\n');
+  ]);
 }

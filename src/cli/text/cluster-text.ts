@@ -6,9 +6,9 @@ import type { TenantId } from '../../base/scalars.ts';
 import { columnstoreText } from '../../client/columnstore-text.ts';
 import { nextSteps } from '../../server/entry.ts';
 import { table } from '../output.ts';
-import { printable } from './printable.ts';
+import type { Lines } from './printable.ts';
 
-export function serversText(cluster: ClusterInfo): string {
+export function serversText(cluster: ClusterInfo): string[] {
   const rows = cluster.servers.map(server => {
     const held = cluster.replicas.filter(({ nodeId }) => nodeId === server.nodeId);
     return [
@@ -25,7 +25,7 @@ export function serversText(cluster: ClusterInfo): string {
   return table(['SERVER', 'ZONE', 'STATUS', 'LEADERS', 'REPLICAS', 'SQL', 'API', ''], rows);
 }
 
-export function clusterText(cluster: ClusterInfo): string {
+export function clusterText(cluster: ClusterInfo): Lines {
   const tenants = cluster.tenants.map(tenant => {
     const replicas = reportedReplicas(cluster, tenant.tenantId);
     const leader = replicas.find(({ role }) => role === 'LEADER');
@@ -42,8 +42,8 @@ export function clusterText(cluster: ClusterInfo): string {
     serversText(cluster),
     '',
     table(['TENANT', 'LOCALITY', 'PRIMARY ZONE', 'LEADER', 'OTHER REPLICAS'], tenants),
-    ...nextSteps(cluster).map(printable),
-  ].join('\n');
+    nextSteps(cluster),
+  ];
 }
 
 /** One line for each columnstore of a tenant whose server responds. */

@@ -10,8 +10,21 @@ const escaped = (character: string): string =>
 /** For a value that belongs on one line. The escapes are JSON's, so JSON text keeps its meaning. */
 export const printable = (text: string): string => text.replaceAll(unsafe, escaped);
 
-/** Each entry stays on one line, whatever it quotes. */
-export const linesText = (lines: readonly string[]): string => lines.map(printable).join('\n');
+/** Text for the output. A string is one line, whatever it quotes, and a list is several. */
+export type Lines = string | readonly Lines[];
+
+export const flatLines = (lines: Lines): string[] =>
+  typeof lines === 'string' ? [lines] : lines.flatMap(flatLines);
+
+/** Keeps tabs, which separate the fields of a list for scripts. */
+export const linesText = (lines: Lines): string =>
+  flatLines(lines)
+    .map(line => line.split('\t').map(printable).join('\t'))
+    .join('\n');
+
+/** Puts an empty line between the parts. */
+export const paragraphs = (parts: readonly Lines[]): Lines =>
+  parts.map((part, at) => (at === 0 ? part : ['', part]));
 
 /** Keeps line breaks and tabs. */
 export const printableLines = (text: string): string =>

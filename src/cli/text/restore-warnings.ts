@@ -1,7 +1,6 @@
 /** Collects the warnings among the progress reports of a restore, because `--json` prints no progress. */
 import { isWarning, type Progress } from '../../api/tenant-types.ts';
 import type { Output } from '../output.ts';
-import { printable } from './printable.ts';
 
 export function restoreWarnings(output: Output): { progress: Progress; fields(): { warnings?: string[] } } {
   const warnings: string[] = [];
@@ -9,7 +8,7 @@ export function restoreWarnings(output: Output): { progress: Progress; fields():
     progress(report) {
       if (!isWarning(report)) return output.progress(report);
       warnings.push(report.detail);
-      output.note(`${report.step}: ${printable(report.detail)}`);
+      output.note(`${report.step}: ${report.detail}`);
     },
     fields: () => (warnings.length === 0 ? {} : { warnings }),
   };

@@ -9,7 +9,7 @@ import { autoFailoverLines } from './auto-failover-lines.ts';
 import { stageText } from './lag-text.ts';
 import { type Output, table } from '../output.ts';
 import { survivalLines } from './survival-lines.ts';
-import { printable } from './printable.ts';
+import type { Lines } from './printable.ts';
 
 /** A server that takes longer is shown as not responding. */
 const overdueMs = 3_000;
@@ -52,7 +52,7 @@ export async function watchStatus(connect: () => ApiClient, output: Output): Pro
 function overviewText(
   { site, time, headline, causes = [], nextSteps, survival, autoFailover, tenants }: Overview,
   linesMax: number,
-): string {
+): Lines {
   const head = [
     `${site}, ${new Date(time).toISOString().slice(0, 19)}Z`,
     ...(causes.length > 0
@@ -74,13 +74,13 @@ function overviewText(
   ]);
   const rest = shown.length < tenants.length ? [`… and ${tenants.length - shown.length} more`] : [];
   return [
-    ...head.map(printable),
+    head,
     table(
       ['TENANT', 'ROLE', 'DATA AT RISK', 'LAST 5 MINUTES', 'ARCHIVE LAG', 'LAST BACKUP', 'ATTENTION'],
       rows,
     ),
     ...rest,
-  ].join('\n');
+  ];
 }
 
 const lagText = (lag: Lag | null): string | null => (lag === null ? null : stageText(lag));

@@ -6,14 +6,14 @@ import { bytesText } from '../../base/quantities.ts';
 import { shellWord } from '../../base/shell-word.ts';
 import { rebuildStep } from '../../server/entry.ts';
 import { table } from '../output.ts';
-import { printable } from './printable.ts';
+import type { Lines } from './printable.ts';
 
 type DifferentCopy = Extract<CopyResult, { state: 'different' }>;
 
 export function verificationText(
   { tenant, lsn, pages, pageBytes, copies, columnstores = [] }: Verification,
   nextSteps: readonly string[],
-): string {
+): Lines {
   const read = `${pages} pages (${bytesText(pages * pageBytes)}) at LSN ${lsn}`;
   const equal = copies.filter(({ state }) => state === 'equal').length;
   let summary = `${equal} of ${copies.length} copies are equal; ${read}`;
@@ -24,9 +24,9 @@ export function verificationText(
     table(['SITE', 'ROLE', 'SERVER', 'RESULT'], rows),
     '',
     `${tenant}: ${summary}`,
-    ...columnstores.map(store => `columnstore on ${store.server}: ${printable(comparisonText(store))}`),
+    ...columnstores.map(store => `columnstore on ${store.server}: ${comparisonText(store)}`),
     ...nextSteps.map(step => `  → ${step}`),
-  ].join('\n');
+  ];
 }
 
 function comparisonText(store: ColumnstoreComparison): string {

@@ -11,7 +11,9 @@ test('the operator is asked once, at the first file that needs it, for all later
   expect(await choice.forFile('plain.db', false)).toBeUndefined();
   const later = [choice.forFile('a.db', true), choice.forFile('b.db', true), choice.forFile('c.db', false)];
   expect(await Promise.all(later)).toEqual(['off', 'off', 'off']);
-  expect(vi.mocked(ask).mock.calls).toEqual([[expect.stringContaining('a.db')]]);
+  expect(vi.mocked(ask).mock.calls).toEqual([
+    [[expect.stringContaining('a.db'), expect.stringContaining('on or off')]],
+  ]);
 });
 
 test.each(['', 'yes'])('the answer %j is no choice', async answer => {

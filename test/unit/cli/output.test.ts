@@ -40,6 +40,15 @@ test("a tenant's text cannot control the terminal, or add a row or advice", () =
   expect(written.join('').replaceAll('\n', '')).not.toMatch(/[\p{Cc}\u202e]/u);
 });
 
+test('a result or a note has the lines of its list, and no others', () => {
+  const output = createOutput(false);
+  for (const text of ['a\nready', ['a\nready', [], ['', 'b\tc']]]) {
+    output.result({}, text);
+    output.note(text);
+  }
+  expect(written).toEqual(['a\\nready', 'a\\nready', 'a\\nready\n\nb\tc', 'a\\nready\n\nb\tc']);
+});
+
 test('JSON keeps the text, without a raw control character', () => {
   createOutput(true).result({ hostile }, '');
   expect(JSON.parse(written[0])).toEqual({ hostile });

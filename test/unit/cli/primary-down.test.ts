@@ -18,7 +18,10 @@ test('the operator confirms, and the failover is repeated with the other overrid
     overrides: ['primary', 'archive'],
   });
   expect(await failOverAsking({ overrides: [] }, many, all => all)).toEqual([{ state: 'done' }]);
-  expect(ask).toHaveBeenLastCalledWith(expect.stringContaining('may still be running'));
+  expect(ask).toHaveBeenLastCalledWith([
+    expect.stringContaining('may still be running'),
+    expect.stringContaining('Type "down"'),
+  ]);
 });
 
 test.each(['', 'y'])('the answer "%s" leaves the refusal', async answer => {

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
 import { ObError } from '../../../../src/base/errors.ts';
 import { adoptAll, tenantSettings } from '../../../../src/cli/batch/adoption.ts';
+import { linesText } from '../../../../src/cli/text/printable.ts';
 
 afterEach(() => void vi.unstubAllEnvs());
 
@@ -33,7 +34,7 @@ async function adoptShop(call) {
   const output = { json: true, note: () => {}, result: vi.fn() };
   const files = [{ name: 'shop', file, relative: 'shop.sql' }];
   const exitCode = await adoptAll({ api, output }, files, {}, { ifExists: 'compare', parallel: 1 });
-  return { exitCode, text: output.result.mock.calls[0][1] };
+  return { exitCode, text: linesText(output.result.mock.calls[0][1]) };
 }
 
 test.each([

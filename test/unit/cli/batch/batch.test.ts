@@ -1,6 +1,7 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { ObError } from '../../../../src/base/errors.ts';
 import { forEachTenant, reportOutcomes, showProgress } from '../../../../src/cli/batch/batch.ts';
+import { linesText } from '../../../../src/cli/text/printable.ts';
 
 test('an action on many tenants sees the real role of a dormant one', async () => {
   let info = { name: 'shop', role: 'STANDBY', roleEpoch: 0, dormant: 'unopened' };
@@ -43,7 +44,10 @@ test('a terminal gets every kind of outcome of 1,000 tenants in a few lines, and
   for (const outcome of outcomes.slice(900)) outcome.state = 'incomplete';
   const print = isBrief => {
     let printed;
-    const code = reportOutcomes({ isBrief, result: (json, text) => (printed = { json, text }) }, outcomes);
+    const code = reportOutcomes(
+      { isBrief, result: (json, text) => (printed = { json, text: linesText(text) }) },
+      outcomes,
+    );
     return { ...printed, code, rows: printed.text.match(/^t\d+/gm) };
   };
   const [brief, whole] = [print(true), print(false)];

@@ -2,6 +2,7 @@
 import { expect, test } from 'vitest';
 import type { AutoFailoverInfo, Takeover } from '../../../../src/api/site/auto-failover-types.ts';
 import { autoFailoverText } from '../../../../src/cli/text/auto-failover-text.ts';
+import { linesText } from '../../../../src/cli/text/printable.ts';
 
 const takeover: Takeover = {
   from: 'rome',
@@ -35,7 +36,7 @@ test('a plan has both directions, the tenants that stay, the meaning of --others
   const staying = [{ why: 'it is in maximum performance', count: 7, tenants: ['logs', 'cache'] }];
   const back = { ...takeover, from: 'oslo', to: 'rome', synchronous: 0, bounded: 0, unbounded: 2 };
   expect(
-    autoFailoverText({ ...info, takeovers: [{ ...takeover, staying }, back] }, 'plan'),
+    linesText(autoFailoverText({ ...info, takeovers: [{ ...takeover, staying }, back] }, 'plan')),
   ).toMatchInlineSnapshot(`
     "Plan: enable automatic failover with oslo. Nothing was changed.
       Observer:   obs1:2889
@@ -59,27 +60,31 @@ test('a plan has both directions, the tenants that stay, the meaning of --others
 });
 
 test('a plan says so if nothing would fail over, and observe-only mode has no cost', () => {
-  const text = autoFailoverText({ ...info, observeOnly: true, takeovers: [] }, 'plan');
+  const text = linesText(autoFailoverText({ ...info, observeOnly: true, takeovers: [] }, 'plan'));
   expect(text).toContain('No tenant has a standby at the other site');
   expect(text).toContain('no tenant fails over and no primary stops');
   expect(text).not.toContain('The cost');
 });
 
 test('the state says whether it is ready', () => {
-  expect(autoFailoverText(info, 'status')).toMatch(/^Automatic failover with oslo is enabled, and ready\./);
-  expect(autoFailoverText(info, 'enabled')).toContain('including tenants without a standby');
-  expect(autoFailoverText({ ...info, phase: 'ending' }, 'status')).toContain('is being disabled');
+  expect(linesText(autoFailoverText(info, 'status'))).toMatch(
+    /^Automatic failover with oslo is enabled, and ready\./,
+  );
+  expect(linesText(autoFailoverText(info, 'enabled'))).toContain('including tenants without a standby');
+  expect(linesText(autoFailoverText({ ...info, phase: 'ending' }, 'status'))).toContain('is being disabled');
   const cutOff = { ...info, holdsLease: false, reachesSite: false, findings: [finding] };
-  expect(autoFailoverText(cutOff, 'status')).toMatch(
+  expect(linesText(autoFailoverText(cutOff, 'status'))).toMatch(
     /NOT ready\.\n  ! the observer is down\n    → Start it\..*NOT held; the observer responds, oslo does NOT respond/s,
   );
 });
 
 test('an obstacle or observe-only mode never reads as a promise', () => {
-  const blocked = autoFailoverText({ ...info, takeovers: [{ ...takeover, obstacles: [finding] }] }, 'status');
+  const blocked = linesText(
+    autoFailoverText({ ...info, takeovers: [{ ...takeover, obstacles: [finding] }] }, 'status'),
+  );
   expect(blocked).toContain('If rome is lost now, oslo does NOT take over:\n  ! the observer is down');
   expect(blocked).not.toContain('would fail over');
-  const observing = autoFailoverText({ ...info, observeOnly: true }, 'status');
+  const observing = linesText(autoFailoverText({ ...info, observeOnly: true }, 'status'));
   expect(observing).toMatch(
     /NO tenant fails over.*Without --observe-only, the following would apply.*takes over/s,
   );

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import { lsn, nodeId, scn, tenantId, wallMicros } from '../../../../src/base/scalars.ts';
 import { clusterText } from '../../../../src/cli/text/cluster-text.ts';
+import { linesText } from '../../../../src/cli/text/printable.ts';
 import { nextSteps } from '../../../../src/ops/cluster-steps.ts';
 import type { ClusterInfo, ReplicaInfo } from '../../../../src/api/cluster/cluster-types.ts';
 
@@ -91,7 +92,7 @@ test('a replica that did not open is told with what helps, whoever leads', () =>
     'shop failed to open on host-2:1: it is damaged. Look. Then: obstandby tenant open shop. To rebuild the replica: ' +
       "obstandby tenant alter shop --locality 'FULL{1}@z1, FULL{1}@z2'; then obstandby tenant alter shop --locality 'FULL{2}@z1, FULL{1}@z2'",
   ]);
-  expect(clusterText(inPair)).toContain('host-2:1 failed to open');
+  expect(linesText(clusterText(inPair))).toContain('host-2:1 failed to open');
   const [alone] = nextSteps(cluster([replica(1), replica(2), closed(3)]));
   expect(alone).toContain("--locality 'FULL{2}@z1'; then");
   const [arbitrated] = nextSteps(cluster([replica(1), closed(2), replica(3)], { arbitration: 'ENABLED' }));
@@ -103,7 +104,7 @@ test('one that a server does not know of is missed, unless a task is about it', 
   expect(nextSteps(cluster(known))).toEqual([
     expect.stringContaining('shop is missing its replica on host-3:1'),
   ]);
-  expect(clusterText(cluster(known))).toContain('host-3:1 is missing');
+  expect(linesText(clusterText(cluster(known)))).toContain('host-3:1 is missing');
   expect(nextSteps({ ...cluster(known), silent: [nodeId('n3')] })).toEqual([]);
   const [moves, ...others] = nextSteps(cluster(known, { previousLocality: 'FULL{2}@z1' }));
   expect(moves).toContain('is changing locality');

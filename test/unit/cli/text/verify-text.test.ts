@@ -2,6 +2,7 @@ import { expect, test } from 'vitest';
 import type { CopyResult, Verification } from '../../../../src/api/verify-types.ts';
 import { lsn } from '../../../../src/base/scalars.ts';
 import { verificationSteps, verificationText } from '../../../../src/cli/text/verify-text.ts';
+import { linesText } from '../../../../src/cli/text/printable.ts';
 
 const at = (site: string, role: 'PRIMARY' | 'STANDBY') =>
   ({
@@ -17,7 +18,7 @@ const minority = { state: 'different', cause: 'minority', differentPages: 3, pag
 
 function textOf(...copies: CopyResult[]): string {
   const result: Verification = { tenant: 'shop', site: 'a', lsn: lsn(5), pages: 10, pageBytes: 4096, copies };
-  return verificationText(result, verificationSteps(result, null));
+  return linesText(verificationText(result, verificationSteps(result, null)));
 }
 
 test('a standby in the minority is re-created', () => {
