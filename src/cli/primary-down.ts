@@ -1,4 +1,4 @@
-/** Asks on a terminal whether the primary has stopped, when a failover or a takeover is refused for lack of proof. */
+/** Asks on a terminal whether the primary has stopped, when a failover or a takeover lacks proof. */
 import type { SiteRoleChange } from '../api/site/site-types.ts';
 import type { TenantOutcome } from '../api/tenant-batch.ts';
 import { isObError } from '../base/errors.ts';

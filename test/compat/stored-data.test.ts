@@ -125,7 +125,7 @@ describe.each(releases())('release %s', release => {
   test('a whole site is restored from an archive, and takes it over', async () => {
     const { sites, expected } = await open(release, 'archive', ['single']);
     const from = `file://${join(sites.directory, 'archive')}`;
-    const request = { from, takeOver: true, primaryDown: true, includeUncertain: true };
+    const request = { from, takeOver: true, force: true, includeUncertain: true };
     const { tenants } = await sites.api('single').call('site-restore', request);
     expect(tenants).toMatchObject([{ state: 'done' }]);
     const row = await append(sites, ['single'], tenants[0].tenant, 1000);
@@ -251,7 +251,7 @@ describe.each(releases().filter(hasColdTenants))('release %s', release => {
     rmSync(join(sites.directory, 'single'), { recursive: true });
     await sites.start('single');
     const api = sites.api('single');
-    await api.call('site-restore', { from: bucketLocation, takeOver: true, primaryDown: true });
+    await api.call('site-restore', { from: bucketLocation, takeOver: true, force: true });
     const names = (await api.call('tenant-list', {})).map(({ name }) => name);
     expect(names.sort()).toEqual(Object.keys(expected.rows).sort());
     for (const name of names) await expectRows(sites, ['single'], name, expected.rows[name]);

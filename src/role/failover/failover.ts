@@ -568,7 +568,7 @@ export function* claimAndActivate(context: RoleContext, row: RoleRow): Procedure
   });
 }
 
-/** Judges the proof again, because the failover may have been recorded long ago. A restored copy needs none. */
+/** Judges the proof again, as the failover may have been recorded long ago. A restored copy needs none. */
 function* requireStopped(context: RoleContext, { restsOnLease }: RoleOperation): Procedure<void> {
   const probed = yield* refuseAlive(context);
   if (probed.isUnanswered === true && !isStopProved({ ...probed, isLeased: restsOnLease === true }))
