@@ -222,9 +222,11 @@ export class RoleBatch {
     known: ReadonlyMap<string, TenantInfo>,
   ): Promise<void> {
     const { store, clock } = this.#options;
-    const finished = new Set(
-      outcomes.flatMap(each => (kind !== 'rollback' && isInterrupted(each) ? [] : each.tenant)),
-    );
+    // A `resume` that lacked the operator's word is repeated with it.
+    const stays = (outcome: RoleChangeOutcome): boolean =>
+      (kind !== 'rollback' && isInterrupted(outcome)) ||
+      (kind === 'resume' && outcome.error?.code === 'OBS_ROLE_STOP_UNPROVEN');
+    const finished = new Set(outcomes.flatMap(each => (stays(each) ? [] : each.tenant)));
     const left = journal.tenants.filter(({ name }) => known.has(name) && !finished.has(name));
     const rest = left.length === 0 ? null : { ...journal, tenants: left };
     await withLease(clock, () => store.update(() => ({ journal: rest })));

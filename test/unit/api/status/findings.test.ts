@@ -111,7 +111,10 @@ test('two primaries come first, once however many proxies see them', () => {
   const { findings } = assess(primary(), { interrupted: { kind: 'failover', tenants: 1 } }, ['t1', 't1']);
   expect(findings).toMatchObject([
     { severity: 'critical', tenant: 't1', commands: [{ args: ['status', 't1'], isElsewhere: true }] },
-    { severity: 'warning', commands: [{ args: ['resume', '--all'] }, { args: ['rollback', '--all'] }] },
+    {
+      severity: 'warning',
+      commands: [{ args: ['resume', '--all', '--primary-down'] }, { args: ['rollback', '--all'] }],
+    },
   ]);
 });
 
