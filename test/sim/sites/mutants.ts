@@ -127,7 +127,7 @@ export const logMutants: readonly Mutant[] = [
       ),
     ],
     caughtBy: /^(L[146]|D[13]):|without its beginning|malformed|damaged|cannot read/,
-    seed: 339,
+    seed: 387,
   },
   {
     mistake: 'a log takes damage for its end',
@@ -268,7 +268,7 @@ export const logMutants: readonly Mutant[] = [
       keepsCommittedEnds,
     ],
     caughtBy: /is damaged/,
-    seed: 300,
+    seed: 387,
   },
   {
     mistake: 'a log forgets the eras of a snapshot’s source',
@@ -298,6 +298,6 @@ export const logMutants: readonly Mutant[] = [
       ),
     ],
     caughtBy: /^M2:|meta image/,
-    seed: 16,
+    seed: 60,
   },
 ];
