@@ -1,11 +1,13 @@
 /** Measures what two simulated sites occupy: on their disks, in their archive and in this process. */
 import { readdirSync, readFileSync, statSync } from 'node:fs';
-import { join, relative } from 'node:path';
+import { basename, dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
+import { mayPrune } from '../../../src/archive/chain/pruning-core.ts';
 import { must } from '../../../src/base/assert.ts';
 import { decodeBackup } from '../../../src/codec/backup.ts';
+import { decodeManifest } from '../../../src/codec/manifest.ts';
 import { SysSession } from '../../../src/sys/sys-session.ts';
 import { type ColdSites, servingAt } from './cold-sites.ts';
 
@@ -30,6 +32,20 @@ function overheadOf(path: string): number {
   return decoded.kind === 'backup' ? JSON.stringify({ ...decoded.record, proposalHistory: [] }).length : 0;
 }
 
+/**
+ * The manifests of each chain that a purge has given up, but that must stay until a guard follows them. Their
+ * count rises and falls like the sum of the digits of a counter, so no two periods of a few weeks agree on it.
+ */
+function guardingManifests(objects: readonly string[]): string[][] {
+  const manifests = objects.filter(path => /\/manifest\/\d+$/.test(path)).toSorted();
+  return [...Map.groupBy(manifests, dirname).values()].map(chain => {
+    const { keptFrom = 1 } = decodeManifest(readFileSync(chain.at(-1))).manifest;
+    const head = { state: { number: keptFrom }, keptFrom };
+    const isGuarding = (number: number): boolean => number < keptFrom && !mayPrune(head, number);
+    return chain.filter(path => isGuarding(Number(basename(path))));
+  });
+}
+
 export async function storedBy({ sites, archive }: ColdSites): Promise<Record<string, number>> {
   const objects = filesIn(fileURLToPath(archive.location));
   const files = sites.flatMap(({ servers }) =>
@@ -47,6 +63,7 @@ export async function storedBy({ sites, archive }: ColdSites): Promise<Record<st
   }
   const count = (pattern: RegExp): number => objects.filter(path => pattern.test(path)).length;
   const [manifests, catalogueObjects] = [count(/\/manifest\//), count(/\/catalogue\//)];
+  const guarding = guardingManifests(objects);
   const blocks = files.filter(path => path.endsWith('.clog'));
   const lasting = files.filter(path => !/(\.clog|-wal)$/.test(path));
   return {
@@ -58,7 +75,8 @@ export async function storedBy({ sites, archive }: ColdSites): Promise<Record<st
     manifests,
     catalogueObjects,
     archiveBytes: bytesOf(objects),
-    archiveOverheadBytes: objects.reduce((sum, path) => sum + overheadOf(path), 0),
+    archiveOverheadBytes: objects.reduce((sum, path) => sum + overheadOf(path), 0) - bytesOf(guarding.flat()),
+    guardingManifests: Math.max(0, ...guarding.map(({ length }) => length)),
     sysBytes,
     sysRowBytes,
   };

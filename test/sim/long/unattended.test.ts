@@ -37,14 +37,16 @@ const { tenants, stride, outageDay, calmDay, levelDay, lastDay, switchoverDays }
 const isDaily = stride === 1;
 /** Sign-ups and monthly use repeat after this. */
 const monthDays = 28;
-/** A day's figure is the mean of this period. Manifests are pruned in batches, about that far apart. */
+/** A day's figure is the mean of this period, over which the purges of the monthly tenant even out. */
 const meanDays = 2 * monthDays;
 /** The manual publishes what an unused tenant costs a day. Most of that is its check every four weeks. */
 const unusedRequestsMax = 11;
+/** Before its first milestone, a chain keeps its first manifest, three each for 1, 4, 16 and 64, and seven for 256. */
+const guardingManifestsMax = 20;
 
 /**
- * How far each figure may rise in eight calm weeks. This allows for noise, such as a guard manifest or a job
- * that falls into one month and not the other. Sizes on disk have none.
+ * How far each figure may rise in eight calm weeks. This allows for noise, such as a job that
+ * falls into one month and not the other. Sizes on disk have none.
  */
 const noise = {
   allowedBytes: 0.01,
@@ -109,8 +111,10 @@ class Year {
         this.#requests.set(info, count + own.length);
       }
       const billed = keys.filter(key => /^(put|list)/.test(key));
+      const stored = await storedBy(this.#sites);
+      expect(stored['guardingManifests']).toBeLessThanOrEqual(guardingManifestsMax);
       this.#days.push({
-        ...(await storedBy(this.#sites)),
+        ...stored,
         requests: keys.length,
         putsAndLists: billed.length,
       });
