@@ -6,7 +6,7 @@
  * doubtful case counts as a link.
  */
 import { doubleQuoted, sqliteTokens, tokenName } from '../base/sqlite-script.ts';
-import { isVectorChunksSql, virtualTableOf } from '../base/virtual-table.ts';
+import { isStored, isVectorChunksSql, virtualTableOf } from '../base/virtual-table.ts';
 import type { Connection } from './pages/connection.ts';
 
 const rowidNames = ['rowid', '_rowid_', 'oid'];
@@ -50,7 +50,8 @@ function rowidTables(db: Connection): RowidTable[] {
 /** `name` and `sql` are those of a virtual table of the schema `main`. */
 export function tablesLinkedByRowid(db: Connection, name: string, sql: string): RowidTable[] {
   const virtual = virtualTableOf(sql);
-  if (virtual === null || virtual.columns.some(column => /\btext\s+primary\b/i.test(column))) return [];
+  if (virtual === null || !isStored(virtual)) return [];
+  if (virtual.columns.some(column => /\btext\s+primary\b/i.test(column))) return [];
   const tables = rowidTables(db);
   const implicit = tables.filter(({ isImplicit }) => isImplicit);
   if (implicit.length === 0) return [];

@@ -218,6 +218,7 @@ test('the trial changes neither state, and leaves no file', () => {
 test('triggers that fill their table go on firing, so the ids of newer rows are no obstacle', () => {
   const { before, apply } = lose(
     `CREATE TABLE doc (name TEXT PRIMARY KEY); CREATE VIRTUAL TABLE f USING fts5(name);
+     CREATE VIRTUAL TABLE terms USING fts5vocab(f, row);
      CREATE TRIGGER g AFTER INSERT ON doc BEGIN INSERT INTO f (rowid, name) VALUES (new.rowid, new.name); END`,
     "INSERT INTO doc VALUES ('lost')",
   );
