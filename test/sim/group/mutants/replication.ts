@@ -194,7 +194,7 @@ export const replicationMutants = ofCore([
       ),
     ],
     caughtBy: /^(L[1378]|L10|G[12]):/,
-    seed: 27,
+    seed: 40,
   },
   {
     mistake: 'a follower keeps the committed end that the leader wrote into its groups',
@@ -202,7 +202,7 @@ export const replicationMutants = ofCore([
     alter: tornWrites,
     // Another replica repairs it, so nothing else shows that a torn write passes for rot.
     caughtBy: /^L10: \S+ (calls its log damaged|boots with a damaged log)/,
-    seed: 37,
+    seed: 204,
   },
   {
     mistake: 'a rebuild that begins during a cut waits for a copy of the log that is cut off',
@@ -219,7 +219,7 @@ export const replicationMutants = ofCore([
     ],
     alter: tornWrites,
     caughtBy: /^G8: .* a leader of two members/,
-    seed: 37,
+    seed: 497,
   },
   {
     mistake: 'clients are answered before the commit',
