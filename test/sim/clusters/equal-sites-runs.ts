@@ -113,7 +113,8 @@ const unreadArchive =
 
 /** Runs a promotion of all tenants, each of which must then serve if its outcome says so. */
 async function mustReportTruly(world: SiteRoles, site: Site, kind: SiteRoleChange['kind']): Promise<void> {
-  for (const { tenant, state } of await world.changeRoles(site, { kind }))
+  const overrides = kind === 'resume' ? ['primary' as const] : [];
+  for (const { tenant, state } of await world.changeRoles(site, { kind, overrides }))
     if (state === 'done' || state === 'skipped')
       check(await world.write(site, tenant), `W29: ${tenant} is ${state}, and takes no write`);
 }

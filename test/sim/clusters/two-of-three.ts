@@ -106,9 +106,9 @@ const restartsAfterSwitchover: Script = async run => {
 };
 
 /** The old site returns where it reaches the archive, but not the site that has replaced it. */
-async function returnAfterFailover({ world }: Run, overrides: readonly 'primary'[] = []): Promise<string[]> {
+async function returnAfterFailover({ world }: Run): Promise<string[]> {
   const { a, b, archive, network } = world;
-  const outcomes = await world.changeRoles(b, { kind: 'failover', overrides });
+  const outcomes = await world.changeRoles(b, { kind: 'failover', overrides: ['primary'] });
   const promoted = world.names.filter(name =>
     outcomes.some(({ tenant, state }) => tenant === name && state !== 'failed'),
   );
@@ -140,7 +140,7 @@ const failoverWithoutArchive: Script = async run => {
   archive.fail(fault, [b]);
   await scheduler.sleep(outageMs);
   // The operator's word stands in for the archive's silence, and not for the claim there.
-  await returnAfterFailover(run, ['primary']);
+  await returnAfterFailover(run);
   await mustServe(world, a, 'the standby');
   world.network.heal();
   await settle(run, a);
