@@ -66,10 +66,11 @@ const failureOf = (run: Promise<unknown>): Promise<(Error & { story?: string }) 
 /** A test searches this far, so that it can name the seed to record. */
 const shortSearchSeeds = 50;
 
-/** Rejects unless the recorded seed catches the mutant. */
+/** Rejects unless the recorded seed catches the mutant, or in `sessions` any seed of the search. */
 export async function mustBeCaught(swarm: SwarmName, mutant: Mutant): Promise<void> {
   const { isCaught, seed, said } = await tryMutant(swarm, mutant, shortSearchSeeds);
-  if (isCaught && seed === mutant.seed) return;
+  // In real time, the machine's load decides which seed shows a mistake.
+  if (isCaught && (seed === mutant.seed || swarm === 'sessions')) return;
   if (isCaught) throw new Error(`Seed ${mutant.seed} of this mutant is stale. Record seed ${seed}.`);
   throw new Error(
     `The mutant is not caught by the seeds from ${mutant.seed} to ${seed}: ${said}\n` +

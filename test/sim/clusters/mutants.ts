@@ -48,7 +48,7 @@ export const clusterMutants: readonly Mutant[] = [
       ),
     ],
     caughtBy: /^stale read/,
-    seed: 2,
+    seed: 3,
     seedsMax,
   },
   {

@@ -54,13 +54,13 @@ const mutants: readonly Mutant[] = [
     mistake: 'a reader believes a marker of a fenced epoch',
     patches: [misreadsEvidence(({ marker }, { epoch }) => ({ marker: { ...marker, epoch } }))],
     caughtBy: /^H6:/,
-    seed: 2,
+    seed: 3,
   },
   {
     mistake: 'a reader believes a marker of another log end',
     patches: [misreadsEvidence(({ marker }, { end }) => ({ marker: { ...marker, end: end ?? marker.end } }))],
     caughtBy: /^H6:/,
-    seed: 29,
+    seed: 30,
   },
   {
     mistake: 'a reader applies the watermark to a closed ticket',
@@ -76,7 +76,7 @@ const mutants: readonly Mutant[] = [
     mistake: 'a reader reads the chain before the watermark',
     patches: [readsChainFirst, skipsReload(() => earlierHead.getStore() !== undefined)],
     caughtBy: /^H6:/,
-    seed: 3,
+    seed: 10,
   },
   {
     mistake: 'a claim sends no notice to idle archivers',
@@ -107,7 +107,7 @@ const mutants: readonly Mutant[] = [
       }),
     ],
     caughtBy: /^H[67]:/,
-    seed: 18,
+    seed: 28,
   },
   {
     mistake: 'a deposed leader stays in the watermark',

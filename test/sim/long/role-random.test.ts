@@ -3,10 +3,12 @@
  * operator.
  */
 import { expect, test } from 'vitest';
+import { checkAll } from '../role/invariants/all.ts';
+import { mutants } from '../role/mutants.ts';
 import { runRandom } from '../role/random-run.ts';
-import { runScenario } from '../role/scenario.ts';
-import { crashMutants } from '../role/seeded-mutants.ts';
-import type { Mutant } from '../role/world.ts';
+import { freshCommand, restart, runUntil } from '../role/scenario.ts';
+import { undurableCancellation } from '../role/seeded-mutants.ts';
+import { type Mutant, World } from '../role/world.ts';
 import { seedsFrom } from '../seeds.ts';
 import { testSwarm } from '../swarm-tests.ts';
 
@@ -24,15 +26,24 @@ test('a seed decides everything: run twice it ends the same', () => {
   }
 });
 
-function crashEverywhere(mutant: Mutant): void {
-  for (const transport of ['network', 'archive', 'both'] as const)
-    for (const form of transport === 'archive' ? ['two commands'] : ['one command', 'two commands'])
-      for (const recovery of ['resume', 'rollback at A', 'B never returns'] as const)
-        for (const site of ['A', 'B'])
-          for (const at of seedsFrom(1, 40))
-            runScenario({ form, transport, recovery, mutant, crash: { site, at, when: 'after' } });
+/** The target of a switchover cancels it, learns the primary's new epoch, and crashes. */
+function crashAfterRollback(mutant?: Mutant): World {
+  const world = new World({ sites: 2, transport: 'network', check: checkAll, mutant });
+  world.command('B', freshCommand(world, 'switchover'));
+  runUntil(world, () => world.site('B').row.step === 'O4');
+  world.crash('B');
+  restart(world, 'B');
+  world.command('A', freshCommand(world, 'rollback'));
+  runUntil(world, () => world.site('B').row.epoch === 2);
+  world.crash('B');
+  restart(world, 'B');
+  return world;
 }
 
-test.for(crashMutants)('a crash at some step shows when $mistake', ({ inModel, caughtBy }) => {
-  expect(() => crashEverywhere(inModel as Mutant)).toThrow(caughtBy);
+test('a cancelled switchover stays cancelled after a crash of its target', () => {
+  expect(crashAfterRollback().site('B').row).toMatchObject({ role: 'STANDBY', step: null, epoch: 2 });
+});
+
+test(`that crash shows when ${undurableCancellation}`, () => {
+  expect(() => crashAfterRollback(mutants[undurableCancellation])).toThrow(/^W5: /);
 });

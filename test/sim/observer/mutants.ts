@@ -30,7 +30,7 @@ export const observerMutants: readonly Mutant[] = [
       ),
     ],
     caughtBy: /^X1/,
-    seed: 61,
+    seed: 133,
   },
   {
     mistake: 'the observer revokes a lease without waiting for its own grant to end',
@@ -42,7 +42,7 @@ export const observerMutants: readonly Mutant[] = [
       ),
     ],
     caughtBy: /^X1/,
-    seed: 8,
+    seed: 25,
   },
   {
     mistake: 'a new leader of the sys tenant forgets the grant of the previous one',

@@ -18,7 +18,7 @@ export const absentMutants: readonly Mutant[] = [
       ),
     ],
     caughtBy: /^Y5: /,
-    seed: 2,
+    seed: 4,
   },
   {
     mistake: 'a restarted member opens before the others have checked',
@@ -30,7 +30,7 @@ export const absentMutants: readonly Mutant[] = [
       ),
     ],
     caughtBy: /^Y5: /,
-    seed: 20,
+    seed: 22,
   },
   {
     mistake: 'a restarted member opens without a member that does not start',
@@ -46,7 +46,7 @@ export const absentMutants: readonly Mutant[] = [
       ),
     ],
     caughtBy: /^Y5: /,
-    seed: 4,
+    seed: 10,
   },
   {
     mistake: 'a withdrawal removes the notice of any switchover',
@@ -62,7 +62,7 @@ export const absentMutants: readonly Mutant[] = [
       ),
     ],
     caughtBy: /^W17: /,
-    seed: 2,
+    seed: 3,
   },
   {
     mistake: 'standbys are not told of each other',
@@ -80,7 +80,7 @@ export const absentMutants: readonly Mutant[] = [
       ),
     ],
     caughtBy: /^W15: /,
-    seed: 41,
+    seed: 67,
   },
   {
     mistake: 'the overrides of single guards also open a dropped history',
@@ -96,6 +96,6 @@ export const absentMutants: readonly Mutant[] = [
       ),
     ],
     caughtBy: /^W16: /,
-    seed: 1,
+    seed: 4,
   },
 ];

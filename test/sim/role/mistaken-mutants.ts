@@ -44,7 +44,7 @@ export const mistakenMutants: readonly Mutant[] = [
       ),
     ],
     caughtBy: /^Z12: /,
-    seed: 17,
+    seed: 30,
   },
   {
     mistake: 'a site that reports an epoch counts as a rival for it',

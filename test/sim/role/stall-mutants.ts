@@ -22,17 +22,17 @@ const unfinished = (mistake: string, seed: number, patch: Patch): Mutant => ({
 export const stallMutants: readonly Mutant[] = [
   unfinished(
     'a target waits for a command after the seal',
-    24,
+    36,
     ignoring(({ step }) => step === 'O4'),
   ),
   unfinished(
     'a new primary tells the old one only once',
-    3,
+    6,
     ignoring(({ step }) => step === 'O8'),
   ),
   unfinished(
     'an interrupted rollback stays',
-    37,
+    47,
     ignoring(({ operation }) => operation?.kind === 'undo'),
   ),
   unfinished(
@@ -42,7 +42,7 @@ export const stallMutants: readonly Mutant[] = [
   ),
   unfinished(
     'a member never learns that its group has given up',
-    24,
+    36,
     wrap(
       ModelSite.prototype,
       it => it.step,
