@@ -12,8 +12,9 @@ import { tablesLinkedByRowid } from './rowid-links.ts';
 
 const markOpening = '/*dump ';
 
-/** The comment before the query. */
-export const dumpMark = (table: string): string => `${markOpening}${Buffer.from(table).toString('hex')}*/ `;
+/** The comment before the query. `isWhole`: the query neither filters nor sorts the rows. */
+export const dumpMark = (table: string, isWhole: boolean): string =>
+  `${markOpening}${Buffer.from(table).toString('hex')} ${isWhole ? 'whole' : 'part'}*/ `;
 
 /** A string that a dump has for a column of this declared type stands for bytes. */
 export const holdsBytes = (type: string): boolean => /blob|binary|^float(1bit|8|b?16|32|64)\s*\(/i.test(type);
@@ -21,8 +22,12 @@ export const holdsBytes = (type: string): boolean => /blob|binary|^float(1bit|8|
 /** Throws OBS_SQL_NOT_SUPPORTED. */
 export function refuseLossyDump(db: Connection, sql: string): void {
   if (!sql.startsWith(markOpening)) return;
-  const table = Buffer.from(sql.slice(markOpening.length, sql.indexOf('*/')), 'hex').toString();
-  const why = whyNotDumpable(db, table) ?? whyTypesChange(db, table);
+  const [hex = '', extent] = sql.slice(markOpening.length, sql.indexOf('*/')).split(' ');
+  const table = Buffer.from(hex, 'hex').toString();
+  const why =
+    whyNotDumpable(db, table) ??
+    whyTypesChange(db, table) ??
+    (extent === 'whole' ? undefined : whyOrderMatters(db, table));
   if (why !== undefined)
     throw new ObError('OBS_SQL_NOT_SUPPORTED', {
       what: `a dump of ${table}, because ${why}; use obstandby tenant export`,
@@ -64,6 +69,18 @@ function whyTypesChange(db: Connection, table: string): string | undefined {
   const found = db.prepare<[], unknown[]>(`SELECT ${changes.join()} FROM (${rows})`).raw().get();
   const column = columns.find((_, at) => Number(found?.[at]) === 1);
   return column && `values of its column ${column.name} would load with another type`;
+}
+
+/** A load numbers the rows from 1, in the order of the dump. */
+function whyOrderMatters(db: Connection, table: string): string | undefined {
+  const dumped = definitionOf(db, table).name;
+  const referring = db
+    .prepare<[], { name: string; sql: string }>("SELECT name, sql FROM sqlite_schema WHERE type = 'table'")
+    .all()
+    .find(({ name, sql }) => tablesLinkedByRowid(db, name, sql).some(linked => linked.name === dumped));
+  return (
+    referring && `${referring.name} refers to its implicit row ids, which WHERE or ORDER BY would change`
+  );
 }
 
 /** For a virtual table. */

@@ -62,14 +62,18 @@ export function tablesLinkedByRowid(db: Connection, name: string, sql: string): 
     const key = virtual.options.get('content_rowid')?.toLowerCase() ?? 'rowid';
     return content.isImplicit && rowidNames.includes(key) ? [content] : [];
   }
-  const verdicts = new Map(tables.map(table => [table, triggersPassRowid(db, table.name, name)]));
-  const isKnown = verdicts.values().some(passes => passes === true);
+  const uses = new Map(tables.map(table => [table, useByTriggers(db, table.name, name)]));
+  const isKnown = uses.values().some(use => use !== undefined && (use.passesRowid || use.inserts));
   const similar = isKnown ? [] : similarTables(db, name, tables);
-  return implicit.filter(table => verdicts.get(table) ?? similar.includes(table));
+  return implicit.filter(table => uses.get(table)?.passesRowid ?? similar.includes(table));
 }
 
 /** Undefined if no trigger of `table` names the virtual table. */
-function triggersPassRowid(db: Connection, table: string, virtual: string): boolean | undefined {
+function useByTriggers(
+  db: Connection,
+  table: string,
+  virtual: string,
+): { readonly passesRowid: boolean; readonly inserts: boolean } | undefined {
   const triggers = db
     .prepare<[string], string>(
       "SELECT sql FROM main.sqlite_schema WHERE type = 'trigger' AND tbl_name = ? COLLATE NOCASE",
@@ -79,9 +83,11 @@ function triggersPassRowid(db: Connection, table: string, virtual: string): bool
     .map(sql => Array.from(sqliteTokens(sql), token => tokenName(sql, token)))
     .filter(names => names.includes(virtual.toLowerCase()));
   if (triggers.length === 0) return undefined;
-  return triggers.some(names =>
-    names.some((name, at) => rowidNames.includes(name) && /^(\.|select)$/.test(names[at - 1] ?? '')),
-  );
+  const has = (before: RegExp, wanted: readonly string[]): boolean =>
+    triggers.some(names =>
+      names.some((name, at) => wanted.includes(name) && before.test(names[at - 1] ?? '')),
+    );
+  return { passesRowid: has(/^(\.|select)$/, rowidNames), inserts: has(/^into$/, [virtual.toLowerCase()]) };
 }
 
 /** The tables that have most of the virtual table's keys as row ids. All of them if it lists no keys. */

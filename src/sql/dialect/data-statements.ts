@@ -139,6 +139,9 @@ function translateWrite(
     : translateDelete(printer, write, tables, scope);
 }
 
+const readsAll = (statement: StatementText): boolean =>
+  statement.find(0, statement.tokens.length, 'where', 'order') === statement.tokens.length;
+
 /**
  * Translates a query or a write. Throws OBS_SQL_SYNTAX, OBS_SQL_NOT_SUPPORTED, TableNeeded or a strict mode
  * error.
@@ -156,7 +159,9 @@ export function translateData(
     const query = bindQuery(binder, tree.query, scope, options.isView === true ? {} : { use: 'result' });
     const printed = printQuery(printer, query, options.isView === true ? 'view' : 'client');
     const dumped = statement.text.startsWith(dumpQuery) ? parser.tables[0] : undefined;
-    const steps = [dumped === undefined ? printed : [dumpMark(dumped.name.text), printed]];
+    const steps = [
+      dumped === undefined ? printed : [dumpMark(dumped.name.text, readsAll(statement)), printed],
+    ];
     // The result's columns are described as in the response to PREPARE, whatever is bound.
     const described = binder.hasBoundValues
       ? bindQuery(new Binder(statement, { ...binder.options, kindOf: undefined }), tree.query, scope)

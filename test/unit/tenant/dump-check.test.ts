@@ -4,12 +4,12 @@ import { load } from 'sqlite-vec';
 import { expect, onTestFinished, test } from 'vitest';
 import { dumpMark, refuseLossyDump } from '../../../src/tenant/dump-check.ts';
 
-function dumpOf(schema: string): () => void {
+function dumpOf(schema: string, isWhole = true): () => void {
   const db = new Database(':memory:');
   onTestFinished(() => void db.close());
   load(db);
   db.exec(schema);
-  return () => refuseLossyDump(db, `${dumpMark('T')}SELECT * FROM t`);
+  return () => refuseLossyDump(db, `${dumpMark('T', isWhole)}SELECT * FROM t`);
 }
 
 const docs = (key: string): string =>
@@ -55,7 +55,18 @@ test.each([
    INSERT INTO t VALUES ('a', '[1]'), ('b', '[2]'), ('c', '[3]')`,
   `${implicit} CREATE VIRTUAL TABLE t USING fts5(name); INSERT INTO t (rowid) VALUES (2), (3);
    CREATE TRIGGER added AFTER INSERT ON doc BEGIN INSERT INTO t VALUES (new.name); END`,
+  `${implicit} CREATE VIRTUAL TABLE t USING fts5(name); INSERT INTO t (rowid) VALUES (7), (8);
+   CREATE TRIGGER added AFTER INSERT ON doc BEGIN INSERT INTO t VALUES (new.name); END;
+   CREATE TABLE visit (at); INSERT INTO visit (rowid) VALUES (7), (8)`,
   "CREATE TABLE t (n, s, b BLOB, r REAL); INSERT INTO t VALUES (1, 'a', x'00', 2), (1.5, NULL, NULL, 'text')",
 ])('it is allowed for %s', schema => {
   expect(dumpOf(schema)).not.toThrow();
+});
+
+test('rows are not filtered or sorted if a virtual table refers to their implicit row ids', () => {
+  const rows = "CREATE TABLE t (name TEXT PRIMARY KEY); INSERT INTO t VALUES ('b'), ('a');";
+  const linked = `${rows} CREATE VIRTUAL TABLE v USING vec0(e float[1]); INSERT INTO v VALUES (1, '[1]'), (2, '[2]')`;
+  expect(dumpOf(linked)).not.toThrow();
+  expect(dumpOf(linked, false)).toThrow(/v refers to its implicit row ids.*tenant export/);
+  expect(dumpOf(rows, false)).not.toThrow();
 });
