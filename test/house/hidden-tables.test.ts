@@ -14,6 +14,8 @@ test('the list of hidden tables has exactly those that the source uses in a user
   const ofSysTenant = namesIn([...filesBelow('src/sys'), ...filesBelow('src/cluster/root')]);
   const used = namesIn(filesBelow('src').filter(path => !path.endsWith('/hidden-tables.ts')));
   for (const name of otherNames.split(' ')) used.delete(`__obs_${name}`);
+  // Only earlier releases created this one.
+  used.add('__obs_refuse_differences');
   const tables = [...used].filter(name => name in hiddenTables || !ofSysTenant.has(name));
   expect(tables.toSorted()).toEqual(Object.keys(hiddenTables).toSorted());
 });
