@@ -8,7 +8,7 @@ export const reversedSituation = 'primaries at the joined site';
 
 const offset = 1_000;
 /** The tests use no seed from here on. */
-export const firstDrawingSeed = 1_000_000;
+const firstDrawingSeed = 1_000_000;
 
 /** The seeds that repeat these runs in reverse. */
 export const reversedSeeds = (...seeds: readonly number[]): number[] => seeds.map(seed => seed + offset);
