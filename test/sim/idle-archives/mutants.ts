@@ -70,7 +70,7 @@ const mutants: readonly Mutant[] = [
       })),
     ],
     caughtBy: /^H6:/,
-    seed: 126,
+    seed: 246,
   },
   {
     mistake: 'a reader reads the chain before the watermark',

@@ -110,7 +110,7 @@ export const observerMutants: readonly Mutant[] = [
       ),
     ],
     caughtBy: /^X1/,
-    seed: 10,
+    seed: 58,
   },
   {
     mistake: 'a deposed leader answers as soon as its server has the lease again',
@@ -163,7 +163,7 @@ export const observerMutants: readonly Mutant[] = [
       ),
     ],
     caughtBy: /^X1.*opened/,
-    seed: 185,
+    seed: 196,
   },
   {
     mistake: 'an enrolment begins without waivers for the epochs that have ended',
@@ -194,7 +194,7 @@ export const observerMutants: readonly Mutant[] = [
       ),
     ],
     caughtBy: /^X2/,
-    seed: 97,
+    seed: 108,
   },
   {
     mistake: "a failover ignores the observer's waivers",
@@ -210,7 +210,7 @@ export const observerMutants: readonly Mutant[] = [
       ),
     ],
     caughtBy: /^X2/,
-    seed: 67,
+    seed: 86,
   },
   {
     mistake: 'a replaced site is never readmitted',
@@ -261,7 +261,7 @@ export const observerMutants: readonly Mutant[] = [
       ),
     ],
     caughtBy: /^X3.*waived/,
-    seed: 190,
+    seed: 256,
   },
   {
     mistake: 'only the observer grants a lease',
@@ -343,7 +343,7 @@ export const manualMutants: readonly Mutant[] = [
       ),
     ],
     caughtBy: /^X1.*acknowledged/,
-    seed: 2,
+    seed: 6,
   },
   {
     mistake: 'a site that is disabled by force does not tell the observer',
@@ -369,7 +369,7 @@ export const manualMutants: readonly Mutant[] = [
       ),
     ],
     caughtBy: /^X5.*without an assurance/,
-    seed: 123,
+    seed: 151,
   },
 ];
 
@@ -424,6 +424,6 @@ export const rearmingMutants: readonly Mutant[] = [
       ),
     ],
     caughtBy: /^X2: A/,
-    seed: 1,
+    seed: 2,
   },
 ];

@@ -19,6 +19,7 @@ const seeds: Readonly<Record<string, number>> = {
   'the primary that only the source knows is not probed': 220,
   'any override discards unapplied log': 22,
   'a new leader ignores the lease of the previous one': 33,
+  'the notice of a failover ends at the site that was followed': 1700,
   'a forced failover forgets the archive that it did not fence': 39,
   'an empty mount point is taken for an unused archive': 515,
   'a failover reads only the archive that it is configured with': 32,

@@ -143,6 +143,6 @@ export const sessionMutants: readonly Mutant[] = [
       ),
     ],
     caughtBy: /^K11:/,
-    seed: 32,
+    seed: 33,
   },
 ];

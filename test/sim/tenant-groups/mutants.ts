@@ -27,7 +27,7 @@ export const tenantGroupMutants: readonly Mutant[] = [
       ),
     ],
     caughtBy: split,
-    seed: 7,
+    seed: 9,
   },
   {
     mistake: 'a group decides without a member whose row has changed',
