@@ -42,7 +42,7 @@ export const tenantGroupMutants: readonly Mutant[] = [
       ),
     ],
     caughtBy: split,
-    seed: 1099,
+    seed: 1208,
   },
   {
     mistake: 'a member changes its role alone',
