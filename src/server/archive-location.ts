@@ -116,7 +116,7 @@ export class ArchiveLocation implements AsyncDisposable {
     const { head, warning } = await copyArchive(
       { store: this.#store, clock, identity },
       until === null ? null : scn(until),
-      path,
+      { path },
       (backup, error) => warn(`skipping damaged backup ${backup}: ${error.message}`),
     );
     if (warning !== null) warn(warning);

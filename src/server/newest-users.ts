@@ -17,7 +17,8 @@ import { TaskLimiter } from '../base/task-limiter.ts';
 import { tokenUserPrefix } from '../base/tenant-token.ts';
 import { withoutExpiry } from '../base/token-expiry.ts';
 import type { ObjectStore } from '../platform/object-store.ts';
-import type { RestoredOrigin, StateEdit } from '../replica/creation/restored-state.ts';
+import { mustHaveSpace, whileSpaceLasts } from '../replica/creation/restore-space.ts';
+import type { RestoreCourse, RestoredOrigin, StateEdit } from '../replica/creation/restored-state.ts';
 import type { TenantHost } from '../replica/host.ts';
 import { copyArchive } from '../replica/transfer/database-copy.ts';
 import { Staging } from '../replica/transfer/staging.ts';
@@ -43,12 +44,12 @@ export class NewestUsers {
 
   /**
    * `live` is null if this site lacks the tenant, or cannot read it. Returns null if the copy has the newest
-   * users without an edit. Throws OBS_ARCHIVE_*, OBS_EXPORT_FAILED.
+   * users without an edit. Throws OBS_ARCHIVE_*, OBS_EXPORT_FAILED, OBS_RESTORE_NO_SPACE.
    */
   async editFor(
     origin: RestoredOrigin,
     live: LiveUsers | null,
-    warn: (text: string) => void,
+    course: RestoreCourse,
   ): Promise<StateEdit | null> {
     const { store, incarnation, until, endScn, readableUntil } = origin;
     const copyScn = Math.min(until ?? endScn, endScn);
@@ -57,11 +58,11 @@ export class NewestUsers {
     const isKept = await this.#keptIn(store, incarnation);
     let later: UserRows | null = null;
     try {
-      if (copyScn < endScn) later = await this.#archived(store, incarnation, readableUntil, 0);
+      if (copyScn < endScn) later = await this.#archived(store, incarnation, readableUntil, course);
     } catch (error) {
       // An earlier time is how an operator gets around damage in the later log.
       if (!isCold(error) && !(isObError(error) && error.kind === 'corrupt')) throw error;
-      warn(
+      course.warn(
         `its passwords and tokens are those of ${momentText(copyScn)}, even if they were revoked later: ${error.message}`,
       );
     }
@@ -69,29 +70,38 @@ export class NewestUsers {
     return path => editUsers(path, own => (later ?? own).filter(isKept ?? (() => true)));
   }
 
-  /** Those at the end of the archive. `bytes` estimates the size of the tenant. Throws as `editFor` does. */
-  async inArchive(store: ObjectStore, incarnation: string, bytes: number): Promise<UserRows> {
-    const users = await this.#archived(store, incarnation, null, bytes);
+  /** Those at the end of the archive. `name` is that of the copy. Throws as `editFor` does. */
+  async inArchive(store: ObjectStore, incarnation: string, name: string): Promise<UserRows> {
+    const users = await whileSpaceLasts(this.#host, name, new AbortController().signal, signal =>
+      this.#archived(store, incarnation, null, { name, signal }),
+    );
     return users.filter((await this.#keptIn(store, incarnation)) ?? (() => true));
   }
 
-  #archived(store: ObjectStore, incarnation: string, until: Scn | null, bytes: number): Promise<UserRows> {
+  #archived(
+    store: ObjectStore,
+    incarnation: string,
+    until: Scn | null,
+    { name, signal }: Omit<RestoreCourse, 'warn'>,
+  ): Promise<UserRows> {
+    const mustFit = (fileBytes: number): Promise<void> => mustHaveSpace(this.#host, name, fileBytes, 0);
     const read = async (path: string): Promise<UserRows> => {
       try {
         await copyArchive(
           { store, clock: this.#host.clock, identity: { incarnation } },
           until,
-          path,
+          { path, signal, mustFit },
           () => {},
         );
         return withUsers(path, (_database, users) => users) ?? [];
       } catch (error) {
+        signal.throwIfAborted();
         throw fileError(path, error);
       } finally {
         await rm(path, { force: true });
       }
     };
-    return this.#turns.run(() => this.#staging.withExportPath(bytes, read));
+    return this.#turns.run(() => this.#staging.withExportPath(0, read));
   }
 
   /** A dropped tenant's log has ended, so only the catalogue has its later revocations. Null without any. */

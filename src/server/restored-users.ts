@@ -22,10 +22,9 @@ export function userRestorer(
     const isPrimary = role.view().row.role === 'PRIMARY';
     if (isPrimary) await tenant.replica.admit();
     if (isPrimary && (await withInternalSession(engine, {}, each => hasUsersOf(each, incarnation)))) return;
-    const { databasePages, pageBytes } = engine.state();
     const read = async (): Promise<UserRows> => {
       const store = await openHostStore(host, location, 'read');
-      return newest.inArchive(store, incarnation, databasePages * pageBytes).finally(() => store.close());
+      return newest.inArchive(store, incarnation, tenant.record.name).finally(() => store.close());
     };
     const users = prepared.get(tenant) ?? (await read());
     prepared.delete(tenant);

@@ -31,7 +31,15 @@ export interface RestoredOrigin {
 /** Changes the closed database file at `path`. */
 export type StateEdit = (path: string) => void;
 
-export type PlanEdit = (origin: RestoredOrigin, warn: (text: string) => void) => Promise<StateEdit | null>;
+export interface RestoreCourse {
+  /** The name of the copy. */
+  readonly name: string;
+  /** Aborts when the copy is dropped, or the disk is nearly full. */
+  readonly signal: AbortSignal;
+  readonly warn: (text: string) => void;
+}
+
+export type PlanEdit = (origin: RestoredOrigin, course: RestoreCourse) => Promise<StateEdit | null>;
 
 interface PulledCopy {
   readonly log: LogStream;

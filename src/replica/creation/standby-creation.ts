@@ -205,7 +205,7 @@ export async function createFromArchive(
       readableUntil: salvage?.loss === 'end' ? head.checkpointScn : null,
     };
     // This may need disk space for a while, so it comes before the copy.
-    const edit = await course.planEdit?.(origin, warn);
+    const edit = await course.planEdit?.(origin, { name: tenant.name, signal: course.signal, warn });
     const paths = makeDirectories(host, tenant);
     let first: FirstState = { lsn: lsn(0), pageBytes: null };
     const backup = await restoreBase({

@@ -37,6 +37,11 @@ export interface CopyTarget {
   readonly signal?: AbortSignal;
 }
 
+interface ArchiveCopyTarget extends CopyTarget {
+  /** Throws if there is no room for a base backup of this size. */
+  readonly mustFit?: (fileBytes: number) => Promise<void>;
+}
+
 interface Checkpoint {
   readonly position: LogPosition;
   readonly databasePages: number;
@@ -113,10 +118,11 @@ export const redoFromLog = (
 export async function copyArchive(
   archive: { readonly store: ObjectStore; readonly clock: Clock; readonly identity: WantedTenant },
   until: Scn | null,
-  path: string,
+  target: ArchiveCopyTarget,
   onDamaged: RestoreBaseOptions['onDamaged'],
 ): Promise<{ readonly head: ArchiveHead; readonly warning: string | null }> {
   const { store } = archive;
+  const { path, signal, mustFit } = target;
   const { reader, head, salvage } = await openForRestore(archive, until);
   const backup = await restoreBase({
     store,
@@ -124,19 +130,21 @@ export async function copyArchive(
     head,
     until,
     onDamaged,
-    restore: base =>
-      writeFile(path, base === null ? '' : bytesOf(readBackupFile(store, base)), { mode: 0o600 }),
-  });
-  await redo(
-    { path },
-    {
-      start: backup?.start ?? emptyDatabase.position,
-      databasePages: backup === null ? 0 : backup.fileBytes / backup.pageBytes,
-      endLsn: head.end?.lsn ?? 0,
-      until,
-      read: from => reader.read(from, transferChunkBytes),
+    restore: async base => {
+      await mustFit?.(base?.fileBytes ?? 0);
+      await writeFile(path, base === null ? '' : bytesOf(readBackupFile(store, base)), {
+        mode: 0o600,
+        signal,
+      });
     },
-  );
+  });
+  await redo(target, {
+    start: backup?.start ?? emptyDatabase.position,
+    databasePages: backup === null ? 0 : backup.fileBytes / backup.pageBytes,
+    endLsn: head.end?.lsn ?? 0,
+    until,
+    read: from => reader.read(from, transferChunkBytes),
+  });
   const warnings = [salvage?.text ?? [], (await reader.clockWarning(until)) ?? []].flat();
   return { head, warning: warnings.length === 0 ? null : warnings.join('; ') };
 }

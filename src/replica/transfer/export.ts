@@ -130,7 +130,7 @@ async function copyArchived(
     const { warning } = await copyArchive(
       { store, clock: host.clock, identity: { incarnation } },
       until,
-      path,
+      { path },
       (backup, { code }) => host.logger.warn({ backup, code }, 'export skipped a damaged backup'),
     );
     return warning;

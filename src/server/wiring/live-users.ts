@@ -23,7 +23,7 @@ interface LiveUsersOptions {
 
 export function planNewestUsers(options: LiveUsersOptions): PlanEdit {
   const [newest, liveUsers] = [new NewestUsers(options.host), connectLiveUsers(options)];
-  return async (origin, warn) => newest.editFor(origin, await liveUsers(origin), warn);
+  return async (origin, course) => newest.editFor(origin, await liveUsers(origin), course);
 }
 
 /** Serves the call, and returns the function that makes it. */

@@ -1,7 +1,12 @@
 /** A copy that is restored to an earlier time has the newest users of its origin, on whole sites. */
-import { expect, test } from 'vitest';
+import { readdirSync } from 'node:fs';
+import { expect, test, vi } from 'vitest';
 import type { TenantInfo } from '../../../src/api/tenant-types.ts';
 import { must } from '../../../src/base/assert.ts';
+import { scn } from '../../../src/base/scalars.ts';
+import { restoreReserveBytes } from '../../../src/replica/limits.ts';
+import { openHostStore } from '../../../src/replica/sites/host-store.ts';
+import { NewestUsers } from '../../../src/server/newest-users.ts';
 import { readUserRows } from '../../../src/sql/users.ts';
 import { runCommand } from '../clusters/cli.ts';
 import type { Site } from '../clusters/server.ts';
@@ -88,3 +93,28 @@ test('the origin may be only in the archive', () =>
     world.kill(world.a);
     return world.b;
   }, 'kept,root'));
+
+test('the copy of the end of the archive stops at a signal, and does not start without space', () =>
+  new SiteRoles({ tenants: 1, isLone: true }, async world => {
+    world.scheduler.waitsForFiles = true;
+    await run(world.a, 'backup t0');
+    const { incarnation } = await world.call<TenantInfo>(world.a, 'tenant-show', { name: 't0' });
+    const { host } = must(world.b.servers[0].serving, 'a server').parts;
+    const store = await openHostStore(host, world.archive.location, 'read');
+    const origin = { store, incarnation, until: scn(1), endScn: scn(2), readableUntil: null };
+    const plan = (signal: AbortSignal) =>
+      new NewestUsers(host).editFor(origin, null, { name: 'copy', signal, warn: expect.unreachable });
+
+    const dropped = new Error('dropped');
+    await expect(plan(AbortSignal.abort(dropped))).rejects.toBe(dropped);
+
+    // The first check comes before the size of the backup is known.
+    const disk = { ...host.disk, freeBytes: vi.fn() };
+    disk.freeBytes.mockResolvedValueOnce(2 ** 40).mockResolvedValue(restoreReserveBytes + 1);
+    const course = { name: 'copy', signal: new AbortController().signal, warn: expect.unreachable };
+    await expect(new NewestUsers({ ...host, disk }).editFor(origin, null, course)).rejects.toMatchObject({
+      code: 'OBS_RESTORE_NO_SPACE',
+    });
+    expect(readdirSync(`${host.dataDirectory}/transfers`)).toEqual([]);
+    await store.close();
+  }).run());
