@@ -181,8 +181,9 @@ export class RoleTarget implements LocalTenant {
     try {
       await this.changeMode('FLASHBACK', end.scn);
       // More log may have arrived before the pull stopped.
-      await this.#truncate((await wholeEndOf(log)).scn);
-      this.#keptEnd = null;
+      const before = log.state().end;
+      const after = await this.#truncate((await wholeEndOf(log)).scn);
+      this.#keptEnd = after.lsn < before.lsn ? null : after.lsn;
     } finally {
       this.#term.mustLast();
       await this.startPulling();
