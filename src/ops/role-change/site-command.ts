@@ -239,7 +239,7 @@ export class SiteCommand implements Authority {
       return { state: 'planned', detail: `${kind === 'resume' ? 'start' : 'cancel'} the ${owed.kind}` };
     }
     if (kind === 'rollback') return rollBack(info, owed !== null, roles);
-    const steps = await resumeSteps(info, roles);
+    const steps = await resumeSteps(info, request, roles);
     if (steps.length > 0) return resultFor(info, steps, 'role change completed');
     // The tenant may have had no leader when the site was listed.
     const now = owed === null ? info : await awakeStatus(operations, info.name);
@@ -275,7 +275,7 @@ export class SiteCommand implements Authority {
         : skipped(why);
     }
     if (info.cold === true && isPrimaryAtRest(info)) return promotedEarlier(info, [], order.kind);
-    const steps = await resumeSteps(info, roles);
+    const steps = await resumeSteps(info, order, roles);
     const now = await awakeStatus(this.#options.operations, name);
     if (isPrimaryAtRest(now)) return promotedEarlier(now, steps, order.kind);
     // Without both epochs, nothing shows whether the roles have changed since the command began.
@@ -372,13 +372,22 @@ function promotedEarlier(info: TenantInfo, steps: readonly StepReport[], kind: O
   return { state: 'incomplete', detail: `${done}; archive ${unfencedArchive.archive} is not fenced` };
 }
 
-/** A handover is not resumed. The tenant's leader settles it, and a switchover can begin beside it. */
-async function resumeSteps(info: TenantInfo, roles: RoleOperations): Promise<readonly StepReport[]> {
+/**
+ * A handover is not resumed. The tenant's leader settles it, and a switchover can begin beside it. A begun
+ * failover gets the order's `primary` override only if it lacks proof, so it still waits for a lease.
+ */
+async function resumeSteps(
+  info: TenantInfo,
+  order: Order,
+  roles: RoleOperations,
+): Promise<readonly StepReport[]> {
   try {
     return isColdAtRest(info) ? [] : await roles.resume(info.name);
   } catch (error) {
     if (isObError(error) && error.details['isHandover'] === true) return [];
-    throw error;
+    if (!isObError(error, 'OBS_ROLE_STOP_UNPROVEN') || !order.overrides.includes('primary')) throw error;
+    const options = { maxLagMs: order.maxLagMs, force: false, verify: false };
+    return (await roles.activateStandby(info.name, { ...options, overrides: ['primary'] })).steps;
   }
 }
 

@@ -351,3 +351,21 @@ test('a switchover that was interrupted, and has ended by itself before the comm
   expect(await run('switchover')).toEqual(['done']);
   expect(store.state.journal).toBeNull();
 });
+
+test('resume gives its word to a failover that has begun and lacks proof, and to no other', async () => {
+  const { tenants, operations, errors, promote, run } = site(['a', 'b']);
+  errors.set('a', interruption).set('b', interruption);
+  await run('failover');
+  const finish = name => {
+    tenants.set(name, { ...tenants.get(name), role: 'PRIMARY', roleEpoch: 2 });
+    return [{ step: 'F6', state: 'done' }];
+  };
+  operations.resume = async tenant => {
+    if (tenant === 'a') throw new ObError('OBS_ROLE_STOP_UNPROVEN', { tenant, stoppedAt: 'F4' });
+    return finish(tenant);
+  };
+  promote.mockClear().mockImplementation(async name => ({ steps: finish(name), certificate: null }));
+  expect(await run('resume', { pattern: 'a' })).toEqual(['failed']);
+  expect(await run('resume', { overrides: ['primary'] })).toEqual(['done', 'done']);
+  expect(promote.mock.calls).toMatchObject([['a', { overrides: ['primary'], force: false, verify: false }]]);
+});
