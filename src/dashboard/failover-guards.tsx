@@ -59,6 +59,19 @@ function Override(props: {
   );
 }
 
+/** The only override that a resume takes, for the rest of an interrupted failover. */
+export function ResumeGuard(props: { form: GuardForm; onChange: (form: GuardForm) => void }): JSX.Element {
+  const { form, onChange } = props;
+  return (
+    <Override
+      text="I know that the primary is still down (--primary-down)"
+      risk={`With automatic failover, leave this off: it skips the wait for the lease. ${twoPrimariesRisk}`}
+      isChecked={form.overrides.includes('primary')}
+      onChange={isChecked => onChange({ ...form, overrides: isChecked ? ['primary'] : [] })}
+    />
+  );
+}
+
 export function FailoverGuards(props: {
   form: GuardForm;
   isUnproven: boolean;

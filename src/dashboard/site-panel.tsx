@@ -6,7 +6,7 @@ import type { BatchReport, SiteRoleChange } from '../api/site/site-types.ts';
 import { outcomeSummary, type TenantOutcome } from '../api/tenant-batch.ts';
 import { countText } from '../base/quantities.ts';
 import { Confirmation, Modal } from './dialog.tsx';
-import { FailoverGuards, guardsOf, lacksProof, noGuards } from './failover-guards.tsx';
+import { FailoverGuards, guardsOf, lacksProof, noGuards, ResumeGuard } from './failover-guards.tsx';
 import { api, useLoaded } from './live.ts';
 import { useLateNotice } from './notices.tsx';
 import { largestLossText, PlanAge, usePlan, withReadableLoss } from './plan.tsx';
@@ -75,7 +75,14 @@ export function SitePanel({ overview }: { overview: Overview }): JSX.Element | n
       {error !== null && lines.length > 0 && (
         <p class="status unknown">These lines could not be refreshed.</p>
       )}
-      {kind !== null && <Dialog kind={kind} site={overview.site} onClose={() => setKind(null)} />}
+      {kind !== null && (
+        <Dialog
+          kind={kind}
+          site={overview.site}
+          interrupted={site?.interrupted?.kind}
+          onClose={() => setKind(null)}
+        />
+      )}
     </section>
   );
 }
@@ -86,7 +93,13 @@ type Run =
   | { readonly state: 'done'; readonly outcomes: readonly TenantOutcome[] }
   | { readonly state: 'failed'; readonly error: unknown };
 
-function Dialog({ kind, site, onClose }: { kind: Kind; site: string; onClose: () => void }): JSX.Element {
+function Dialog(props: {
+  kind: Kind;
+  site: string;
+  interrupted: Kind | undefined;
+  onClose: () => void;
+}): JSX.Element {
+  const { kind, site, interrupted, onClose } = props;
   const [typed, setTyped] = useState('');
   const [pattern, setPattern] = useState('*');
   const [form, setForm] = useState(noGuards);
@@ -153,6 +166,7 @@ function Dialog({ kind, site, onClose }: { kind: Kind; site: string; onClose: ()
           )}
           <PlanAge time={plan.time} />
           {kind === 'failover' && <FailoverGuards form={form} isUnproven={isUnproven} onChange={setForm} />}
+          {kind === 'resume' && interrupted === 'failover' && <ResumeGuard form={form} onChange={setForm} />}
           <Confirmation word={site} onInput={setTyped} />
         </>
       )}
