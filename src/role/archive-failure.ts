@@ -33,7 +33,7 @@ export const blocksFailover = (error: ObError, tenant: string): ObError =>
     `The archive may have more log, and the failover must claim its epoch there. ${ifReplaced(error)}` +
       ifDistrusted(error) +
       'Make the archive usable and run the command ' +
-      `again. To promote this site without it, if the primary is down: obstandby failover ${tenant} --skip-archive --primary-down`,
+      `again. To promote this site without it, if the primary is down: obstandby failover ${tenant} --skip-archive`,
   );
 
 /** For a failover that cannot use the archive which its site has promised to use. */
@@ -43,7 +43,7 @@ export const breaksPromise = (error: ObError, tenant: string): ObError =>
     `The primary can restart without this site unless the archive records the failover. ${ifReplaced(error)}` +
       ifDistrusted(error) +
       'Make the archive usable ' +
-      `and run the command again. Or keep the old primary down, and run: obstandby failover ${tenant} --skip-archive --primary-down`,
+      `and run the command again. Or keep the old primary down, and run: obstandby failover ${tenant} --skip-archive`,
   );
 
 /** For a switchover, or its rollback, at the sealed site. */

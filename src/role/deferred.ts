@@ -145,7 +145,7 @@ export const unsettledHandover = (tenant: string, cause?: ObError): ObError =>
       step: 'T1',
       why: 'the other site has not said whether it has given the idle tenant up, so neither site may be taking writes',
       isHandover: true,
-      nextStep: `The handover ends by itself once the sites reach each other. Then repeat the switchover. If the other site is lost: obstandby failover ${tenant} --primary-down`,
+      nextStep: `The handover ends by itself once the sites reach each other. Then repeat the switchover. If the other site is lost: obstandby failover ${tenant}`,
     },
     cause,
   );

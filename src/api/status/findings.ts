@@ -174,12 +174,14 @@ function limitFindings({ limits = [], tenants, time }: SiteFacts): Finding[] {
   ];
 }
 
-function siteProblems({ interrupted, findings }: SiteInfo): Problem[] {
+function siteProblems({ interrupted, findings, autoFailover }: SiteInfo): Problem[] {
+  // `--primary-down` would skip the wait for the lease.
+  const word = autoFailover === undefined || autoFailover.observeOnly ? ' --primary-down' : '';
   const unfinished = interrupted && {
     problem: `A ${interrupted.kind} of ${countText(interrupted.tenants, 'tenant')} is unfinished`,
     nextStep:
       interrupted.kind === 'failover'
-        ? 'If the old primary is still down, finish it: obstandby resume --all --primary-down; or cancel the rest: obstandby rollback --all'
+        ? `If the old primary is still down, finish it: obstandby resume --all${word}; or cancel the rest: obstandby rollback --all`
         : 'Finish it: obstandby resume --all; or cancel the rest: obstandby rollback --all',
   };
   return [...(unfinished ? [unfinished] : []), ...findings.map(ofSubject)];

@@ -33,7 +33,7 @@ export const proxyErrors = {
     kind: 'unavailable',
     message:
       'the proxy knows only a standby of tenant {tenant}. To read it, log in as user@{standby}#{cluster}',
-    hint: "The statement had no effect. If a switchover is running, try again. Otherwise, to write, add the primary's site to the proxy, or, if that site is lost, promote the standby with obstandby failover TENANT --primary-down.",
+    hint: "The statement had no effect. If a switchover is running, try again. Otherwise, to write, add the primary's site to the proxy, or, if that site is lost, promote the standby with obstandby failover TENANT.",
     mysql: { number: 4038, sqlState: 'HY000' },
   },
   OBS_PROXY_TENANT_DROPPED: {

@@ -27,7 +27,7 @@ export const roleErrors = {
     kind: 'unavailable',
     message:
       'the former primary, site {site}, must confirm the promotion of this site but did not respond: {why}',
-    hint: 'Start that site, then run obstandby resume TENANT. If it is permanently gone, run obstandby failover TENANT --primary-down here; this site has all its log up to the seal.',
+    hint: 'Start that site, then run obstandby resume TENANT. If it is permanently gone, run obstandby failover TENANT here; this site has all its log up to the seal.',
   },
   OBS_ROLE_DATA_OLDER: {
     kind: 'unavailable',
@@ -109,7 +109,7 @@ export const roleErrors = {
   OBS_ROLE_SOURCE_NOT_SEALED: {
     message:
       'the sealed log end of tenant {tenant} was not found: neither its source nor its archive has a seal for this epoch',
-    hint: "First run obstandby switchover {tenant} --to-standby at the primary's site. If the primary is lost, run obstandby failover {tenant} --primary-down.",
+    hint: "First run obstandby switchover {tenant} --to-standby at the primary's site. If the primary is lost, run obstandby failover {tenant}.",
   },
   OBS_ROLE_SOURCE_IS_STANDBY: {
     message: 'log restore source {site} is a standby of epoch {epoch}, switchover is not allowed',
@@ -175,7 +175,7 @@ export const roleErrors = {
   OBS_ROLE_HEIR_ALIVE: {
     message:
       'a switchover to site {site} was started, and that site is reachable at {address}: {role}, {status}, epoch {epoch}',
-    hint: 'If that site is not primary yet, run obstandby resume TENANT there or, if the old primary is lost, obstandby failover TENANT --primary-down. Then point this site at the new primary with obstandby standby source TENANT. To promote this site instead, first run obstandby rollback TENANT there, or add --force.',
+    hint: 'If that site is not primary yet, run obstandby resume TENANT there or, if the old primary is lost, obstandby failover TENANT. Then point this site at the new primary with obstandby standby source TENANT. To promote this site instead, first run obstandby rollback TENANT there, or add --force.',
   },
   OBS_ROLE_PRIMARY_UNCLEAR: {
     message: 'the primary site is reachable, but its role could not be determined: {why}',

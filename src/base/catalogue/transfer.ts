@@ -54,7 +54,7 @@ export const transferErrors = {
   OBS_SIGN_UP_NOT_RECOVERED: {
     kind: 'unavailable',
     message: "tenant '{tenant}' already exists, but has not been recovered at this site",
-    hint: 'No tenant was created. If that site is still down, run obstandby failover --all --primary-down, and repeat the call.',
+    hint: 'No tenant was created. If that site is still down, run obstandby failover --all, and repeat the call.',
   },
   OBS_SIGN_UP_SCOPE: {
     message:

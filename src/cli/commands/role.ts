@@ -89,8 +89,11 @@ async function changeRoles(
   ).catch((error: unknown) => {
     if (!isObError(error) || error.kind !== 'unknown' || request.planOnly === true) throw error;
     if (error.code === 'OBS_ROLE_WAITS_FOR_SPACE') throw error;
-    const word = request.kind === 'failover' ? ' --primary-down' : '';
-    const nextStep = `When the site responds again, run obstandby resume --all${word}, or obstandby rollback --all.`;
+    const word =
+      request.kind === 'failover'
+        ? ' Add --primary-down only if resume asks for it and the primary is still down.'
+        : '';
+    const nextStep = `When the site responds again, run obstandby resume --all, or obstandby rollback --all.${word}`;
     throw new ObError(error.code, { ...error.details, nextStep }, error);
   });
   return reportOutcomes(output, outcomes);

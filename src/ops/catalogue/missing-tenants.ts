@@ -73,8 +73,8 @@ export async function recoverMissing(
 export function missingFinding(store: CataloguePorts['store'], { name, site, record }: Missing): SiteFinding {
   const isArchived = record.archives.length > 0;
   const take = store.copies.some(copy => copy.name === name)
-    ? `another tenant has its name here. If that is not needed, run obstandby tenant drop ${name} --force, and then obstandby failover --all --primary-down`
-    : 'obstandby failover --all --primary-down';
+    ? `another tenant has its name here. If that is not needed, run obstandby tenant drop ${name} --force, and then obstandby failover --all`
+    : 'obstandby failover --all';
   return {
     subject: name,
     problem: `this tenant of ${site} has no copy here${isArchived ? '' : ' and no archive'}`,
@@ -96,7 +96,7 @@ export function jointOutcome(here: RoleChangeOutcome, missing: RoleChangeOutcome
 export const unreadProblem = (site: string, why: string): string =>
   `${site} may have created or dropped tenants, and its archive was not read: ${why}`;
 export const unreadAdvice = (site: string): string =>
-  `Once this site can read that archive: obstandby failover --all --primary-down. If ${site} and its archive are gone for good: obstandby standby unfollow ${site}`;
+  `Once this site can read that archive: obstandby failover --all. If ${site} and its archive are gone for good: obstandby standby unfollow ${site}`;
 
 /**
  * An outcome for each followed site whose records neither that site nor an archive has shown since the

@@ -126,8 +126,8 @@ export function refusalFor({ record, site, state }: Owner, isRepeat: boolean): O
       ? `The recovered cluster lacks it. Take it from its archive: obstandby tenant undrop ${tenant}`
       : {
           responds: `It is a tenant of the paired site ${site}. Use it there, or choose another name.`,
-          silent: `It is a tenant of ${site}, which does not respond. If that site is lost: obstandby failover --all --primary-down. ${giveUp}`,
-          lost: `It is a tenant of the lost site ${site}. Take it from its archive: obstandby failover --all --primary-down. ${giveUp}`,
+          silent: `It is a tenant of ${site}, which does not respond. If that site is lost: obstandby failover --all. ${giveUp}`,
+          lost: `It is a tenant of the lost site ${site}. Take it from its archive: obstandby failover --all. ${giveUp}`,
         }[state];
   return new ObError(isRepeat ? 'OBS_SIGN_UP_NOT_RECOVERED' : 'OBS_SERVER_TENANT_EXISTS', {
     tenant,

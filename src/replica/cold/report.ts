@@ -118,7 +118,7 @@ function primaryAdvice({ name, archive }: LeaderReport, { forecast }: ColdStandi
 
 function standbyAdvice({ name }: LeaderReport, standing: ColdStanding): Advice | null {
   if (standing.isHeard) return null;
-  const text = `Check the primary's site and the network. If that site is lost: obstandby failover ${name} --primary-down`;
+  const text = `Check the primary's site and the network. If that site is lost: obstandby failover ${name}`;
   return { code: 'source-failing', text };
 }
 

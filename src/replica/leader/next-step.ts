@@ -330,7 +330,7 @@ function pullStep(situation: TenantSituation, source: SourceSituation): string |
   const follow = (from: string | null): string => `obstandby standby source ${name} ${options(from)}`;
   const unreachable =
     `The source is unreachable. If another site is now primary, follow it: ${follow(other)}; ` +
-    `if the primary is lost, promote this standby: obstandby failover ${name} --primary-down`;
+    `if the primary is lost, promote this standby: obstandby failover ${name}`;
   switch (status) {
     // A standby that has fallen back on the archive stays NORMAL although nothing more arrives there.
     case 'NORMAL':
@@ -339,7 +339,7 @@ function pullStep(situation: TenantSituation, source: SourceSituation): string |
       if (life?.state === 'unreadable') return repairArchive;
       return life?.state === 'silent'
         ? `The primary is down, or cannot write to the archive. Run obstandby status ${name} at its site; ` +
-            `if the primary is lost, promote this standby: obstandby failover ${name} --primary-down`
+            `if the primary is lost, promote this standby: obstandby failover ${name}`
         : null;
     case 'CHECK NETWORK':
     case 'FETCH LOG TIMEOUT':

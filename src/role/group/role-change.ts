@@ -284,7 +284,7 @@ function judgeCut(order: GroupOrder, rows: readonly RoleRow[], reaches: readonly
 function cutChanges(order: GroupOrder, rows: readonly RoleRow[]): RowChange[] {
   const reaches = rows.map(({ tenant, operation }) => {
     if (operation?.reach !== undefined) return { ...operation.reach, tenant };
-    const next = `run obstandby group failover ${order.name} --primary-down, or obstandby group rollback ${order.name}`;
+    const next = `run obstandby group failover ${order.name}, or obstandby group rollback ${order.name}`;
     throw refused(order, 'only some of its members have begun a failover', next);
   });
   const groupCut = judgeCut(order, rows, reaches);

@@ -113,9 +113,21 @@ test('two primaries come first, once however many proxies see them', () => {
     { severity: 'critical', tenant: 't1', commands: [{ args: ['status', 't1'], isElsewhere: true }] },
     {
       severity: 'warning',
-      commands: [{ args: ['resume', '--all', '--primary-down'] }, { args: ['rollback', '--all'] }],
+      commands: [{ args: ['resume', '--all'] }, { args: ['rollback', '--all'] }],
     },
   ]);
+});
+
+test.for([
+  ['binds the primary', failoverInfos.ready, ['resume', '--all']],
+  ['is only observed', { ...failoverInfos.ready, observeOnly: true }, ['resume', '--all', '--primary-down']],
+  ['does not exist', undefined, ['resume', '--all', '--primary-down']],
+])('the advice for an unfinished failover where a lease %s', ([, autoFailover, args]) => {
+  const site = { findings: [], interrupted: { kind: 'failover', tenants: 1 }, autoFailover };
+  const facts = { tenants: [], clusterProblems: [], jobs: null, siteNames: {}, twoPrimaries: [], site };
+  expect(assessSite(facts).findings.flatMap(({ commands }) => commands)).toContainEqual(
+    expect.objectContaining({ args }),
+  );
 });
 
 test.each([

@@ -187,7 +187,7 @@ test('a standby that gets no log says what a person can do, once it does not pas
 test('a standby whose primary stays unreachable suggests a failover, also while it reads the archive', () => {
   const step = (source: Partial<TenantSituation['source']>): string | null =>
     nextStep({ ...situation, view: viewOf(standby), source: { ...follows, ...source } });
-  const failover = /if the primary is lost, promote this standby: obstandby failover orders --primary-down$/;
+  const failover = /if the primary is lost, promote this standby: obstandby failover orders$/;
   const location = 'file:///mnt/archive';
   expect(step({ status: 'CHECK NETWORK', silentMs: 60_000 })).toMatch(failover);
   expect(step({ status: 'NORMAL', location, silentMs: 60_000 })).toMatch(failover);
