@@ -45,8 +45,8 @@ const unusedRequestsMax = 11;
 const guardingManifestsMax = 20;
 
 /**
- * How far each figure may rise in eight calm weeks. This allows for noise, such as a job that
- * falls into one month and not the other. Sizes on disk have none.
+ * How far each figure may rise in eight calm weeks. This allows for noise, such as a job that falls into
+ * one month and not the other. Sizes on disk have none.
  */
 const noise = {
   allowedBytes: 0.01,
@@ -125,7 +125,10 @@ class Year {
   }
 
   #figures(): Figures {
-    return { ...meanOf(this.#days.slice(-meanDays / stride)), ...heldByProcess() };
+    const days = this.#days.slice(-meanDays / stride);
+    // A log has a second block for a short time when it passes the end of one. That alone moves a mean by 1 %.
+    const sizes = days.map(day => day['allowedBytes']).toSorted((one, other) => one - other);
+    return { ...meanOf(days), allowedBytes: sizes[sizes.length >> 1], ...heldByProcess() };
   }
 
   async #step(): Promise<void> {
