@@ -100,7 +100,8 @@ export class Destinations {
       await (before && this.choreOf(before))?.();
       const entry = store.entry(incarnation);
       const record = tenantOf(entry);
-      const setting = withKeyOf(record?.drop === null ? settingOf(record) : null, encrypted);
+      const recorded = record?.drop === null ? (settingOf(record) ?? this.#ofOriginal(entry)) : null;
+      const setting = withKeyOf(recorded, encrypted);
       const planned = this.#plan(entry, setting, defaultAfter(site(), entry?.origin));
       const { location = null, isOwn = false, isStopped = false } = planned ?? {};
       if (location === null || isStopped) continue;

@@ -288,6 +288,12 @@ function withSuccession(
   return isCurrent ? parameters : { ...parameters, [successionParameter]: recorded };
 }
 
+/** Only the site that made a copy of an encrypted tenant stores the original's archive. The record keeps it. */
+function originalOf(known: TenantRecord | undefined): Copy['parameters'] {
+  const archive = known?.parameters['copied_from_archive'];
+  return archive === undefined ? {} : { copied_from_archive: archive };
+}
+
 /** The entry of a tenant that is primary at `site`. `isSettingUp`: the site is about to start its archive. */
 export function primaryEntry(
   before: Entry | undefined,
@@ -314,7 +320,7 @@ export function primaryEntry(
     group,
     protection,
     jobs,
-    parameters: withSuccession(copy, known),
+    parameters: { ...originalOf(known), ...withSuccession(copy, known) },
     periods: end === null ? periods : [...periods, { from: Math.max(end, createTime), to: null }],
     drop: null,
     window,

@@ -194,3 +194,28 @@ test('copies of an encrypted tenant are encrypted, or not archived', () =>
     for (const [site, name] of [...copies, [a, 'branch'] as const])
       expect(plainDataOf(world, must(await show(world, site, name), name).incarnation)).toEqual([]);
   }));
+
+/** Opens a copy of `t0` at site B, which has never written to the encrypted archive. Site A follows it. */
+async function openCopy(world: SiteRoles, archive: EncryptedArchive): Promise<string> {
+  const { a, b } = world;
+  await succeed(b, 'switchover t1');
+  await succeed(b, `restore copy --from ${archive.location}&tenant=t0`);
+  await succeed(b, 'failover copy');
+  await world.mustWrite(b, 'copy');
+  await world.scheduler.sleep(40_000);
+  return (await show(world, a, 'copy')).incarnation;
+}
+
+test.each(['switchover copy', 'failover copy --primary-down'])(
+  'a copy without a destination still needs a key after %s',
+  line =>
+    play(async (world, archive) => {
+      const incarnation = await openCopy(world, archive);
+      if (line.startsWith('failover')) world.kill(world.b);
+      await succeed(world.a, line);
+      await world.mustWrite(world.a, 'copy');
+      await world.scheduler.sleep(20_000);
+      expect(plainDataOf(world, incarnation)).toEqual([]);
+      await archive.untilArchived(world.a, 'copy');
+    }),
+);
