@@ -13,8 +13,9 @@ type Archives = Pick<LeaderServices, 'archive' | 'pull'>;
 
 /** The archive, without credentials, by which the tenant counts as encrypted. Null if it does not. */
 export function encryptedArchiveOf({ archive: { dest }, pull }: Archives, row: RoleRow): string | null {
-  const followed = pull.reportedArchive ?? pull.archive;
-  if (!isOfOwnHistory(row)) return encryptedName(followed);
+  // Either may be outdated: an archive reports nothing, and a network source leaves the location as it is.
+  const followed = encryptedName(pull.reportedArchive) ?? encryptedName(pull.archive);
+  if (!isOfOwnHistory(row)) return followed;
   const { location = null, unencryptedIn } = dest ?? {};
   // An operator's order lasts until another site has been primary, which may have encrypted it again.
   const isUnencrypted =

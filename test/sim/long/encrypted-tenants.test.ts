@@ -219,3 +219,25 @@ test.each(['switchover copy', 'failover copy --primary-down'])(
       await archive.untilArchived(world.a, 'copy');
     }),
 );
+
+test('an encrypted source counts although the primary last reported a plain archive', () =>
+  play(
+    async (world, archive) => {
+      const { b } = world;
+      await succeed(b, `standby source t0 --location ${archive.location}`);
+      await world.scheduler.sleep(15_000);
+      expect(await world.missing(b, 't0')).toEqual([]);
+      await mustFail(b, `archive dest t0 ${world.archive.location}`, 'OBS_ARCHIVE_KEY_REQUIRED');
+      world.kill(world.a);
+      await succeed(b, 'failover t0 --primary-down');
+      await world.mustWrite(b, 't0');
+      await mustFail(b, `backup t0 --to ${world.archive.location}`, 'OBS_ARCHIVE_KEY_REQUIRED');
+    },
+    {
+      before: async world => {
+        const learn = vi.spyOn(CatalogueStore.prototype, 'learn').mockResolvedValue();
+        onTestFinished(() => learn.mockRestore());
+        await succeed(world.b, `standby source t0 --location ${world.archive.location}`);
+      },
+    },
+  ));
