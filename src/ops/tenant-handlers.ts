@@ -283,7 +283,10 @@ export class TenantHandlers implements LocalOperations {
     }
     const { endsEncryption = false, ...terms } = parsed;
     const { location } = terms;
-    if (!endsEncryption || !isPrimary) mustKeepEncryption(userTenant, row, location);
+    if (!isEncrypted(location) && (!endsEncryption || !isPrimary)) {
+      mustKeepEncryption(userTenant, row, location);
+      if (location !== old?.location) await this.#host.catalogue.mustAllowPlainArchive(row.incarnation);
+    }
     await this.#preflight(userTenant, location, location === old?.location ? 'write' : 'begin');
     const kept = isEncrypted(location) ? undefined : old?.unencryptedIn;
     const unencryptedIn = endsEncryption && isPrimary ? row.epoch : kept;

@@ -155,6 +155,8 @@ export interface CatalogueCalls {
   noteBackup(incarnation: string, location: string): Promise<unknown>;
   /** Throws OBS_ARCHIVE_NOT_INHERITED unless this site could archive the standby as its primary does. */
   mustContinueArchive(incarnation: string, encrypted: string | null): Promise<void>;
+  /** Throws OBS_ARCHIVE_KEY_REQUIRED if the tenant needs a key because its original has one. */
+  mustAllowPlainArchive(incarnation: string): Promise<void>;
   /** Adds the credentials that this site has for an archive of a paired site. */
   withKeys(name: string): Promise<string>;
 }

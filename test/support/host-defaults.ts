@@ -79,6 +79,7 @@ export function hostDefaults(clock: Clock, onFatal: (error: unknown) => void) {
       refresh: async () => {},
       noteBackup: async () => {},
       mustContinueArchive: async () => {},
+      mustAllowPlainArchive: async () => {},
       withKeys: async name => name,
     },
   };

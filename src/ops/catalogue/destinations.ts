@@ -159,6 +159,21 @@ export class Destinations {
     return encryptedName(setting?.location ?? null) ?? undefined;
   }
 
+  /**
+   * Throws OBS_ARCHIVE_KEY_REQUIRED for a copy of an encrypted tenant that has never had a destination. Once
+   * it has one, its leader knows whether it needs a key.
+   */
+  async mustAllowPlain(incarnation: string): Promise<void> {
+    const { store } = this.#ports;
+    await store.update();
+    const record = tenantOf(store.entry(incarnation));
+    if (record !== undefined && (record.archives.length > 0 || settingOf(record) !== null)) return;
+    for (const { name: tenant, parameters } of record ? [record] : store.copiesOf(incarnation)) {
+      const archive = parameters['copied_from_archive'];
+      if (archive !== undefined) throw new ObError('OBS_ARCHIVE_KEY_REQUIRED', { tenant, archive });
+    }
+  }
+
   /** A copy joins its original's archive only at a site that writes there. Another may be a rehearsal. */
   #ofOriginal(entry: Entry | undefined): ArchiveSetting | null {
     const original = tenantOf(entry)?.parameters['copied_from_archive'];

@@ -43,7 +43,8 @@ const leaderOrder = z.object({
     z.object({ kind: z.literal('protect'), protection: tenantRecord.shape.protection.unwrap() }),
   ]),
 });
-const continuation = z.object({ incarnation: z.string(), encrypted: z.string().nullable() });
+const ofTenant = z.object({ incarnation: z.string() });
+const continuation = ofTenant.extend({ encrypted: z.string().nullable() });
 const filesOrder = z.object({
   incarnation: z.string(),
   names: z.array(z.string()),
@@ -54,7 +55,7 @@ const filesReport = z.object({ savedFiles: z.int(), hasReplica: z.boolean(), unl
 
 /**
  * The calls that a replica makes to the catalogue. The root service may be unavailable. The calls do not
- * throw then, so that the caller continues without it.
+ * throw then, so that the caller continues without it. The exception is the check of a plain destination.
  */
 export function catalogueCalls(
   box: SecretBox,
@@ -72,6 +73,11 @@ export function catalogueCalls(
     mustContinueArchive: async (incarnation, encrypted) => {
       const error = await failureOf(askRoot('catalogue.continue', { incarnation, encrypted }, refreshCallMs));
       if (error?.code === 'OBS_ARCHIVE_NOT_INHERITED') throw error;
+    },
+    mustAllowPlainArchive: async incarnation => {
+      const error = await failureOf(askRoot('catalogue.plain', { incarnation }, refreshCallMs));
+      // Until 0.10: a root service of 0.8.0 does not know this call.
+      if (error !== null && error.code !== 'OBS_NODE_BAD_REQUEST') throw error;
     },
     withKeys: async name => {
       if (!name.startsWith('s3:') && !name.includes('key_file=')) return name;
@@ -99,6 +105,9 @@ export function serveCatalogue(
     const request = parseBody(continuation, body);
     return control().catalogue.destinations.mustContinue([request.incarnation], request.encrypted);
   });
+  calls.onRequest('catalogue.plain', async body =>
+    control().catalogue.destinations.mustAllowPlain(parseBody(ofTenant, body).incarnation),
+  );
   encrypted.serve(calls, 'catalogue.keys', async name => control().catalogue.archives.withKeys(name));
   encrypted.serve(calls, 'catalogue.backup', async ([location, { incarnation }]) =>
     control().catalogue.noteBackup(incarnation, location),

@@ -241,3 +241,23 @@ test('an encrypted source counts although the primary last reported a plain arch
       },
     },
   ));
+
+test('only an explicit order gives a copy a plain destination', () =>
+  play(async (world, archive) => {
+    const { a, b } = world;
+    const plain = world.archive.location;
+    const incarnation = await openCopy(world, archive);
+    for (const site of [b, a]) {
+      await mustFail(site, `archive dest copy ${plain}`, 'OBS_ARCHIVE_KEY_REQUIRED');
+      // A backup goes only where the log is.
+      await mustFail(site, `backup copy --to ${plain}`, 'OBS_ARCHIVE_FOREIGN');
+    }
+    expect(plainDataOf(world, incarnation)).toEqual([]);
+    await succeed(b, `restore closed --from ${archive.location}&tenant=t0`);
+    await mustFail(b, `archive dest closed ${plain}`, 'OBS_ARCHIVE_KEY_REQUIRED');
+    for (const line of [`archive dest copy ${plain} --unencrypted`, 'archive start copy', 'backup copy'])
+      await succeed(b, line);
+    await succeed(a, 'switchover copy');
+    await world.scheduler.sleep(20_000);
+    expect((await show(world, a, 'copy')).archive).toMatchObject({ dest: plain, state: 'DOING' });
+  }));
