@@ -12,7 +12,7 @@ import { isCold } from '../archive/store/cold-storage.ts';
 import type { Cell } from '../base/cell.ts';
 import { isObError, ObError } from '../base/errors.ts';
 import { momentText } from '../base/moment.ts';
-import type { Scn } from '../base/scalars.ts';
+import { type Scn, scn } from '../base/scalars.ts';
 import { TaskLimiter } from '../base/task-limiter.ts';
 import { tokenUserPrefix } from '../base/tenant-token.ts';
 import { withoutExpiry } from '../base/token-expiry.ts';
@@ -51,21 +51,13 @@ export class NewestUsers {
     live: LiveUsers | null,
     course: RestoreCourse,
   ): Promise<StateEdit | null> {
-    const { store, incarnation, until, endScn, readableUntil } = origin;
-    const copyScn = Math.min(until ?? endScn, endScn);
+    const { store, incarnation, until, endScn } = origin;
+    const copyScn = scn(Math.min(until ?? endScn, endScn));
     if (live !== null && live.scn >= endScn)
       return live.scn > copyScn ? path => editUsers(path, () => live.users) : null;
     const isKept = await this.#keptIn(store, incarnation);
-    let later: UserRows | null = null;
-    try {
-      if (copyScn < endScn) later = await this.#archived(store, incarnation, readableUntil, course);
-    } catch (error) {
-      // An earlier time is how an operator gets around damage in the later log.
-      if (!isCold(error) && !(isObError(error) && error.kind === 'corrupt')) throw error;
-      course.warn(
-        `its passwords and tokens are those of ${momentText(copyScn)}, even if they were revoked later: ${error.message}`,
-      );
-    }
+    const known = live !== null && live.scn > copyScn ? live : { scn: copyScn, users: null };
+    const later = (await this.#newestAfter(known.scn, origin, course)) ?? known.users;
     if (later === null && isKept === null) return null;
     return path => editUsers(path, own => (later ?? own).filter(isKept ?? (() => true)));
   }
@@ -76,6 +68,32 @@ export class NewestUsers {
       this.#archived(store, incarnation, null, { name, signal }),
     );
     return users.filter((await this.#keptIn(store, incarnation)) ?? (() => true));
+  }
+
+  /** Those of the newest archived state that can be read. Null if none is later than `knownScn`. */
+  async #newestAfter(knownScn: Scn, origin: RestoredOrigin, course: RestoreCourse): Promise<UserRows | null> {
+    const { store, incarnation, endScn, readableUntil, gapScns } = origin;
+    if (knownScn >= endScn) return null;
+    let cause: ObError | undefined;
+    const warn = (at: Scn | null): void => {
+      if (cause === undefined || at === null) return;
+      course.warn(
+        `its passwords and tokens are those of ${momentText(at)}, even if they were revoked later: ${cause.message}`,
+      );
+    };
+    for (const until of [readableUntil, ...gapScns.filter(each => each > knownScn).toReversed()]) {
+      try {
+        const users = await this.#archived(store, incarnation, until, course);
+        warn(until);
+        return users;
+      } catch (error) {
+        // An earlier time is how an operator gets around damage or a gap in the later log.
+        if (!isObError(error) || !isUnrestorable(error)) throw error;
+        cause ??= error;
+      }
+    }
+    warn(knownScn);
+    return null;
   }
 
   #archived(
@@ -120,6 +138,17 @@ export class NewestUsers {
     return names.size === 0 ? null : ([name]) => !names.has(withoutExpiry(String(name)));
   }
 }
+
+const lacksLogOrBackup = new Set<ObError['code']>([
+  'OBS_ARCHIVE_NO_BACKUP',
+  'OBS_ARCHIVE_BACKUP_MISSING',
+  'OBS_ARCHIVE_GAP',
+  'OBS_ARCHIVE_NOT_ENOUGH_LOG',
+]);
+
+/** Whether a second attempt to read that state would fail too. */
+const isUnrestorable = (error: ObError): boolean =>
+  error.kind === 'corrupt' || lacksLogOrBackup.has(error.code) || isCold(error);
 
 const fileError = (path: string, error: unknown): ObError =>
   isObError(error) ? error : new ObError('OBS_EXPORT_FAILED', { path, why: String(error) }, error);

@@ -26,6 +26,8 @@ export interface RestoredOrigin {
   readonly endScn: Scn;
   /** Null unless the archive has lost its end, and can be restored only up to this bound. */
   readonly readableUntil: Scn | null;
+  /** The last SCN before each gap, oldest first. */
+  readonly gapScns: readonly Scn[];
 }
 
 /** Changes the closed database file at `path`. */

@@ -203,6 +203,7 @@ export async function createFromArchive(
       until,
       endScn: head.end?.scn ?? scn(0),
       readableUntil: salvage?.loss === 'end' ? head.checkpointScn : null,
+      gapScns: head.earlier.map(({ end }) => end.scn),
     };
     // This may need disk space for a while, so it comes before the copy.
     const edit = await course.planEdit?.(origin, { name: tenant.name, signal: course.signal, warn });

@@ -1,5 +1,5 @@
 /** A copy that is restored to an earlier time has the newest users of its origin, on whole sites. */
-import { readdirSync } from 'node:fs';
+import { readdirSync, rmSync } from 'node:fs';
 import { expect, test, vi } from 'vitest';
 import type { TenantInfo } from '../../../src/api/tenant-types.ts';
 import { must } from '../../../src/base/assert.ts';
@@ -9,12 +9,14 @@ import { openHostStore } from '../../../src/replica/sites/host-store.ts';
 import { NewestUsers } from '../../../src/server/newest-users.ts';
 import { readUserRows } from '../../../src/sql/users.ts';
 import { runCommand } from '../clusters/cli.ts';
+import { fillLog, untilRecycled } from '../clusters/recycling-runs.ts';
 import type { Site } from '../clusters/server.ts';
 import { SiteRoles, type SiteRolesOptions } from '../clusters/site-roles.ts';
 
-async function run(site: Site, line: string): Promise<void> {
+async function run(site: Site, line: string): Promise<string> {
   const { exitCode, output } = await runCommand(must(site.servers[0].serving, 'a server'), line.split(' '));
   expect(exitCode, `${line}\n${output}`).toBe(0);
+  return output;
 }
 
 /** For each replica. */
@@ -30,7 +32,7 @@ const tokensOf = (site: Site, name: string) =>
 const restoreAfter = (
   before: (world: SiteRoles) => Promise<Site>,
   expected: string,
-  options: Partial<SiteRolesOptions> = {},
+  { warning, ...options }: Partial<SiteRolesOptions> & { warning?: RegExp } = {},
 ) =>
   new SiteRoles({ tenants: 1, isLone: true, ...options }, async world => {
     const { a, scheduler } = world;
@@ -44,7 +46,9 @@ const restoreAfter = (
     await world.mustWrite(a, 't0');
     const site = await before(world);
     const from = `${world.archive.location}?tenant=${incarnation}`;
-    await run(site, `restore copy --from ${from} --until-scn ${untilScn}`);
+    const output = await run(site, `restore copy --from ${from} --until-scn ${untilScn}`);
+    if (warning === undefined) expect(output).not.toMatch(/revoked/);
+    else expect(output).toMatch(warning);
     await scheduler.sleep(2_000);
     const everywhere = site.servers.map(() => expected);
     expect(await tokensOf(site, 'copy')).toEqual(everywhere);
@@ -94,6 +98,34 @@ test('the origin may be only in the archive', () =>
     return world.b;
   }, 'kept,root'));
 
+test('without a base backup after a gap, the users are those before the gap', () =>
+  restoreAfter(
+    async world => {
+      const { a, archive, scheduler } = world;
+      const startArchive = async () => {
+        await world.call(a, 'archive-dest', { name: 't0', dest: `LOCATION=${archive.location}` });
+        await world.call(a, 'archive-start', { name: 't0' });
+        await scheduler.sleep(70_000);
+      };
+      await run(a, 'token revoke leaked --tenant t0');
+      await startArchive();
+      await run(a, 'archive stop t0');
+      await world.call(a, 'archive-dest', { name: 't0', dest: '' });
+      const objects = () => readdirSync(new URL(archive.location), { recursive: true, encoding: 'utf8' });
+      const beforeGap = new Set(objects());
+      await fillLog(world, a, 't0');
+      await world.untilAll(a, 'are cold', ({ cold }) => cold === true);
+      await untilRecycled(world, 't0', [a]);
+      await startArchive();
+      world.kill(a);
+      for (const key of objects().filter(each => each.includes('backup') && !beforeGap.has(each)))
+        rmSync(new URL(`${archive.location}/${key}`), { recursive: true, force: true });
+      return world.b;
+    },
+    'kept,root',
+    { cools: true, hasArchive: false, warning: /revoked later: .* has no base backup/ },
+  ));
+
 test('the copy of the end of the archive stops at a signal, and does not start without space', () =>
   new SiteRoles({ tenants: 1, isLone: true }, async world => {
     world.scheduler.waitsForFiles = true;
@@ -101,7 +133,7 @@ test('the copy of the end of the archive stops at a signal, and does not start w
     const { incarnation } = await world.call<TenantInfo>(world.a, 'tenant-show', { name: 't0' });
     const { host } = must(world.b.servers[0].serving, 'a server').parts;
     const store = await openHostStore(host, world.archive.location, 'read');
-    const origin = { store, incarnation, until: scn(1), endScn: scn(2), readableUntil: null };
+    const origin = { store, incarnation, until: scn(1), endScn: scn(2), readableUntil: null, gapScns: [] };
     const plan = (signal: AbortSignal) =>
       new NewestUsers(host).editFor(origin, null, { name: 'copy', signal, warn: expect.unreachable });
 
