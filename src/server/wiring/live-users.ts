@@ -2,16 +2,22 @@
 import type { ServerOperations } from '../../api/operations.ts';
 import { isSurvivable } from '../../base/errors.ts';
 import { rootOrderMs, routedFindMs } from '../../base/limits.ts';
-import { scn } from '../../base/scalars.ts';
+import { momentText } from '../../base/moment.ts';
+import { type Scn, scn, type TenantId } from '../../base/scalars.ts';
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
 import type { WhileAwake } from '../../ops/while-awake.ts';
-import type { PlanEdit, RestoredOrigin } from '../../replica/creation/restored-state.ts';
+import { sleep } from '../../platform/clock.ts';
+import type { PlanEdit, RestoreCourse, RestoredOrigin } from '../../replica/creation/restored-state.ts';
 import type { TenantHost } from '../../replica/host.ts';
 import type { NodeCalls } from '../../rpc/node-calls.ts';
 import type { SecretBox } from '../../rpc/secret-box.ts';
 import { readUserRows } from '../../sql/users.ts';
 import { type LiveUsers, NewestUsers } from '../newest-users.ts';
 import { EncryptedCalls, toLeader } from './encrypted-calls.ts';
+
+/** Long enough for an election, or for the restart of a server. */
+const originWaitMs = 20_000;
+const originRetryMs = 500;
 
 interface LiveUsersOptions {
   readonly host: TenantHost;
@@ -23,16 +29,17 @@ interface LiveUsersOptions {
 
 export function planNewestUsers(options: LiveUsersOptions): PlanEdit {
   const [newest, liveUsers] = [new NewestUsers(options.host), connectLiveUsers(options)];
-  return async (origin, course) => newest.editFor(origin, await liveUsers(origin), course);
+  return async (origin, course) => newest.editFor(origin, await liveUsers(origin, course), course);
 }
 
 /** Serves the call, and returns the function that makes it. */
 function connectLiveUsers({
+  host: { clock },
   calls,
   box,
   control,
   whileAwake,
-}: LiveUsersOptions): (origin: RestoredOrigin) => Promise<LiveUsers | null> {
+}: LiveUsersOptions): (origin: RestoredOrigin, course: RestoreCourse) => Promise<LiveUsers | null> {
   const encrypted = new EncryptedCalls(box);
   encrypted.serve(calls, 'tenant.users', id =>
     whileAwake(
@@ -52,26 +59,37 @@ function connectLiveUsers({
       'guest',
     ),
   );
-  return async ({ incarnation, endScn }) => {
+  const ask = async (tenantId: TenantId, name: string, endScn: Scn): Promise<LiveUsers | null> => {
     const { node, operations } = control();
-    const tenants = (await node.freshTopology())?.tenants ?? [];
-    const tenant = tenants.find(each => each.incarnation === incarnation && each.status === 'NORMAL');
-    if (tenant === undefined) return null;
-    const { tenantId, name } = tenant;
+    // A cold tenant stays cold if the archive has all its log.
+    const { cold, log } = await operations.tenant(name);
+    if (cold && log.endScn <= endScn) return null;
     const send = toLeader(node, tenantId, { findMs: routedFindMs, timeoutMs: rootOrderMs }, name);
-    try {
-      // A cold tenant stays cold if the archive has all its log.
-      const { cold, log } = await operations.tenant(name);
-      if (cold && log.endScn <= endScn) return null;
-      const live = await encrypted.ask(send, 'tenant.users', tenantId);
-      const users = live.users.map(row =>
-        row.map(cell => (typeof cell === 'object' ? Buffer.from(cell.hex, 'hex') : cell)),
-      );
-      return users.length === 0 ? null : { scn: scn(live.scn), users };
-    } catch (error) {
-      // A tenant is often restored because it cannot be read.
-      if (!isSurvivable(error)) throw error;
-      return null;
+    const live = await encrypted.ask(send, 'tenant.users', tenantId);
+    const users = live.users.map(row =>
+      row.map(cell => (typeof cell === 'object' ? Buffer.from(cell.hex, 'hex') : cell)),
+    );
+    return users.length === 0 ? null : { scn: scn(live.scn), users };
+  };
+  return async ({ incarnation, endScn }, { signal, warn }) => {
+    const giveUpAt = clock.now() + originWaitMs;
+    for (; ; await sleep(clock, originRetryMs)) {
+      signal.throwIfAborted();
+      const tenants = (await control().node.freshTopology())?.tenants ?? [];
+      const tenant = tenants.find(each => each.incarnation === incarnation && each.status === 'NORMAL');
+      if (tenant === undefined) return null;
+      try {
+        return await ask(tenant.tenantId, tenant.name, endScn);
+      } catch (error) {
+        if (!isSurvivable(error)) throw error;
+        const mayPass = error.kind === 'unavailable' || error.kind === 'not-leader';
+        if (mayPass && clock.now() < giveUpAt) continue;
+        // A tenant is often restored because it cannot be read, so this must not refuse the restore.
+        warn(
+          `tenant ${tenant.name} cannot be read, so passwords and tokens that it revoked after ${momentText(endScn)} still open the copy: ${error.message}`,
+        );
+        return null;
+      }
     }
   };
 }

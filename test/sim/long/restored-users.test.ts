@@ -1,17 +1,20 @@
 /** A copy that is restored to an earlier time has the newest users of its origin, on whole sites. */
 import { readdirSync, rmSync } from 'node:fs';
-import { expect, test, vi } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import type { TenantInfo } from '../../../src/api/tenant-types.ts';
 import { must } from '../../../src/base/assert.ts';
+import { ObError } from '../../../src/base/errors.ts';
 import { scn } from '../../../src/base/scalars.ts';
 import { restoreReserveBytes } from '../../../src/replica/limits.ts';
 import { openHostStore } from '../../../src/replica/sites/host-store.ts';
+import { LeaderCalls } from '../../../src/rpc/leader-calls.ts';
 import { NewestUsers } from '../../../src/server/newest-users.ts';
 import { readUserRows } from '../../../src/sql/users.ts';
 import { runCommand } from '../clusters/cli.ts';
 import { fillLog, untilRecycled } from '../clusters/recycling-runs.ts';
 import type { Site } from '../clusters/server.ts';
 import { SiteRoles, type SiteRolesOptions } from '../clusters/site-roles.ts';
+import { applyPatches, wrap } from '../patch.ts';
 
 async function run(site: Site, line: string): Promise<string> {
   const { exitCode, output } = await runCommand(must(site.servers[0].serving, 'a server'), line.split(' '));
@@ -70,6 +73,34 @@ test('a revocation counts although it has not reached the archive', () =>
     'kept,root',
     { sizes: [3, 1] },
   ));
+
+const noLeader = new ObError('OBS_CLUSTER_NO_LEADER', { what: 't0', why: 'an election' });
+const unknownCall = new ObError('OBS_NODE_BAD_REQUEST', { what: 'unknown operation' });
+const unread = /t0 cannot be read, so .* revoked after .* still open the copy/;
+
+test.each([
+  ['is waited for during an election', noLeader, 15_000, 'kept,root', undefined],
+  ['that stays without a leader is named in a warning', noLeader, Infinity, 'kept,leaked,root', unread],
+  ['whose leader lacks the call is named in a warning', unknownCall, Infinity, 'kept,leaked,root', unread],
+])('an origin %s', (_, error, forMs, expected, warning) =>
+  restoreAfter(
+    async ({ a, scheduler }) => {
+      await run(a, 'backup t0');
+      await run(a, 'archive stop t0');
+      await run(a, 'token revoke leaked --tenant t0');
+      const endsAt = scheduler.now + forMs;
+      const fails = wrap(
+        LeaderCalls.prototype,
+        it => it.ask,
+        (real, ...call) => (call[2] === 'tenant.users' ? Promise.reject(error) : real(...call)),
+      );
+      onTestFinished(applyPatches([fails], () => scheduler.now < endsAt));
+      return a;
+    },
+    expected,
+    { warning },
+  ),
+);
 
 test('the origin may be cold', () =>
   restoreAfter(
