@@ -4,6 +4,7 @@
  */
 import http, { type ClientRequest, type IncomingMessage } from 'node:http';
 import https from 'node:https';
+import { Readable } from 'node:stream';
 import { isLocalHost } from '../base/address.ts';
 import { names } from '../platform/name-cache.ts';
 import { connectService } from '../platform/pinned-tls.ts';
@@ -14,6 +15,8 @@ import { pinOfUrl } from './pinned-url.ts';
 const connectMs = 10_000;
 const silenceMs = 300_000;
 const pooled = { keepAlive: true, timeout: 5_000 };
+/** A caller may stop before the end of a body. Only a body that was read to its end frees its connection. */
+const readAhead = new ByteLengthQueuingStrategy({ highWaterMark: 65_536 });
 
 const plainAgent = new http.Agent(pooled);
 const localTlsAgent = new https.Agent(pooled);
@@ -113,7 +116,10 @@ export async function fetchSafely(url: string, init: HttpRequest = {}, isLocal =
   ]);
   const hasBody = init.method !== 'HEAD' && ![204, 205, 304].includes(status);
   if (!hasBody) response.resume();
-  return new Response(hasBody ? ReadableStream.from<Uint8Array>(response) : null, { status, headers });
+  const body = hasBody
+    ? (Readable.toWeb(response, { strategy: readAhead }) as ReadableStream<Uint8Array>)
+    : null;
+  return new Response(body, { status, headers });
 }
 
 /** The API client of every program but the dashboard. */

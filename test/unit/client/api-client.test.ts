@@ -1,3 +1,4 @@
+import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { expect, onTestFinished, test } from 'vitest';
@@ -31,4 +32,26 @@ test('a request that the server would cut off is not sent', async () => {
   await expect(api.call('tenant-sql', { name: 'shop', sql: 'é'.repeat(600_000) })).rejects.toMatchObject({
     code: 'OBS_API_BAD_REQUEST',
   });
+});
+
+test('a connection is free again once its response has ended, also if the caller stopped at the result', async () => {
+  const responses = [];
+  const server = createServer((_, response) => {
+    responses.push(response);
+    response.write('{"kind":"result","value":[]}\n');
+  });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  onTestFinished(() => server.close().closeAllConnections());
+  const sent = [];
+  const record = ({ request }) => sent.push(request);
+  subscribe('http.client.request.start', record);
+  onTestFinished(() => void unsubscribe('http.client.request.start', record));
+
+  await connectApi({ url: `http://127.0.0.1:${server.address().port}`, token: 'token' }).call(
+    'tenant-list',
+    {},
+  );
+  responses[0].end();
+  // A socket that is still in use would keep a command's process alive.
+  await expect.poll(() => Object.values(sent[0].agent.freeSockets).flat()).toContain(sent[0].socket);
 });
