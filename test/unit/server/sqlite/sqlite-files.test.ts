@@ -307,7 +307,7 @@ test('a dump may come through a pipe; a compressed one and an empty one are name
   execFileSync('mkfifo', [pipe]);
   const [piped] = await Promise.all([roundTrip(pipe), writeFile(pipe, dump)]);
   expect(piped).toEqual(await roundTrip(fileWith(dump)));
-  await expect(roundTrip(fileWith(gzipSync(dump)))).rejects.toThrow('it may be compressed');
+  await expect(roundTrip(fileWith(gzipSync(dump)))).rejects.toThrow('unless it is compressed');
   const empty = `${newPath()}.sql`;
   writeFileSync(empty, '');
   expect(await prepareAdoption(empty, newPath(), 'sqlite')).toEqual([expect.stringContaining('no tables')]);
