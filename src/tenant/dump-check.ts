@@ -1,7 +1,9 @@
 /**
  * Refuses to dump a table whose rows would not restore it. The dialect marks the query with which a dump
  * reads a table, and the check runs in that query's snapshot. A dump of the schema alone is never refused.
+ * The searches of rows are limited, because nothing can interrupt them.
  */
+import { isUtf8 } from 'node:buffer';
 import { ObError } from '../base/errors.ts';
 import { doubleQuoted } from '../base/sqlite-script.ts';
 import { storedTable } from '../base/stored-schema.ts';
@@ -27,6 +29,7 @@ export function refuseLossyDump(db: Connection, sql: string): void {
   const why =
     whyNotDumpable(db, table) ??
     whyTypesChange(db, table) ??
+    whyValuesChange(db, table) ??
     (extent === 'whole' ? undefined : whyOrderMatters(db, table));
   if (why !== undefined)
     throw new ObError('OBS_SQL_NOT_SUPPORTED', {
@@ -42,21 +45,53 @@ const definitionOf = (db: Connection, table: string): { name: string; sql: strin
     )
     .get(table) ?? { name: table, sql: '' };
 
-/**
- * A dump writes all values of a column as one kind, and 2.0 as 2. Only a column's affinity, or its type in
- * `vec0`, turns them back. The search is limited, because nothing can interrupt it.
- */
-function whyTypesChange(db: Connection, table: string): string | undefined {
+interface Column {
+  readonly name: string;
+  readonly type: string;
+}
+
+/** The columns whose values the MySQL dialect has not checked. */
+function uncheckedColumns(db: Connection, table: string): readonly Column[] {
   const { name, sql } = definitionOf(db, table);
   const virtual = virtualTableOf(sql);
-  if (sql === '' || virtual?.module === 'vec0' || (virtual !== null && isBareIndex(virtual)))
-    return undefined;
+  if (sql === '' || virtual?.module === 'vec0' || (virtual !== null && isBareIndex(virtual))) return [];
   const declared = storedTable(name, sql).columns;
-  const columns = db
-    .prepare<[string], { name: string; type: string }>('SELECT name, type FROM pragma_table_info(?)')
+  return db
+    .prepare<[string], Column>('SELECT name, type FROM pragma_table_info(?)')
     .all(name)
-    .filter(each => declared[each.name]?.isDeclared !== true)
-    .filter(({ type }) => /^(any)?$/i.test(type) || holdsBytes(type));
+    .filter(each => declared[each.name]?.isDeclared !== true);
+}
+
+/** The MySQL protocol has no infinite number, and a result has only valid text. */
+function whyValuesChange(db: Connection, table: string): string | undefined {
+  const columns = uncheckedColumns(db, table);
+  if (columns.length === 0) return undefined;
+  const isUtf8File = db.prepare('PRAGMA encoding').pluck().get() === 'UTF-8';
+  const suspects = columns.map(({ name }, at) => {
+    const value = doubleQuoted(name);
+    const text = `WHEN typeof(${value}) = 'text' AND ${value} GLOB '*[^\t-~]*' THEN CAST(${value} AS BLOB)`;
+    return `CASE WHEN typeof(${value}) = 'real' AND abs(${value}) = 9e999 THEN ${value} ${isUtf8File ? text : ''} END AS c${at}`;
+  });
+  const rows = `SELECT ${suspects.join()} FROM ${doubleQuoted(table)} LIMIT ${sampledRowsMax}`;
+  const isSuspect = columns.map((_, at) => `WHEN c${at} NOTNULL THEN 1`);
+  const query = `SELECT * FROM (${rows}) WHERE CASE ${isSuspect.join(' ')} END`;
+  for (const row of db.prepare<[], (number | Uint8Array | null)[]>(query).raw().iterate())
+    for (const [at, value] of row.entries()) {
+      const column = `its column ${columns[at]?.name}`;
+      if (typeof value === 'number') return `${column} has an infinite number`;
+      if (value !== null && !isUtf8(value)) return `${column} has text that is not valid UTF-8`;
+    }
+  return undefined;
+}
+
+/**
+ * A dump writes all values of a column as one kind, and 2.0 as 2. Only a column's affinity, or its type in
+ * `vec0`, turns them back.
+ */
+function whyTypesChange(db: Connection, table: string): string | undefined {
+  const columns = uncheckedColumns(db, table).filter(
+    ({ type }) => /^(any)?$/i.test(type) || holdsBytes(type),
+  );
   if (columns.length === 0) return undefined;
   const values = columns.map((column, at) => `${doubleQuoted(column.name)} AS c${at}`);
   const changes = columns.map(({ type }, at) => {
@@ -65,7 +100,7 @@ function whyTypesChange(db: Connection, table: string): string | undefined {
       ? `max(${kind} <> 'blob')`
       : `min(${kind}) <> max(${kind}) OR max(typeof(c${at}) = 'real' AND c${at} = round(c${at}))`;
   });
-  const rows = `SELECT ${values.join()} FROM ${doubleQuoted(name)} LIMIT ${sampledRowsMax}`;
+  const rows = `SELECT ${values.join()} FROM ${doubleQuoted(table)} LIMIT ${sampledRowsMax}`;
   const found = db.prepare<[], unknown[]>(`SELECT ${changes.join()} FROM (${rows})`).raw().get();
   const column = columns.find((_, at) => Number(found?.[at]) === 1);
   return column && `values of its column ${column.name} would load with another type`;

@@ -41,6 +41,9 @@ test.each([
   ],
   [/column v/, "CREATE TABLE t (k TEXT, v); INSERT INTO t VALUES ('a', 1), ('b', 'one')"],
   [/column v/, 'CREATE TABLE t (v); INSERT INTO t VALUES (2.0)'],
+  [/column v has an infinite/, "CREATE TABLE t (k TEXT, v REAL); INSERT INTO t VALUES ('é', -1e999)"],
+  [/column v has text/, "CREATE TABLE t (v TEXT); INSERT INTO t VALUES ('a'), (CAST(x'ff41' AS TEXT))"],
+  [/column v has text/, "CREATE TABLE t (v TEXT); INSERT INTO t VALUES (CAST(x'4193' AS TEXT))"],
   [/column v/, "CREATE TABLE t (v BLOB); INSERT INTO t VALUES ('text')"],
 ])('it is refused for %s: %s', (reason, schema) => {
   expect(dumpOf(schema)).toThrow(new RegExp(`${reason.source}.*tenant export`));
@@ -58,6 +61,8 @@ test.each([
   `${implicit} CREATE VIRTUAL TABLE t USING fts5(name); INSERT INTO t (rowid) VALUES (7), (8);
    CREATE TRIGGER added AFTER INSERT ON doc BEGIN INSERT INTO t VALUES (new.name); END;
    CREATE TABLE visit (at); INSERT INTO visit (rowid) VALUES (7), (8)`,
+  "CREATE TABLE t (s TEXT, r REAL); INSERT INTO t VALUES ('größe \uFFFD', 1.7e308), ('9e999', NULL)",
+  "PRAGMA encoding = 'UTF-16le'; CREATE TABLE t (s TEXT); INSERT INTO t VALUES ('größe')",
   "CREATE TABLE t (n, s, b BLOB, r REAL); INSERT INTO t VALUES (1, 'a', x'00', 2), (1.5, NULL, NULL, 'text')",
 ])('it is allowed for %s', schema => {
   expect(dumpOf(schema)).not.toThrow();
