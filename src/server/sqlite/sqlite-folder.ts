@@ -4,6 +4,7 @@ import { join, parse } from 'node:path';
 import { constants, gunzipSync } from 'node:zlib';
 import { matchesGlob } from '../../api/tenant-batch.ts';
 import { ObError } from '../../base/errors.ts';
+import { sqliteTokens } from '../../base/sqlite-script.ts';
 import { isTenantName } from '../../base/tenant-name.ts';
 import { codeOf } from '../../platform/disk.ts';
 
@@ -18,8 +19,13 @@ export interface FolderFile {
 
 const databaseExtension = /\.(db3?|sqlite3?)(\.(gz|bz2|xz|zst|zip))?$/i;
 const scriptExtension = /\.(sql|dump)(\.(gz|bz2|xz|zst|zip))?$/i;
+const bundleExtension = /\.(zip|7z|tgz|tar(\.\w+)?)$/i;
 /** The start of a database, and that of a dump by the sqlite3 shell or by Python. */
-const sourceStart = /^(SQLite format 3\0|(\/\*.*\*\/\s+)?(PRAGMA foreign_keys=OFF;\s+)?BEGIN TRANSACTION;)/;
+const isSourceStart = (start: string): boolean =>
+  start.startsWith('SQLite format 3\0') ||
+  /^(PRAGMA foreign_keys=OFF;\s+)?BEGIN TRANSACTION;/.test(
+    start.slice(sqliteTokens(start).next().value?.start),
+  );
 const startBytes = 1_024;
 const filesMax = 100_000;
 
@@ -44,13 +50,14 @@ function startOf(path: string): string {
 }
 
 /** A script is SQL that may not be a dump. A file that cannot be read is a source, so that it is reported. */
-function kindOf(path: string): 'source' | 'script' | 'other' {
+function kindOf(path: string): 'source' | 'script' | 'bundle' | 'other' {
   try {
     const stats = statSync(path, { throwIfNoEntry: false });
     if (stats?.isFile() === false) return 'other';
-    if (databaseExtension.test(path) || (stats !== undefined && sourceStart.test(startOf(path))))
+    if (databaseExtension.test(path) || (stats !== undefined && isSourceStart(startOf(path))))
       return 'source';
-    return scriptExtension.test(path) ? 'script' : 'other';
+    if (scriptExtension.test(path)) return 'script';
+    return bundleExtension.test(path) ? 'bundle' : 'other';
   } catch {
     return 'source';
   }
@@ -63,6 +70,13 @@ const scriptRefusal = (path: string): ObError =>
     nextStep: "Leave it out with --exclude '*.sql', or adopt it with obstandby tenant create --from-sqlite.",
   });
 
+const bundleRefusal = (path: string): ObError =>
+  new ObError('OBS_ADOPT_SOURCE', {
+    path,
+    why: 'it is an archive of files, which may be databases',
+    nextStep: 'Unpack it, or leave it out with --exclude.',
+  });
+
 /** The databases and dumps directly in a directory. Of two files with one name, the first gets it. */
 export function filesIn(directory: string, prefix: string): FolderFile[] {
   const taken = new Set<string>();
@@ -70,7 +84,7 @@ export function filesIn(directory: string, prefix: string): FolderFile[] {
     .sort()
     .map(relative => ({ name: prefix + tenantNameOf(relative), file: join(directory, relative), relative }))
     .filter(({ file }) => statSync(file, { throwIfNoEntry: false })?.isFile() === true)
-    .filter(({ file }) => kindOf(file) !== 'other')
+    .filter(({ file }) => ['source', 'script'].includes(kindOf(file)))
     .map(each => {
       const isTaken = taken.has(each.name);
       taken.add(each.name);
@@ -106,10 +120,16 @@ export function filesBelow(
       const kind = kindOf(path);
       if (entry.isDirectory()) folders.push(relative);
       else if (kind === 'script' && scripts === 'refused') add(relative, scriptRefusal(path));
+      else if (kind === 'bundle') add(relative, bundleRefusal(path));
       else if (kind !== 'other') add(relative);
     }
   }
-  if (found.length === 0) throw new ObError('OBS_ADOPT_SOURCE', { path: folder, why: 'it has no database' });
+  if (found.length === 0)
+    throw new ObError('OBS_ADOPT_SOURCE', {
+      path: folder,
+      why: 'it has no database',
+      nextStep: 'Name a folder that has SQLite databases or dumps.',
+    });
   const byName = Map.groupBy(
     found.filter(({ refusal }) => refusal === undefined),
     ({ name }) => name,

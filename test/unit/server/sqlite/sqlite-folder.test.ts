@@ -74,6 +74,8 @@ test('dumps and compressed files are found by their name or their content', () =
     'e.bak': dump,
     'f.gz': gzipSync(dump),
     'g.db.zst': 'packed',
+    'h.txt': `-- nightly\n${dump}`,
+    'all.tar.gz': gzipSync('files'),
     'log.gz': gzipSync('text'),
   };
   for (const [name, content] of Object.entries(files)) writeFileSync(join(folder, name), content);
@@ -84,6 +86,8 @@ test('dumps and compressed files are found by their name or their content', () =
     'e.bak': 'e',
     'f.gz': 'f',
     'g.db.zst': 'g_db',
+    'h.txt': 'h',
+    'all.tar.gz': 'OBS_ADOPT_SOURCE',
   };
   expect(names(filesBelow(folder, '', []))).toEqual({
     ...sources,
