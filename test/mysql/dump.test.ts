@@ -133,7 +133,7 @@ describe.skipIf(!isPresent('mysql command line', ['mysql', 'mysqldump']))('a dum
     await mysql('DROP VIEW cv; DROP TABLE c, w');
   });
 
-  test.each([[[]], [['--hex-blob']]])(
+  test.each([[[]], [['--hex-blob']], [['--replace']]])(
     'made with %j restores every kind of vector and of vec0 column',
     async options => {
       await natively(

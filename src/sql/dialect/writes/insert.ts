@@ -281,6 +281,8 @@ export function translateInsert(printer: Printer, given: Insert, scope: Scope, r
   // SQLite would take the ON of an upsert for that of a join.
   if (hasTail)
     return written([columns, origin.kind === 'rows' ? rows : sql`SELECT * FROM (${rows}) WHERE true`]);
-  const countsTwice = insert.verb === 'replace' && shape !== null && countsRows(printer.binder);
+  // A `vec0` table replaces no row, and the count would strip a vector of its type.
+  const isVec0 = target.destinations.some(({ vec0 }) => vec0 !== undefined);
+  const countsTwice = insert.verb === 'replace' && shape !== null && !isVec0 && countsRows(printer.binder);
   return written([columns, countsTwice ? countingReplaced(printer, rows, shape, names) : rows]);
 }
