@@ -1,6 +1,13 @@
 /** Puts a known bug into the running code, and looks for a seed with which the simulator detects it. */
 import { applyPatches, type Patch } from './patch.ts';
-import { isRepeatable, type RunOptions, runSeeds, simulators, type SwarmName } from './simulators.ts';
+import {
+  isRepeatable,
+  type RunOptions,
+  runSeeds,
+  type Simulator,
+  simulators,
+  type SwarmName,
+} from './simulators.ts';
 
 export interface Mutant extends Pick<RunOptions, 'alter' | 'inModel'> {
   readonly mistake: string;
@@ -9,6 +16,8 @@ export interface Mutant extends Pick<RunOptions, 'alter' | 'inModel'> {
   readonly caughtBy: RegExp;
   /** A seed that catches the mutant. A change of the simulator or of the product can make it stale. */
   readonly seed: number;
+  /** Runs in place of the swarm's simulator, for a bug that its random faults rarely expose. */
+  readonly script?: Simulator;
   /** Limits the search for another seed, where seeds are expensive or only one runs the right script. */
   readonly seedsMax?: number;
 }
@@ -35,19 +44,21 @@ export async function tryMutant(swarm: SwarmName, mutant: Mutant, seedsMax: numb
   const undo = applyPatches(mutant.patches);
   const verdict = await search(swarm, mutant, seeds).finally(undo);
   if (!verdict.isCaught) return verdict;
-  const { alter } = mutant;
+  const { alter, script } = mutant;
+  const isPlain = alter === undefined && script === undefined;
   const own = await failureOf(
-    alter === undefined ? runSeeds(swarm, [verdict.seed]) : simulators[swarm](verdict.seed, { alter }),
+    isPlain ? runSeeds(swarm, [verdict.seed]) : (script ?? simulators[swarm])(verdict.seed, { alter }),
   );
   if (own === null) return verdict;
-  return { ...verdict, isCaught: false, said: `fails without the mutant: ${String(own.cause ?? own)}` };
+  const { message } = own.cause instanceof Error ? own.cause : own;
+  return { ...verdict, isCaught: false, said: `fails without the mutant: ${message}` };
 }
 
 async function search(swarm: SwarmName, mutant: Mutant, seeds: readonly number[]): Promise<Verdict> {
-  const { alter, inModel, caughtBy } = mutant;
+  const { alter, inModel, caughtBy, script = simulators[swarm] } = mutant;
   let said = 'no seed failed';
   for (const seed of seeds) {
-    const failure = await failureOf(simulators[swarm](seed, { alter, inModel }));
+    const failure = await failureOf(script(seed, { alter, inModel }));
     if (failure === null) continue;
     said = failure.message;
     // A patch that no longer fits the code proves nothing.

@@ -13,7 +13,7 @@ export interface RunOptions {
 }
 
 /** Resolves with counts of what happened. Rejects when an invariant breaks. */
-type Simulator = (seed: number, options?: RunOptions) => Promise<Counts>;
+export type Simulator = (seed: number, options?: RunOptions) => Promise<Counts>;
 
 const logStream =
   (swarm: 'group' | 'arbitration' | 'harsh' | 'crowded'): Simulator =>

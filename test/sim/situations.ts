@@ -158,6 +158,7 @@ const situations: Record<SwarmName, Counts> = {
     'promotions of bounded tenants',
     'readmissions',
     'crashes while rearming',
+    'restarts at the readmission',
   ),
   'tenant-groups': once('switchovers', 'failovers', 'losses', 'reinstated'),
   quiet: once('rests', 'bulk load', 'lost lease', 'kill', 'drop'),

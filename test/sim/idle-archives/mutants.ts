@@ -90,7 +90,7 @@ const mutants: readonly Mutant[] = [
       ),
     ],
     caughtBy: /^H[67]:/,
-    seed: 444,
+    seed: 25,
   },
   {
     mistake: 'an archiver does not read the chain after it stored a marker',

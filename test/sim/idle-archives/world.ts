@@ -58,12 +58,15 @@ export class IdleArchiveWorld {
   readonly #servers: Server[];
   readonly #tenants: Tenant[];
   readonly #counts = { vouched: 0, watched: 0, failovers: 0, putBack: 0 };
+  /** Otherwise a claim stores no marker, so that only its own notices reach idle archivers. */
+  readonly #precedesWrites: boolean;
   /** A copy taken since the last claim, because an archive that loses a claim cannot fence writers. */
   #copy: Map<string, Uint8Array> | null = null;
   #violation: unknown = null;
 
   constructor(seed: number, trace: (line: string) => void = () => {}) {
     this.#world = new ArchiveWorld(seed);
+    this.#precedesWrites = seed % 4 !== 1;
     this.#trace = line => trace(`${Math.round(this.#world.time.now())} ms: ${line}`);
     this.#servers = [this.#server(), this.#server()];
     this.#tenants = ['a', 'b'].map(name => {
@@ -185,8 +188,8 @@ export class IdleArchiveWorld {
     if (isSilent) store.list = () => Promise.resolve([]);
     const [epoch, cut] = [old.epoch + 1, old.log.state().end];
     const fence = new EpochFence({ store, tenant: tenant.identity, siteId: `site ${epoch}`, clock, random });
-    const claim = { epoch: roleEpoch(epoch), operationId: 'failover', cut, precedesWrites: true };
-    await clock.until(fence.claimEpoch(claim));
+    const claim = { epoch: roleEpoch(epoch), operationId: 'failover', cut };
+    await clock.until(fence.claimEpoch({ ...claim, precedesWrites: this.#precedesWrites }));
     tenant.openedAt = cut;
     tenant.leader = this.#lead(tenant, old.log.copyUpTo(cut.lsn, 2), epoch, draw() < 0.5);
     this.#write(tenant);

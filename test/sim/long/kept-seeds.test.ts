@@ -12,7 +12,6 @@ const kept = [
   ['quiet', 1671581077, 'a primary is dropped between the login of its standby and the subscription'],
   ['switchovers', 61880272, 'a rollback joins one that has met an election and then silence'],
   ['quiet', 1910972453, 'a partition delays the end of a login'],
-  ['rearming', 527241161, 'the leader of sys changes just as its site is readmitted'],
   ['site-roles', 527808653, 'a tenant cools before its followers have polled for the retention'],
   ['tenant-groups', 1334530005, 'a switchover is resumed while the old primary fails over'],
   ['tenant-groups', 1334534510, 'a failover is fenced between its decision and its opening'],

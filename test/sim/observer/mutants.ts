@@ -8,6 +8,7 @@ import { PrimaryCore } from '../../../src/role/protection/primary-core.ts';
 import { withoutPromise } from '../../../src/role/protection/record.ts';
 import type { Mutant } from '../mutation.ts';
 import { misreport, skip, wrap } from '../patch.ts';
+import { lateLease, leaderOversleeps, observerRestarts, secondLoss, unseenSwitchover } from './scripts.ts';
 import { thresholdMs } from './world.ts';
 
 /** The sites to which a core has granted a lease since its start. */
@@ -86,7 +87,8 @@ export const observerMutants: readonly Mutant[] = [
       ),
     ],
     caughtBy: /^X1/,
-    seed: 656,
+    script: observerRestarts,
+    seed: 1,
   },
   {
     mistake: 'a server counts its lease from the answer',
@@ -98,7 +100,8 @@ export const observerMutants: readonly Mutant[] = [
       ),
     ],
     caughtBy: /^X1/,
-    seed: 750,
+    script: lateLease,
+    seed: 1,
   },
   {
     mistake: 'a site counts on its whole lease, whatever the rate of its clock',
@@ -122,7 +125,8 @@ export const observerMutants: readonly Mutant[] = [
       ),
     ],
     caughtBy: /^X1.*acknowledged/,
-    seed: 152,
+    script: leaderOversleeps,
+    seed: 1,
   },
   {
     mistake: 'a site is readmitted before its tenants are fenced',
@@ -177,7 +181,8 @@ export const observerMutants: readonly Mutant[] = [
       ),
     ],
     caughtBy: /^X1.*opened/,
-    seed: 273,
+    script: unseenSwitchover,
+    seed: 1,
   },
   {
     mistake: 'a primary degrades without consent',
@@ -287,7 +292,8 @@ export const observerMutants: readonly Mutant[] = [
       ),
     ],
     caughtBy: /^X4.*after the last failover/,
-    seed: 5228,
+    script: secondLoss,
+    seed: 1,
   },
 ];
 
@@ -387,7 +393,7 @@ export const rearmingMutants: readonly Mutant[] = [
       ),
     ],
     caughtBy: /^X6/,
-    seed: 527241505,
+    seed: 10,
   },
   {
     mistake: 'a raised mode keeps the epoch from before the failover',
@@ -424,6 +430,6 @@ export const rearmingMutants: readonly Mutant[] = [
       ),
     ],
     caughtBy: /^X2: A/,
-    seed: 2,
+    seed: 3,
   },
 ];

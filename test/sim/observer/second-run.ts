@@ -4,7 +4,7 @@
  */
 import { protectionOf } from '../../../src/role/protection/record.ts';
 import { InvariantBroken } from '../role/invariants/all.ts';
-import { Sim, simulate, type Trace } from './machines.ts';
+import { type Machine, Sim, simulate, type Trace } from './machines.ts';
 import { mustFailOver, mustRecover } from './recovery.ts';
 import { ObserverWorld, thresholdMs } from './world.ts';
 
@@ -27,6 +27,8 @@ export const runSecondDisaster = (seed: number, trace?: Trace): Promise<Record<s
           return mode === wanted.get(tenant) && promise?.epoch === row.epoch && promise.isEnding !== true;
         }),
       );
+    const restart = (machines: readonly Machine[]): void =>
+      void sim.loop.after(0, () => sim.loop.after(0, world.crash(machines)));
 
     for (const lost of [a, b, a]) {
       if (!sim.runUntil(isArmed, 60_000))
@@ -38,11 +40,18 @@ export const runSecondDisaster = (seed: number, trace?: Trace): Promise<Record<s
       mustFailOver(world, lost, world.tenants);
       // One of the writes between the site's return and the raised mode is a crash.
       let steps = sim.random.between(1, 80);
+      // A leader of sys that starts after the readmission never sees the revocation.
+      let restartsWhenReadmitted = sim.chance(0.3);
       sim.onStep = ({ machine }) => {
+        if (restartsWhenReadmitted && world.peerOf(lost).stored?.state.revocation === null) {
+          restartsWhenReadmitted = false;
+          sim.count('restarts at the readmission');
+          restart(lost.machines);
+        }
         steps -= 1;
         if (steps !== 0) return;
         sim.count('crashes while rearming');
-        sim.loop.after(0, () => sim.loop.after(0, world.crash([machine])));
+        restart([machine]);
       };
       restore();
       mustRecover(world);

@@ -43,6 +43,8 @@ export class Site {
   canAssure = false;
   /** What the site has found of the other site's stamp in the archive. */
   stamp: SharedArchive['stamp'] = 'found';
+  /** Called when a server's request for the lease reaches the leader of the sys tenant. */
+  onLeaseRequest: () => void = () => {};
   #deposed: Root | null = null;
   readonly #world: ObserverWorld;
 
@@ -117,7 +119,10 @@ export class Site {
     const process = new Process(sim, machine);
     const askRoot = (op: string, body: object, timeoutMs: number): Promise<unknown> =>
       this.ask<unknown>(process, timeoutMs, control => {
-        if (op === siteLeaseOps.renew) return control.grantToServer().then(grant => ({ grant }));
+        if (op === siteLeaseOps.renew) {
+          this.onLeaseRequest();
+          return control.grantToServer().then(grant => ({ grant }));
+        }
         if (op === siteLeaseOps.revoke)
           return control.revoke(body as RevokeRequest).then(lease => ({ lease }));
         if (op === siteLeaseOps.confirm)

@@ -1,8 +1,10 @@
 /** The mutants that replace a part of the role simulators' model, each with a seed that catches it. */
 import type { Mutant } from '../mutation.ts';
+import type { Simulator } from '../simulators.ts';
 import { mutants } from './mutants.ts';
 import { overrideMutants } from './override-mutants.ts';
 import { protectionMutants } from './protection-mutants.ts';
+import { failoverAtForeignSeal, failoverWhileResynchronizing } from './scripts.ts';
 
 /** Seed 1 catches a mutant that is not listed. */
 const seeds: Readonly<Record<string, number>> = {
@@ -38,11 +40,17 @@ const seeds: Readonly<Record<string, number>> = {
   'the standby opens one entry before the seal': 43,
 };
 
+const scripts: Readonly<Record<string, Simulator>> = {
+  'a failover ignores the seal at the end of its log': failoverAtForeignSeal,
+  'the standby ignores the floor of its lease': failoverWhileResynchronizing,
+};
+
 const seeded = (models: Readonly<Record<string, unknown>>, caughtBy: RegExp): Mutant[] =>
   Object.entries(models).map(([mistake, inModel]) => ({
     mistake,
     patches: [],
     inModel,
+    script: scripts[mistake],
     caughtBy,
     seed: seeds[mistake] ?? 1,
   }));

@@ -124,7 +124,7 @@ export const sessionMutants: readonly Mutant[] = [
       ),
     ],
     caughtBy: /^K9:/,
-    seed: 33,
+    seed: 41,
   },
   {
     mistake: 'a table lock excludes no statement',
