@@ -61,7 +61,7 @@ export const tenantGroupMutants: readonly Mutant[] = [
       ),
     ],
     caughtBy: split,
-    seed: 3,
+    seed: 13,
   },
   {
     mistake: 'a member replies before the other servers have passed its SCN',
@@ -73,7 +73,7 @@ export const tenantGroupMutants: readonly Mutant[] = [
       ),
     ],
     caughtBy: miscut,
-    seed: 3,
+    seed: 10,
   },
   {
     mistake: 'a member appends below the floor of its server',
@@ -85,7 +85,7 @@ export const tenantGroupMutants: readonly Mutant[] = [
       ),
     ],
     caughtBy: miscut,
-    seed: 1,
+    seed: 5,
   },
   {
     mistake: 'a standby applies log beyond the minimum of its group',
@@ -126,7 +126,7 @@ export const tenantGroupMutants: readonly Mutant[] = [
       ),
     ],
     caughtBy: miscut,
-    seed: 13,
+    seed: 16,
   },
   {
     mistake: 'the certificate of a group does not name a missing member',
