@@ -288,7 +288,7 @@ function withSuccession(
   return isCurrent ? parameters : { ...parameters, [successionParameter]: recorded };
 }
 
-/** Only the site that made a copy of an encrypted tenant stores the original's archive. The record keeps it. */
+/** Only the site that copied an encrypted tenant stores the original's archive. The record keeps it. */
 function originalOf(known: TenantRecord | undefined): Copy['parameters'] {
   const archive = known?.parameters['copied_from_archive'];
   return archive === undefined ? {} : { copied_from_archive: archive };

@@ -112,7 +112,7 @@ test.each([
   siteLease.require();
   await new Promise(resolve => setImmediate(resolve));
   if (expected === 'promoted') askRoot = async () => ({ grant: null });
-  const outcome = planeOver(standby, { archive: null }, { siteLease })
+  const outcome = planeOver(standby, { archive: null, reportedArchive: null }, { siteLease })
     .plane.switchoverToPrimary('orders', { verify: false })
     .then(
       () => 'promoted',

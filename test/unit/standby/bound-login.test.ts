@@ -34,12 +34,16 @@ test.each([
 });
 
 test.each([
-  ['encrypts again', tls],
-  ['forwards plain text', undefined],
-])('no login passes a relay that decrypts and %s, also in a tunnel', async (_, client) => {
+  [
+    'encrypts again',
+    tls,
+    { code: 'OBS_PEER_TLS', message: expect.stringContaining('decrypts the connection') },
+  ],
+  // The port accepts only TLS.
+  ['forwards plain text', undefined, { code: 'OBS_PEER_BROKE_OFF' }],
+])('no login passes a relay that decrypts and %s, also in a tunnel', async (_, client, refusal) => {
   const { address, tenant } = await site();
   const relay = await tap(address, { server: otherKey, client });
-  const refusal = { code: 'OBS_PEER_TLS', message: expect.stringContaining('decrypts the connection') };
   await expect(connect(relay.address, { tls })).rejects.toMatchObject(refusal);
   const tunnel = await Tunnel.open({ ...platform, address: relay.address });
   await expect(connect(relay.address, { tls, tunnelTo: () => tunnel })).rejects.toMatchObject(refusal);
