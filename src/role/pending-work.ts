@@ -45,6 +45,7 @@ const workByField: Record<keyof RoleRow, PendingWork | null> = {
   replaced: null,
   primary: null,
   passedOver: null,
+  archivedSeal: null,
   heirs: null,
   siblings: null,
   protection: null,

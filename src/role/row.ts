@@ -116,6 +116,12 @@ export interface PassedOver extends SiteAddress {
   readonly sealEpoch: RoleEpoch;
 }
 
+/** A seal on which any site could open, by a claim in the archive. */
+export interface ArchivedSeal extends Pick<SealRecord, 'epoch' | 'archiveName'> {
+  /** The address of the site that asked for the seal, if one did. */
+  readonly requester: string | null;
+}
+
 /** Where the history of an epoch starts: everything before belongs to the epochs before it. */
 export interface EpochStart {
   readonly epoch: RoleEpoch;
@@ -320,6 +326,8 @@ export interface RoleRow {
   readonly leaving?: string | null;
   /** Older rows lack this field. */
   readonly passedOver?: PassedOver | null;
+  /** The last such seal that this site gave up for an epoch that a failover may have opened. */
+  readonly archivedSeal?: ArchivedSeal;
   /** The latest announced switchover targets. Absent until the first notice. */
   readonly heirs?: readonly AnnouncedTarget[];
   /** The other standbys that the source last named. Absent until the first notice. */

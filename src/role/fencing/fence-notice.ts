@@ -11,6 +11,7 @@ import { isObError, ObError } from '../../base/errors.ts';
 import type { ControlReply, ControlRequest } from '../protocol/control-ops.ts';
 import { completeCertificate, heedEpoch, wroteHistory } from './fence.ts';
 import { knownPrimary, searches } from './primary-search.ts';
+import { findClaimant } from './seal-claimant.ts';
 import { call, type EpochSign, type Procedure, type RoleContext } from '../procedure.ts';
 import { fenceOf, forkPoint, handedTo, holdsWrites, type RoleRow, supersedes } from '../row.ts';
 import { load } from '../transition.ts';
@@ -129,7 +130,29 @@ export function* answerNotice(context: RoleContext, notice: Notice): Procedure<C
   if (targetFirst) row = yield* heedNotice(context, notice);
   if (holdsWrites(row) || row.epoch > notice.epoch) return superseded(context, row);
   if (row.epoch === notice.epoch && wroteHistory(row)) return answerTie(context, row, notice);
-  return answer?.kind === 'fenced' ? answer : ownAnswer(row, notice, next);
+  if (answer?.kind === 'fenced') return answer;
+  const own = ownAnswer(row, notice, next);
+  return own.kind === 'fenced' ? yield* askClaimant(context, notice, own) : own;
+}
+
+/**
+ * Returns this site's own count only if no other site continued its log on a seal in the archive. If such a
+ * site has no known address, the reply has no count.
+ */
+function* askClaimant(
+  context: RoleContext,
+  notice: Notice,
+  own: Extract<ControlReply, { kind: 'fenced' }>,
+): Procedure<ControlReply> {
+  const row = context.row();
+  if (handedTo(row, notice.site)?.address === null) return { ...own, suffix: null };
+  const { archivedSeal } = row;
+  if (archivedSeal === undefined || archivedSeal.epoch !== row.opening?.epoch) return own;
+  const claimant = yield* findClaimant(context, archivedSeal, notice);
+  if (claimant === null) return own;
+  if (claimant.address === null) return { ...own, suffix: null };
+  const answer = yield* passOn(context, claimant.address, notice);
+  return answer.kind === 'noted' ? own : answer;
 }
 
 /**

@@ -10,6 +10,7 @@ import type { RoleEpoch } from '../../base/scalars.ts';
 import { archiveLoss } from '../failover/archived-loss.ts';
 import { call, type EpochSign, type Procedure, type RoleContext } from '../procedure.ts';
 import {
+  type ArchivedSeal,
   decidedOrder,
   type EpochStart,
   type FencedRecord,
@@ -30,6 +31,7 @@ import {
 import { describePeer, describeSource } from '../switchover/seal-search.ts';
 import { change, load, rowChanged } from '../transition.ts';
 import { withStopped } from './late-fence.ts';
+import { archivedSealOf, findClaimant } from './seal-claimant.ts';
 
 /** True if this site wrote its epoch's history, so its log may hold entries that a newer primary lacks. */
 export const wroteHistory = (row: RoleRow): boolean =>
@@ -97,7 +99,11 @@ function* completeSign(context: RoleContext, sign: EpochSign): Procedure<EpochSi
 }
 
 /** Ends this site's history in favour of a newer epoch. The caller must have stopped writes. */
-export function* fence(context: RoleContext, sign: EpochSign): Procedure<RoleRow> {
+export function* fence(
+  context: RoleContext,
+  sign: EpochSign,
+  heir: SiteAddress | null = null,
+): Procedure<RoleRow> {
   const by = yield* openerOf(context, sign);
   yield* change(
     context,
@@ -119,7 +125,7 @@ export function* fence(context: RoleContext, sign: EpochSign): Procedure<RoleRow
       // Another sign may have fenced the site since this one was checked.
       fenced:
         row.fenced === null
-          ? { ...fencedRecord(context, row, sign), by }
+          ? { ...fencedRecord(context, row, sign), by, ...(heir && { heir }) }
           : { ...row.fenced, by: correctedOpener(row.fenced.by, sign, row.site) },
     }),
   );
@@ -297,7 +303,7 @@ function* followEpoch(context: RoleContext, sign: EpochSign, end: LogPosition): 
 function* settleSealed(context: RoleContext, sign: EpochSign): Procedure<RoleRow> {
   const { sealed, opening, epoch } = context.row();
   if (sign.epoch === epoch) {
-    return supersedes(sign, context.row()) ? yield* fence(context, sign) : context.row();
+    return supersedes(sign, context.row()) ? yield* fenceSealed(context, sign) : context.row();
   }
   const cut = forkPoint(sign.openings, sealed?.epoch ?? opening?.epoch ?? epoch);
   const continued =
@@ -305,9 +311,14 @@ function* settleSealed(context: RoleContext, sign: EpochSign): Procedure<RoleRow
     sealed !== null &&
     cut.lsn === sealed.position.lsn &&
     cut.checksum === sealed.position.checksum;
-  if (continued) return yield* releaseSeal(context, sign);
+  if (continued) return yield* releaseSeal(context, sign, archivedSealOf(context.row()));
   if (cut === null) return context.row();
-  return yield* fence(context, sign);
+  return yield* fenceSealed(context, sign);
+}
+
+function* fenceSealed(context: RoleContext, sign: EpochSign): Procedure<RoleRow> {
+  const seal = archivedSealOf(context.row());
+  return yield* fence(context, sign, seal === null ? null : yield* findClaimant(context, seal, sign));
 }
 
 /** True if this site is already a standby in that epoch, and has a role change of its own under way. */
@@ -315,7 +326,11 @@ export const hasRoleChangeIn = (row: RoleRow, epoch: RoleEpoch): boolean =>
   row.epoch >= epoch && row.operation !== null && !wroteHistory(row);
 
 /** Makes this site an ordinary standby, because the new primary continues exactly at its seal. */
-export function* releaseSeal(context: RoleContext, sign: EpochSign): Procedure<RoleRow> {
+export function* releaseSeal(
+  context: RoleContext,
+  sign: EpochSign,
+  archivedSeal: ArchivedSeal | null = null,
+): Procedure<RoleRow> {
   return yield* change(
     context,
     row => {
@@ -330,6 +345,7 @@ export function* releaseSeal(context: RoleContext, sign: EpochSign): Procedure<R
       openings: learnedOpenings(row.openings, sign.openings, sign.epoch),
       primary: successorOf(row, sign),
       passedOver: passedOverBy(row, sign),
+      ...(archivedSeal && { archivedSeal }),
       sealed: null,
       operation: null,
       step: null,
