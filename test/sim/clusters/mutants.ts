@@ -12,6 +12,7 @@ import { NodeLinks } from '../../../src/rpc/node-links.ts';
 import { TenantComponents } from '../../../src/server/wiring/tenants.ts';
 import type { Mutant } from '../mutation.ts';
 import { during, pretend, substitute, wrap } from '../patch.ts';
+import type { Schedule } from './schedule.ts';
 
 const seedsMax = 300;
 
@@ -19,6 +20,23 @@ let isStandby = false;
 
 /** Every copy of a core's operation that its procedures may hold. */
 const operations = new WeakMap<RoleCore, Set<NonNullable<RoleRow['operation']>>>();
+
+/** The archive's mount is lost in a switchover, which then can be neither finished nor rolled back. */
+const stuckSwitchover: Schedule = {
+  sizes: [1, 1],
+  archive: 'source',
+  steps: [
+    {
+      kind: 'command',
+      site: 'standby',
+      line: 'switchover',
+      trap: { step: 'O3', fault: 'kill site' },
+      pauseMs: 300,
+    },
+    { kind: 'archive', state: 'unmounted', pauseMs: 300 },
+  ],
+  archiveStaysDown: true,
+};
 
 export const clusterMutants: readonly Mutant[] = [
   {
@@ -105,8 +123,10 @@ export const clusterMutants: readonly Mutant[] = [
       ),
     ],
     caughtBy: /^no way forward[^]*--force[^]*F4[^]*OBS_ARCHIVE_/,
-    seed: 170,
-    seedsMax,
+    script: async seed =>
+      new (await import('./world.ts')).ClusterWorld(seed, undefined, stuckSwitchover).run(),
+    seed: 1,
+    seedsMax: 10,
   },
 ];
 

@@ -43,9 +43,10 @@ export class ClusterWorld extends SimSites {
   /** Whether the latest command has `--force`. */
   #isForcing = false;
 
-  constructor(seed: number, trace?: (line: string) => void) {
+  /** `script` replaces the schedule that the seed draws. */
+  constructor(seed: number, trace?: (line: string) => void, script?: Schedule) {
     const random = new SimRandom(seed);
-    const schedule = drawSchedule(random.fork());
+    const schedule = script ?? drawSchedule(random.fork());
     const own = random.fork();
     super(schedule.sizes, random.fork(), trace);
     this.schedule = schedule;
