@@ -54,12 +54,13 @@ test('--all records the times of slow unit tests and of the long tests that shar
     '9.0 1 0 test/unit/faster.test.ts long:unit',
     '30.0 1 0 test/smoke/start.test.ts quick:smoke',
     '70.0 1 0 test/s3/ceph.test.ts long:ceph',
+    '2.2 1 0 test/site/roles.test.ts long:site',
     '45.7 1 0 test/process/kill.test.ts long:real',
   ];
   stub('npm', `[ "$1" != test ] || echo '${files.join('\n')}' >>"$OBSTANDBY_CI_RESULTS/files"`);
   mkdirSync(join(home, 'test'));
-  expect(run('0000000', {}, '--all')).toMatchObject({ status: 0, summary: '5 passed, 0 failed, 0 skipped' });
+  expect(run('0000000', {}, '--all')).toMatchObject({ status: 0, summary: '6 passed, 0 failed, 0 skipped' });
   expect(readFileSync(join(home, 'test/times.txt'), 'utf8')).toBe(
-    '46 test/process/kill.test.ts\n12 test/unit/slow.test.ts\n',
+    '46 test/process/kill.test.ts\n2 test/site/roles.test.ts\n12 test/unit/slow.test.ts\n',
   );
 });

@@ -1,6 +1,6 @@
 import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { shardsOf } from '../support/shards.ts';
+import { isInShard, shardsOf } from '../support/shards.ts';
 
 test('each file is in one shard, and the shards of one kind differ by at most its longest file', async () => {
   const files = fc.array(fc.tuple(fc.constantFrom('test/sim/', 'test/process/'), fc.nat(600)));
@@ -19,4 +19,13 @@ test('each file is in one shard, and the shards of one kind differ by at most it
     }),
     { seed: 1 },
   );
+});
+
+test('a quick file is in every shard, and a slow or a new one in exactly one', () => {
+  const times = new Map([
+    ['quick', 3],
+    ['slow', 60],
+  ]);
+  const shardsWith = path => [1, 2, 3].filter(index => isInShard(path, times, { index, count: 3 })).length;
+  expect(['quick', 'slow', 'new'].map(shardsWith)).toEqual([3, 1, 1]);
 });

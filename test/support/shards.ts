@@ -1,11 +1,12 @@
-/** Deals test files to the shards of `vitest --shard`, and orders them, by the times that `.ci/run --all` records. */
+/** Deals test files to the shards of `vitest --shard`, and orders them, by their recorded times. */
 import { readFileSync } from 'node:fs';
 import { relative } from 'node:path';
+import { crc32 } from 'node:zlib';
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
 
 type Time = readonly [path: string, seconds: number];
 
-/** Has no entry for a file that is new or quick. */
+/** Has no entry for a file that is new, or that `npm test` runs. */
 export const recordedSeconds: ReadonlyMap<string, number> = new Map(
   readFileSync(new URL('../times.txt', import.meta.url), 'utf8')
     .matchAll(/^(\d+) (\S+)$/gm)
@@ -35,15 +36,23 @@ export function shardsOf(times: Iterable<Time>, count: number): string[][] {
   return deal(others, count).map((paths, index) => [...paths, ...simulated[index]]);
 }
 
+/** A file that takes less is in every shard. */
+const dealtFromSeconds = 10;
+
+/** `index` counts from 1. A file without a time gets the shard of its name's hash, as it may be slow. */
+export function isInShard(path: string, times: ReadonlyMap<string, number>, { index, count }): boolean {
+  const seconds = times.get(path);
+  if (seconds === undefined) return crc32(path) % count === index - 1;
+  const dealt = times.entries().filter(([, each]) => each >= dealtFromSeconds);
+  return seconds < dealtFromSeconds || shardsOf(dealt, count)[index - 1].includes(path);
+}
+
 const pathOf = ({ project, moduleId }: TestSpecification): string => relative(project.config.root, moduleId);
 const secondsOf = (file: TestSpecification): number => recordedSeconds.get(pathOf(file)) ?? 0;
 
 export class TimedSequencer extends BaseSequencer {
-  /** A file without a recorded time is in every shard. */
   override async shard(files: TestSpecification[]): Promise<TestSpecification[]> {
-    const { index, count } = this.ctx.config.shard;
-    const own = shardsOf(recordedSeconds, count)[index - 1];
-    return files.filter(file => !recordedSeconds.has(pathOf(file)) || own.includes(pathOf(file)));
+    return files.filter(file => isInShard(pathOf(file), recordedSeconds, this.ctx.config.shard));
   }
 
   /** The longest files start first, so that no core idles at the end. A project's files stay together. */
