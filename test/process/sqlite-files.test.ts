@@ -408,7 +408,7 @@ test.each([
   [
     'other.sql.zst',
     zstdCompressSync('CREATE TABLE t (n);'),
-    'it is not UTF-8 text; save it as UTF-8, unless it is compressed',
+    'it is no SQLite database, and it is not UTF-8 text; save it as UTF-8, unless it is compressed',
   ],
 ])('%s is refused under its own name', async (name, content, why) => {
   const path = join(directory, name);
