@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createConnection } from 'mysql2/promise';
 import { expect, onTestFinished, test } from 'vitest';
-import { ApiClient } from '../../src/client/api-client.ts';
+import { connectApi } from '../../src/client/http-request.ts';
 import { LocalSite } from '../../src/lab/local-site.ts';
 import { makeCertificate } from '../support/certificate.ts';
 import { obstandby, runProgram } from '../support/command.ts';
@@ -33,7 +33,7 @@ test('a remote command needs a trusted certificate and a wide enough token, and 
     error: { code: 'OBS_API_SCOPE' },
   });
   expect(await remote(second.certificate, 'token', 'list')).toMatchObject({ error: { code: 'OBS_API_TLS' } });
-  const plain = new ApiClient({ url: `http://${httpAddress}`, token });
+  const plain = connectApi({ url: `http://${httpAddress}`, token });
   await expect(plain.call('token-list', {})).rejects.toMatchObject({ code: 'OBS_API_TLS' });
 
   const password = readFileSync(join(site.dataDirectory, 'http.token'), 'utf8');
