@@ -245,7 +245,8 @@ export class SimMemberNet {
     way.freeAt = Math.max(now, way.freeAt) + length / link.bytesPerMs;
     let at = Math.max(way.freeAt + delay, link.cloggedUntil);
     if (this.faults.isOrdered && !isLate) {
-      at = Math.max(at, way.lastAt);
+      // The delay below is rounded, so a tie could let a message overtake one that has queued for long.
+      at = Math.max(at, way.lastAt + length / link.bytesPerMs);
       way.lastAt = at;
     }
     link.messages += 1;
