@@ -14,7 +14,7 @@ async function startSealed(): Promise<{ readonly here: TenantNodes; readonly the
   return { here, there };
 }
 
-test('a sealed primary that has restarted rolls back only when its silent standby is forgotten', async () => {
+test('a sealed primary that has restarted does not roll back without its silent standby, and opens by force', async () => {
   const { here, there } = await startSealed();
   await (await there.led()).close();
   await here.restart(await here.led());
@@ -24,7 +24,11 @@ test('a sealed primary that has restarted rolls back only when its silent standb
     message: expect.stringContaining('site there'),
   });
   await here.store.forgetFollower(here.record.id, 'there');
-  await role.command({ kind: 'rollback' });
+  await expect(role.command({ kind: 'rollback' })).rejects.toMatchObject({
+    code: 'OBS_ROLE_ROLLBACK_REFUSED',
+    hint: expect.stringContaining('--force'),
+  });
+  await role.command({ kind: 'activate', operationId: 'second', maxLagMs: null, force: true, verify: false });
   await run(await here.writable(), 'INSERT INTO t VALUES (1)');
 });
 
@@ -47,6 +51,9 @@ test('a sealed site whose servers have all restarted has its log up to the seal,
   const here = await TenantNodes.start({ site: 'here', count: 3 });
   onTestFinished(() => here.close());
   await run(await here.writable(), 'CREATE TABLE t (id INTEGER PRIMARY KEY)');
+  const there = await TenantNodes.start({ site: 'there', count: 1, standbyOf: here });
+  onTestFinished(() => there.close());
+  await there.settled(here);
   const before = await here.led();
   await before.userTenant.role.command({
     kind: 'switchover-to-standby',

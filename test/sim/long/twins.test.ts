@@ -93,11 +93,11 @@ test.for([true, false])(
 
 /** A cold standby stays as it is if the failover of the woken one stops at their archive. */
 const unstartedFailover = [
-  '1 site-role-change {"kind":"failover"}: t0 at b.nextStep: role-change-unfinished (warm)',
-  '1 site-role-change {"kind":"failover"}: t0 at b.nextStep: source-failing (cold)',
-  '1 site-role-change {"kind":"failover"}: t0 at b.switchoverStatus: FLASHBACK (warm)',
-  '1 site-role-change {"kind":"failover"}: t0 at b.switchoverStatus: NORMAL (cold)',
-  '1 site-role-change {"kind":"failover"}: t0 at b.syncStatus: CHECK NETWORK (cold)',
+  '1 site-role-change {"kind":"failover","overrides":["primary"]}: t0 at b.nextStep: role-change-unfinished (warm)',
+  '1 site-role-change {"kind":"failover","overrides":["primary"]}: t0 at b.nextStep: source-failing (cold)',
+  '1 site-role-change {"kind":"failover","overrides":["primary"]}: t0 at b.switchoverStatus: FLASHBACK (warm)',
+  '1 site-role-change {"kind":"failover","overrides":["primary"]}: t0 at b.switchoverStatus: NORMAL (cold)',
+  '1 site-role-change {"kind":"failover","overrides":["primary"]}: t0 at b.syncStatus: CHECK NETWORK (cold)',
   '2 site-role-change {"kind":"rollback"}: result.0.detail: cancelled before it started (cold)',
   '2 site-role-change {"kind":"rollback"}: result.0.detail: rolled back (warm)',
 ];
