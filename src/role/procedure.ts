@@ -90,6 +90,8 @@ export interface RoleSettings {
   readonly uptimePeriod?: number | undefined;
   /** The source may be dormant, and background requests should not wake it. `source-awake` ends this. */
   readonly awaitsSource?: boolean;
+  /** The site's only server is about to stop, and could not finish a switchover. */
+  readonly isStopping?: boolean;
   /** The site is enrolled for automatic failover. */
   readonly isEnrolled?: boolean;
   /** The site's lease, while this server holds it. */

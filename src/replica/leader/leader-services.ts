@@ -58,6 +58,8 @@ export abstract class LeaderServices {
   readonly excused: ExcusedWitnesses;
   readonly #waived: { readonly waiver: RestartCheckWaiver; readonly moment: Moment } | null;
   readonly uptimePeriod: number | undefined;
+  /** The server is about to stop, so no switchover may begin here. */
+  isStopping = false;
   readonly #options: TenantLeaderOptions;
   readonly #stored: TenantStartState;
   readonly #link: PeerLink;
@@ -316,6 +318,9 @@ const roleSettings = (host: TenantHost, replica: TenantReplica, services: Leader
   },
   get awaitsSource() {
     return services.pull.awaitsSource;
+  },
+  get isStopping() {
+    return services.isStopping;
   },
   get isEnrolled() {
     return host.siteLease.isRequired;

@@ -146,6 +146,7 @@ export class PrimaryProtection implements ReplyHold {
     if (this.#closed) throw new ObError('OBS_ROLE_STOPPED', { tenant: this.#row.tenant });
     const request = parsed.data;
     const { host, log } = this.#options;
+    this.#core.polled(standby, request.isLeaving === true);
     if (request.taken?.leader === this.#leader) this.#core.confirmed(standby, request.taken.serial);
     if (request.taken !== null && request.obstacle === null)
       this.#storeTransition(core => core.arming(standby, log.state().end));

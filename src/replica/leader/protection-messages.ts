@@ -19,6 +19,8 @@ export const protectionRequest = z.object({
   taken: stamp.extend({ state: z.string().max(256) }).nullable(),
   /** Why commits cannot wait for this standby, or null. */
   obstacle: z.string().max(controlTextLengthMax).nullable(),
+  /** The standby's server is stopping, and its site has no other. */
+  isLeaving: z.boolean().optional(),
 });
 export type ProtectionRequest = z.output<typeof protectionRequest>;
 

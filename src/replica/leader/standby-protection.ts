@@ -4,7 +4,7 @@
  *
  * Must never confirm a reply before it has replaced the lease and stored the setting.
  */
-import { isFatal, isObError } from '../../base/errors.ts';
+import { failureOf, isFatal, isObError } from '../../base/errors.ts';
 import type { LogAccess } from '../../base/log-access.ts';
 import { scnUnlimited } from '../../base/scalars.ts';
 import { sleep, type Timer } from '../../platform/clock.ts';
@@ -38,6 +38,7 @@ export class StandbyProtection {
   #lease: HeldLease | null = null;
   #asked: Moment | null = null;
   #watch: Timer | null = null;
+  #isLeaving = false;
 
   constructor(options: StandbyProtectionOptions) {
     this.#options = options;
@@ -57,6 +58,17 @@ export class StandbyProtection {
   follow(connection: PeerConnection): void {
     this.#connection = connection;
     this.#poll(connection).catch(this.#options.host.onFatal);
+  }
+
+  /**
+   * Tells the source that this standby is about to stop. The extra poll makes it answer the one that it
+   * holds. If this fails, the source notices the silence instead.
+   */
+  async leave(): Promise<void> {
+    this.#isLeaving = true;
+    const request: ProtectionRequest = { taken: null, obstacle: null, isLeaving: true };
+    if (this.#connection?.open === true)
+      await failureOf(this.#connection.control(protectionOp, request, protectionRenewMs));
   }
 
   /** `knownEpoch` is the newest that the pull has heard of. */
@@ -83,7 +95,11 @@ export class StandbyProtection {
     while (isCurrent()) {
       try {
         const asked = momentOf(host.clock);
-        const request: ProtectionRequest = { taken, obstacle: this.#obstacle(role) };
+        const request: ProtectionRequest = {
+          taken,
+          obstacle: this.#obstacle(role),
+          ...(this.#isLeaving && { isLeaving: true }),
+        };
         // The source holds the poll until it has news. The subscription notices if the source is gone.
         const parsed = protectionReply.safeParse(
           await connection.control(protectionOp, request, Number.POSITIVE_INFINITY),

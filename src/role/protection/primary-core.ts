@@ -73,6 +73,7 @@ export class PrimaryCore {
   #serial = 0;
   #grantSerial = 0;
   #isDegrading = false;
+  #isStandbyLeaving = false;
   /** While protection is degraded, the standby's next target position and the time it began to keep up. */
   #trial: { readonly lsn: Lsn; readonly at: MonoMs; readonly since: MonoMs } | null = null;
 
@@ -114,6 +115,7 @@ export class PrimaryCore {
     const isOtherStandby = !isSameStandby(before.standby, this.#record.standby);
     if (isOtherStandby) this.#progress = { acked: null, heardAt: now };
     else if (before.mode === 'maximum-performance') this.#progress = { ...this.#progress, heardAt: now };
+    if (isOtherStandby) this.#isStandbyLeaving = false;
     if (isOtherStandby || !waited) this.#waitsSince = end.lsn;
     if (this.#record.mode !== 'maximum-availability' || isDegraded(this.#record)) this.#isDegrading = false;
     if (!isDegraded(this.#record)) this.#trial = null;
@@ -131,6 +133,11 @@ export class PrimaryCore {
     // While the log is idle, the SCN of one LSN grows: it is the closed SCN.
     const isOlder = acked !== null && (acked.lsn - position.lsn || acked.scn - position.scn) > 0;
     this.#progress = { acked: isOlder ? acked : position, heardAt: now };
+  }
+
+  /** Call for each poll. Maximum availability does not wait for a standby whose server is stopping. */
+  polled(standby: StandbyId, isLeaving: boolean): void {
+    if (isSameStandby(standby, this.#record.standby)) this.#isStandbyLeaving = isLeaving;
   }
 
   /**
@@ -231,7 +238,7 @@ export class PrimaryCore {
     if (goal === undefined || acked === null || !this.#isAtRest || !isSameStandby(standby, record.standby))
       return null;
     if (acked.lsn < end.lsn && end.scn - acked.scn > armingLagMs * 1_000) return null;
-    return isDegraded(record) || this.#isDegrading
+    return isDegraded(record) || this.#isDegrading || this.#isStandbyLeaving
       ? null
       : { ...record, ...goal, pending: undefined, epoch: this.#epoch, version: record.version + 1 };
   }
@@ -242,10 +249,12 @@ export class PrimaryCore {
     const { mode, standby, timeoutMs, lease, promise } = record;
     const next = { ...record, version: record.version + 1 };
     if (mode === 'maximum-availability' && this.#isAtRest) {
+      if (this.#isStandbyLeaving && isDegraded(record)) return null;
       if (isDegraded(record))
         return this.#keepsUp(end, now) ? { ...next, degraded: endDegrade(record, wall) } : null;
       // This decision is final, because the record may be stored even if its write seems to fail.
       if (Math.max(waitedMs, now - this.#progress.heardAt) >= timeoutMs) this.#isDegrading = true;
+      if (this.#isStandbyLeaving) this.#isDegrading = true;
     }
     // During a role change, a record with a lease cannot be stored, so the lease ends first.
     if (promise !== undefined && this.#endsPromise && (this.#isAtRest || lease === null)) {

@@ -60,6 +60,7 @@ export function* checkSealable(context: RoleContext, order: SealOrder | null): P
 export function* beginSeal(context: RoleContext, order: SealOrder): Procedure<RoleRow> {
   yield* load(context);
   const found = yield* checkSealable(context, order);
+  if (context.settings.isStopping === true) throw new ObError('OBS_SQL_SERVER_SHUTDOWN');
   const archive = yield* call('archive', 'configured');
   // The seal is written to the archive, where any standby can find it, whichever site requested it.
   const chainDecides = archive !== null;
