@@ -37,6 +37,11 @@ export const libsqlErrors = {
     hint: "A vector is a text such as '[1, 2]', or a blob from vector32() or its relatives. An indexed one needs the type and length of its column, such as F32_BLOB(2).",
     mysql: { number: 1210, sqlState: 'HY000' },
   },
+  OBS_SQL_VECTOR_NULL_FILTER: {
+    message: 'a filter of a search in a vec0 table has the value NULL',
+    hint: 'sqlite-vec cannot compare a column with NULL. Leave the filter out, or give it a value.',
+    mysql: { number: 1210, sqlState: 'HY000' },
+  },
   OBS_SQL_LIBSQL_ALTER: {
     message:
       "libSQL's ALTER COLUMN ... TO is not supported; rebuild the table in a migration, as drizzle-kit generate writes it with the dialect 'sqlite'. Do not use drizzle-kit push, which can delete the rows that refer to the table",

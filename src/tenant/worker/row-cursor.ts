@@ -9,9 +9,10 @@ import { sampledRowsMax } from '../limits.ts';
 import { errorMessage } from '../worker-messages.ts';
 import type { Connection } from '../pages/connection.ts';
 import { isSqliteError } from '../sqlite-errors.ts';
-import { withVectorIndexes } from './vector-indexes.ts';
 
 export class RowCursor {
+  /** The text that SQLite runs. */
+  readonly sql: string;
   readonly #rows: IterableIterator<Cell[]>;
   readonly #rowsMax: number;
   readonly #isExact: boolean;
@@ -19,6 +20,7 @@ export class RowCursor {
 
   /** `statement` must not be shared. `bound` comes from `bindable`. */
   constructor(statement: Database.Statement, bound: readonly unknown[], rowsMax: number) {
+    this.sql = statement.source;
     this.#rows = statement.raw(true).safeIntegers(true).iterate(bound) as IterableIterator<Cell[]>;
     this.#rowsMax = rowsMax;
     this.#isExact = statement.source.startsWith(exactMark);
@@ -71,11 +73,7 @@ export function sampleValues(
   const query = `WITH __obs_rows(${names.join()}) AS (${sql.replace(/;\s*$/, '')}\n)
     SELECT ${items.join()} FROM (SELECT * FROM __obs_rows LIMIT ${sampledRowsMax})`;
   try {
-    const found = connection
-      .prepare(withVectorIndexes(connection, query))
-      .raw(true)
-      .safeIntegers(true)
-      .get(bound) as Cell[];
+    const found = connection.prepare(query).raw(true).safeIntegers(true).get(bound) as Cell[];
     const samples = [0, 1, 2].map(kind => found.filter((_, index) => index % 3 === kind));
     shrinkIntegers(samples);
     return samples;

@@ -17,7 +17,6 @@ import { bindable } from './cells.ts';
 import { RowCursor } from './row-cursor.ts';
 import { SizeLimit } from './size-limit.ts';
 import { type PreparedStatement, StatementCache } from './statement-cache.ts';
-import { withVectorIndexes } from './vector-indexes.ts';
 import type { StatementKind } from '../statement-guard.ts';
 import { pragmaChanges } from '../write-pragmas.ts';
 
@@ -126,7 +125,7 @@ export class SqlConnection {
   /** The connection runs nothing else until `closeCursor`. */
   openCursor(sql: string, bound: readonly unknown[], rowsMax: number): RowCursor {
     assert(this.#cursor === undefined, 'a connection has one cursor');
-    const statement = this.connection.prepare(withVectorIndexes(this.connection, sql));
+    const statement = this.connection.prepare(this.#statements.completed(sql));
     this.#cursor = new RowCursor(statement, bound, rowsMax);
     return this.#cursor;
   }

@@ -40,6 +40,7 @@ import {
 } from '../../builtins/values/trigger-context.ts';
 import { refusingFunction } from '../../builtins/values/refusal-function.ts';
 import { LocalTime } from './local-time.ts';
+import { NullFilters } from './vec0/null-filters.ts';
 import { withVectorIndexes } from './vector-indexes.ts';
 import { refuseVec0Damage, VirtualTables } from './virtual-tables.ts';
 
@@ -402,6 +403,7 @@ export class StatementCache {
   readonly #virtualTables: VirtualTables;
   readonly #declaredTypes: DeclaredTypes;
   readonly #insertTargets: InsertTargets;
+  readonly #nullFilters: NullFilters;
   readonly #kept = new Map<string, PreparedStatement>();
   readonly #localTime: LocalTime;
   /** The most recently used statement. */
@@ -418,6 +420,12 @@ export class StatementCache {
     this.#virtualTables = new VirtualTables(connection);
     this.#declaredTypes = new DeclaredTypes(connection);
     this.#insertTargets = new InsertTargets(connection);
+    this.#nullFilters = new NullFilters(connection);
+  }
+
+  /** The text that SQLite gets for `sql`. It differs only for vector searches and indexes. */
+  completed(sql: string): string {
+    return this.#nullFilters.guarded(withVectorIndexes(this.#connection, sql));
   }
 
   /** The statement for a text that passed the guard as `kind`. Throws SQLite's errors of preparing it. */
@@ -435,7 +443,7 @@ export class StatementCache {
     if (kind !== 'read') refuseVec0Damage(this.#connection, sql);
     const statement = new PreparedStatement(
       this.#connection,
-      withVectorIndexes(this.#connection, sql),
+      this.completed(sql),
       kind,
       this.#remembered,
       this.#virtualTables,
@@ -463,6 +471,7 @@ export class StatementCache {
     this.#virtualTables.forget();
     this.#declaredTypes.forget();
     this.#insertTargets.forget();
+    this.#nullFilters.forget();
     this.#localTime.forget();
     this.loopCatalog.forget();
   }

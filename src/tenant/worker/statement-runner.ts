@@ -385,7 +385,9 @@ export class StatementRunner {
         const cursor = connection.openCursor(sql, bound, rowsMax);
         this.#cursors.set(session, { connection, cursor, ownsTransaction });
         const first = cursor.next(streamFromBytes);
-        const samples = first.isLast ? [] : sampleValues(connection.connection, sql, bound, first.rows);
+        const samples = first.isLast
+          ? []
+          : sampleValues(connection.connection, cursor.sql, bound, first.rows);
         return { columns, samples, ...first };
       });
     } catch (error) {

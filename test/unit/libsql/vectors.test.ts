@@ -390,6 +390,17 @@ describe('vec0 tables', () => {
     expect(await idsNear('[0, 0]')).toEqual([1, 2]);
   });
 
+  test('a NULL filter is an error at both ports', async () => {
+    const sql = "SELECT rowid FROM points WHERE e MATCH '[0, 0]' AND k = 2 AND n >= ?";
+    await expect(tenant.execute({ sql, args: [null] })).rejects.toThrow(/has the value NULL/);
+    const session = await connectMysql();
+    await session.query("SET ob_sql_dialect = 'sqlite'");
+    await expect(session.query(sql, [null])).rejects.toMatchObject({ errno: 1210 });
+    await expect(session.execute(sql, [null])).rejects.toMatchObject({ errno: 1210 });
+    expect((await session.execute(sql, [3]))[0]).toEqual([{ rowid: 3 }]);
+    await session.end();
+  });
+
   test('the MySQL dialect lists them without their shadow tables', async () => {
     const session = await connectMysql();
     const [tables] = await session.query("SHOW TABLES LIKE 'points%'");
