@@ -156,12 +156,9 @@ test('the replaced site returns as a standby, and serves the tenant that stayed'
       ({ protection }) => protection.level === mode,
     );
   await until(
-    'the minimum interval',
+    'a possible failover, although the last one is recent',
     () => stateOf(rome),
-    ({ takeovers }) =>
-      takeovers.some(
-        ({ from, obstacles }) => from === 'rome' && /minimum interval/.test(obstacles[0].problem),
-      ),
+    ({ takeovers }) => takeovers.some(({ from, obstacles }) => from === 'rome' && obstacles.length === 0),
   );
 });
 

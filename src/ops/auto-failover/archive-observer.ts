@@ -4,7 +4,7 @@
  * The absence of the next entry grants the lease, and an emptied store lacks that entry too. So each look
  * ends by reading the first and the last entry again.
  *
- * Must never delete or overwrite an entry, or let a write delay a grant: a full store must stop no primary.
+ * Must never delete or overwrite an entry, or let a write or a sign of life keep a reader from its lease.
  */
 import { LeaseLayout } from '../../archive/layout.ts';
 import { unlessCold } from '../../archive/store/cold-storage.ts';
@@ -22,10 +22,11 @@ import {
   leaseEntrySchema,
 } from '../../role/observer/archive-core.ts';
 import { type Answer, type Enrolment, otherSite, type Renewal } from '../../role/observer/protocol.ts';
-import { archiveRestMs, leaseEntriesAtOnce, signOfLifeMs } from './limits.ts';
+import { archiveRestMs, archiveRetestMs, leaseEntriesAtOnce, signOfLifeMs } from './limits.ts';
 import type { ObserverLink } from './observer-link.ts';
 
 export interface ArchiveObserverPorts extends Pick<ServicePorts, 'clock' | 'onFatal'> {
+  readonly site: { readonly id: string };
   readonly random: Random;
   /** With `write`, it also tests the store's conditional writes. */
   readonly openArchive: (location: string, access: 'existing' | 'write') => Promise<ObjectStore>;
@@ -42,10 +43,13 @@ export class ArchiveObserver implements ObserverLink {
   #store: Promise<ObjectStore> | null = null;
   /** The last entry that the core knows, as it is stored. */
   #last: Uint8Array = new Uint8Array();
-  /** When the log was last found whole, unless a look has failed since. */
+  #isWhole = false;
+  /** When the log was last found whole, unless another look is due. */
   #lookedAt = Number.NEGATIVE_INFINITY;
   #signedAt = Number.NEGATIVE_INFINITY;
-  readonly #writing = new Set<'entry' | 'sign'>();
+  #isReadingSign = false;
+  #peerEntries = 0;
+  readonly #writes = new Map<'entry' | 'sign', Promise<void>>();
   #writeFailure: ObError | null = null;
 
   /** `location` is asked at each opening, because its keys may be replaced. */
@@ -53,7 +57,7 @@ export class ArchiveObserver implements ObserverLink {
     this.#ports = ports;
     this.#enrolment = enrolment;
     this.#location = location;
-    this.#core = new ArchiveObserverCore(enrolment);
+    this.#core = new ArchiveObserverCore(enrolment, ports.site.id, ports.clock.now());
     this.#layout = new LeaseLayout(enrolment.id);
   }
 
@@ -63,26 +67,48 @@ export class ArchiveObserver implements ObserverLink {
     );
   }
 
+  get entries(): number {
+    return this.#core.length;
+  }
+
+  peerKnows(entries: number): void {
+    this.#core.peerIsUpgraded();
+    if (entries > Math.max(this.#core.length, this.#peerEntries)) this.#lookedAt = Number.NEGATIVE_INFINITY;
+    this.#peerEntries = entries;
+  }
+
   mayRest(renewal: Renewal): boolean {
     const now = this.#ports.clock.now();
-    return now - this.#lookedAt < archiveRestMs && this.#core.isSettled(renewal, now);
+    this.#core.setApart(false, now);
+    const restMs = this.#writeFailure === null ? archiveRestMs : archiveRetestMs;
+    return now - this.#lookedAt < restMs && this.#core.isSettled(renewal, now);
   }
 
   async renew(renewal: Renewal, timeoutMs: number, isApart: boolean): Promise<Answer> {
     const { clock } = this.#ports;
+    const core = this.#core;
+    const peerEntries = this.#peerEntries;
+    core.setApart(isApart, clock.now());
     this.#lookedAt = Number.NEGATIVE_INFINITY;
-    const { store, isWhole } = await this.#use(timeoutMs, async opened => {
-      const [found] = await Promise.all([this.look(opened), this.#readSign(opened, renewal.site)]);
-      return { store: opened, isWhole: found };
+    const store = await this.#use(timeoutMs, async opened => {
+      // A write is conditional, so it need not wait for the look, unless the log was in doubt before.
+      const written = this.#isWhole && this.#writeFailure === null ? this.#append(opened, renewal) : null;
+      this.#isWhole = false;
+      if (!(await this.look(opened))) return null;
+      this.#isWhole = true;
+      // A site that holds its lease must not lose it to a slow write.
+      if (written !== null) await within(clock, timeoutMs / 10, written);
+      return opened;
     });
-    if (!isWhole) return { outcome: 'unknown' };
-    this.#lookedAt = clock.now();
-    const entry = this.#core.nextEntry(renewal, clock.now());
-    if (entry !== null) await within(clock, timeoutMs / 5, this.#append(store, entry));
-    const answer = this.#core.answer(renewal, clock.now());
-    if (isApart && answer.outcome === 'granted') this.#showLife(store, renewal.site);
-    const failure = isApart || entry !== null ? this.#writeFailure : null;
-    return { ...answer, ...(failure !== null && { cannotStore: failure.message }) };
+    if (store === null) return { outcome: 'unknown' };
+    if (Math.max(core.length, peerEntries) >= this.#peerEntries) this.#lookedAt = clock.now();
+    const written = this.#append(store, renewal);
+    if (written !== null) await within(clock, timeoutMs / (core.isReader || !isApart ? 10 : 2), written);
+    if (core.needsSigns) this.#readSign(store, renewal.site).catch(this.#ports.onFatal);
+    // After a failure, the sign also tests whether the store accepts writes again.
+    if (core.needsSigns || this.#writeFailure !== null) this.#showLife(store, renewal.site);
+    const answer = core.answer(renewal, clock.now());
+    return { ...answer, ...(this.#writeFailure !== null && { cannotStore: this.#writeFailure.message }) };
   }
 
   close(): void {
@@ -129,12 +155,19 @@ export class ArchiveObserver implements ObserverLink {
     }
   }
 
-  /** If the other site has taken the number, the next look finds its entry. */
-  #append(store: ObjectStore, entry: LeaseEntry): Promise<void> {
-    const [number, bytes] = [this.#core.length, encode(entry)];
+  /**
+   * Null if the renewal needs no entry. If the other site has taken the number, a look finds its entry. A
+   * write also succeeds in an emptied store, so the entry counts only once the log has been found whole.
+   */
+  #append(store: ObjectStore, renewal: Renewal): Promise<void> | null {
+    const now = this.#ports.clock.now();
+    const [number, entry] = [this.#core.length, this.#core.nextEntry(renewal, now)];
+    if (entry === null) return null;
     return this.#write('entry', async () => {
-      if ((await store.putIfAbsent(this.#layout.entry(number), bytes)) === 'created')
-        this.#add(number, bytes);
+      const bytes = encode(entry);
+      this.#core.proposed(entry, now);
+      if ((await store.putIfAbsent(this.#layout.entry(number), bytes)) !== 'created') return;
+      if (await this.isWhole(store)) this.#add(number, bytes);
     });
   }
 
@@ -145,22 +178,29 @@ export class ArchiveObserver implements ObserverLink {
     void this.#write('sign', () => store.put(this.#layout.sign(site), Buffer.from(random.uuid())));
   }
 
+  /** Runs beside the renewals, because a grant needs only the log. */
   async #readSign(store: ObjectStore, site: string): Promise<void> {
-    const key = this.#layout.sign(otherSite(this.#enrolment, site).id);
-    const bytes = await unlessCold(store.get(key), undefined);
-    this.#core.sawSign(bytes === undefined ? null : Buffer.from(bytes).toString(), this.#ports.clock.now());
+    if (this.#isReadingSign) return;
+    const { clock, random } = this.#ports;
+    const read = async (): Promise<void> => {
+      const key = this.#layout.sign(otherSite(this.#enrolment, site).id);
+      const bytes = await unlessCold(store.get(key), undefined);
+      this.#core.sawSign(bytes === undefined ? null : Buffer.from(bytes).toString(), clock.now());
+    };
+    this.#isReadingSign = true;
+    const failure = await failureOf(read());
+    this.#isReadingSign = false;
+    // Until 0.10: a site that cannot announce itself is presumed alive while its sign is unreadable.
+    if (failure !== null && !this.#core.canAnnounce) this.#core.sawSign(random.uuid(), clock.now());
   }
 
-  /** Runs one write of each kind at a time. Never rejects. */
-  async #write(kind: 'entry' | 'sign', write: () => Promise<void>): Promise<void> {
-    if (this.#writing.has(kind)) return;
-    this.#writing.add(kind);
-    try {
+  /** Joins a write of this kind that is in progress. Never rejects. */
+  #write(kind: 'entry' | 'sign', write: () => Promise<void>): Promise<void> {
+    const run = async (): Promise<void> => {
       this.#writeFailure = await failureOf(write());
-    } catch (error) {
-      this.#ports.onFatal(error);
-    }
-    this.#writing.delete(kind);
+      this.#writes.delete(kind);
+    };
+    return this.#writes.getOrInsertComputed(kind, () => run().catch(this.#ports.onFatal));
   }
 
   /** After a failure the store is opened again, as its keys may have been replaced. */

@@ -39,11 +39,16 @@ import type { NewEvent } from '../events/event-log.ts';
 import type { Routes, StoredFailover } from './failover-store.ts';
 import {
   apartAfterMs,
+  archiveRenewalTimeoutMs,
   assuranceReviewMs,
   consentPollMs,
   consentWaitMs,
+  longSilenceRenewMs,
+  longSilenceThresholds,
   manualQuietMs,
   renewalTimeoutMs,
+  reportCallMs,
+  reportRoundTrips,
   retryMs,
   retryMsMax,
   retryMsPerUnfenced,
@@ -57,11 +62,14 @@ import { countsOf, refusalOf, type SiteView } from './report.ts';
 export class EnrolledSite {
   readonly core: SiteCore;
   readonly routes: Routes;
+  /** For every request but a renewal. */
   readonly peer: PeerLink;
   readonly #ports: FailoverPorts;
+  /** No other request may delay a renewal, or end its connection by timing out. */
+  readonly #leases: PeerLink;
   readonly #observer: ObserverLink;
   readonly #failures: FailureLog;
-  readonly #renewals: readonly Periodic[];
+  readonly #renewals: Readonly<Record<Grantor, Periodic>>;
   readonly #work: Periodic;
   readonly #review: Periodic;
   /** When a manual failover last reported itself. */
@@ -72,6 +80,7 @@ export class EnrolledSite {
   readonly #heard: Record<Grantor, Answer | ObError | null> = { observer: null, peer: null };
   /** When the last renewal that the other site granted was sent. */
   #peerGrantAt: Instant | null = null;
+  #peerRoundTripMs = 0;
   /** What the last pass over the servers or tenants left undone. */
   #undone: SiteFinding | null = null;
   #workPauseMs = retryMs;
@@ -89,11 +98,11 @@ export class EnrolledSite {
     this.routes = routes;
     this.core = new SiteCore(ports.site.id, state, waivers, clock.now());
     this.peer = ports.connectPeer(routes.user);
+    this.#leases = ports.connectPeer(routes.user);
     this.#observer = linkTo(ports, routes, state.enrolment);
     this.#owesReinstatement = state.enrolment.reinstates && state.failedOverAt !== null;
-    this.#renewals = (['observer', 'peer'] as const).map(
-      to => new Periodic(clock, null, () => this.#renew(to), onFatal),
-    );
+    const renewing = (to: Grantor): Periodic => new Periodic(clock, null, () => this.#renew(to), onFatal);
+    this.#renewals = { observer: renewing('observer'), peer: renewing('peer') };
     this.#work = new Periodic(clock, null, () => this.#doWork(), onFatal);
     if (state.phase === 'off') this.#noted.set('phase', 'DISABLED');
     this.#review = new Periodic(clock, null, () => this.#keepAssurance(), onFatal);
@@ -120,6 +129,10 @@ export class EnrolledSite {
       undone: this.#undone,
       now: momentOf(clock),
     };
+  }
+
+  get reportTimeoutMs(): number {
+    return Math.max(reportCallMs, Math.ceil(reportRoundTrips * this.#peerRoundTripMs));
   }
 
   get #usesArchive(): boolean {
@@ -176,6 +189,8 @@ export class EnrolledSite {
     const wasBack = core.isPeerBack;
     const answer = core.serve(renewal, this.#ports.clock.now());
     this.#ports.sightings?.heard(renewal.site, 'pairing');
+    if (answer.outcome !== 'unknown' && renewal.entries !== undefined)
+      this.#observer.peerKnows?.(renewal.entries);
     if (answer.outcome === 'granted') this.#noted.delete('refusal');
     // The other site's return ends the pause after a failed pass.
     if (core.isPeerBack && !wasBack) this.#work.wake();
@@ -229,9 +244,10 @@ export class EnrolledSite {
 
   stop(): void {
     this.#isStopped = true;
-    for (const loop of [...this.#renewals, this.#work, this.#review]) loop.stop();
+    for (const loop of [...Object.values(this.#renewals), this.#work, this.#review]) loop.stop();
     this.#observer.close();
     this.peer.close();
+    this.#leases.close();
   }
 
   /** Returns `result` once the core's changes are durable, if this server still led after computing it. */
@@ -248,14 +264,13 @@ export class EnrolledSite {
   }
 
   #renewNow(): void {
-    for (const loop of this.#renewals) loop.wake();
+    for (const loop of Object.values(this.#renewals)) loop.wake();
   }
 
   async #renew(to: Grantor): Promise<number | null> {
     const { core } = this;
     const { clock } = this.#ports;
     const { thresholdMs } = core.state.enrolment;
-    const timeoutMs = renewalTimeoutMs(thresholdMs);
     try {
       if (to === 'observer') this.#proveCommits();
       const sent = momentOf(clock);
@@ -264,10 +279,7 @@ export class EnrolledSite {
       const isApart = this.#isApart;
       if (to === 'observer' && !isApart && this.#observer.mayRest?.(renewal) === true)
         return siteLeaseRenewMs(thresholdMs);
-      const answer =
-        to === 'observer'
-          ? await this.#observer.renew(renewal, timeoutMs, isApart)
-          : parseBody(answerSchema, await this.peer.ask({ kind: 'renew', renewal }, timeoutMs));
+      const answer = await (to === 'observer' ? this.#askObserver(renewal, isApart) : this.#askPeer(renewal));
       this.#heard[to] = answer;
       if (to === 'peer' && answer.outcome === 'granted') this.#peerGrantAt = sent;
       if (to === 'observer') this.#deliveredVersion = renewal.assurance?.version;
@@ -287,10 +299,33 @@ export class EnrolledSite {
       if (!isSurvivable(error)) throw error;
       if (this.#isStopped) return null;
       this.#heard[to] = error;
+      if (to === 'observer') core.watched(undefined, clock.now());
+      if (to === 'peer' && error.details['isRefused'] === true) core.peerRefused();
       if (to === 'observer' && this.#isPeerSilent) await this.#noteUnobserved(error);
     }
     this.#noteLease();
-    return core.state.phase === 'off' ? assuranceReviewMs : siteLeaseRenewMs(thresholdMs);
+    if (core.state.phase === 'off') return assuranceReviewMs;
+    const isLongSilent = core.peerSilentMs(clock.now()) > longSilenceThresholds * thresholdMs;
+    const savesRequests = to === 'observer' && this.#usesArchive && isLongSilent;
+    return savesRequests ? longSilenceRenewMs(thresholdMs) : siteLeaseRenewMs(thresholdMs);
+  }
+
+  async #askObserver(renewal: Renewal, isApart: boolean): Promise<Answer> {
+    const { thresholdMs } = this.core.state.enrolment;
+    const timeoutMs = (this.#usesArchive ? archiveRenewalTimeoutMs : renewalTimeoutMs)(thresholdMs);
+    const answer = await this.#observer.renew(renewal, timeoutMs, isApart);
+    this.core.watched(answer.other, this.#ports.clock.now());
+    return answer;
+  }
+
+  async #askPeer(renewal: Renewal): Promise<Answer> {
+    const { clock } = this.#ports;
+    const { entries } = this.#observer;
+    const request = { kind: 'renew', renewal: { ...renewal, ...(entries !== undefined && { entries }) } };
+    const sentAt = clock.now();
+    const reply = await this.#leases.ask(request, renewalTimeoutMs(this.core.state.enrolment.thresholdMs));
+    this.#peerRoundTripMs = clock.now() - sentAt;
+    return parseBody(answerSchema, reply);
   }
 
   /**
@@ -305,6 +340,7 @@ export class EnrolledSite {
 
   /** Either site may need the observer soon. */
   get #isApart(): boolean {
+    if (this.#heard.peer instanceof ObError) return true;
     const now = momentOf(this.#ports.clock);
     const grantedMs = this.#peerGrantAt === null ? Infinity : elapsedMs(this.#peerGrantAt, now);
     const quietMs = Math.max(grantedMs, this.core.peerSilentMs(now.at));
@@ -341,9 +377,7 @@ export class EnrolledSite {
   }
 
   get #isPeerSilent(): boolean {
-    const { phase, revocation, enrolment } = this.core.state;
-    const silentMs = this.core.peerSilentMs(this.#ports.clock.now());
-    return phase === 'on' && revocation === null && silentMs >= enrolment.thresholdMs;
+    return this.core.suspects(this.#ports.clock.now());
   }
 
   /** Returns true if the observer must be asked again at once. */

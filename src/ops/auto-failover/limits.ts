@@ -1,7 +1,9 @@
-/** Fixed limits of automatic failover. */
+/** The limits of automatic failover. Those that decide whether a lease is kept follow from the threshold. */
 
 /** The time limit of one renewal. A shorter one would drop answers that still extend the lease. */
-export const renewalTimeoutMs = (thresholdMs: number): number => Math.min(5_000, thresholdMs / 2);
+export const renewalTimeoutMs = (thresholdMs: number): number => Math.min(15_000, thresholdMs / 2);
+/** One at the archive takes at least two round trips, and is useless after a threshold. */
+export const archiveRenewalTimeoutMs = (thresholdMs: number): number => 2 * renewalTimeoutMs(thresholdMs);
 /**
  * Timeouts for a command's request to the observer or a server, and for one to the other site, which makes
  * such requests itself.
@@ -17,11 +19,16 @@ export const retryMsMax = 30_000;
 /** A pass lists the tenants of both sites, which must leave them time for fencing. */
 export const retryMsPerUnfenced = 0.5;
 /** The sites are apart when either has not renewed its lease with the other for this long. */
-export const apartAfterMs = (thresholdMs: number): number => thresholdMs / 5;
+export const apartAfterMs = (thresholdMs: number): number => thresholdMs / 4;
 /** While they are, each shows in the archive at this interval that it is alive. */
 export const signOfLifeMs = (thresholdMs: number): number => Math.min(5_000, thresholdMs / 4);
-/** While they are not, each only checks at this interval that the archive would grant its lease. */
+/** Once the other site has been silent for this many thresholds, the archive is read less often. */
+export const longSilenceThresholds = 5;
+export const longSilenceRenewMs = (thresholdMs: number): number => Math.min(1_000, thresholdMs / 8);
+/** While the sites are not apart, each only checks at this interval that the archive has their log. */
 export const archiveRestMs = 150_000;
+/** The same after a write has failed there, until one succeeds. */
+export const archiveRetestMs = 5_000;
 /** The entries that a new root service reads from the archive at once. */
 export const leaseEntriesAtOnce = 32;
 /** The time limits of the archive's requests. The next renewal replaces a failed one. */
@@ -34,12 +41,13 @@ export const assuranceReviewMs = 5_000;
  */
 export const manualQuietMs = 3_000;
 export const promotionsParallel = 32;
-export const reinstatementsParallel = 3;
+export const reinstatementsParallel = 8;
 /** How long the role rows are reused for `status` and for planning: a minimum, and an amount per tenant. */
 export const rowsValidMs = 1_000;
 export const rowsValidMsPerTenant = 2;
-/** `status` waits this long for the other site's report. */
+/** `status` waits this long for the other site's report, or on a slow link for enough round trips to log in. */
 export const reportCallMs = 1_000;
+export const reportRoundTrips = 5;
 /** How long the metrics reuse the plan and the other site's report. */
 export const reportValidMs = 30_000;
 /** Tenants named for each reason in a report. */

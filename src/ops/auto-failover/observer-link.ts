@@ -25,6 +25,9 @@ export interface ObserverLink {
   renew(renewal: Renewal, timeoutMs: number, isApart: boolean): Promise<Answer>;
   /** Whether the renewal may be left out unless the sites are apart, because requests cost money. */
   mayRest?(renewal: Renewal): boolean;
+  /** The entries of the archive's log that this site knows. Each site tells the other, to spare reads. */
+  readonly entries?: number;
+  peerKnows?(entries: number): void;
   close(): void;
 }
 

@@ -100,8 +100,7 @@ function observerObstacle({ heard: { observer }, name, address, archive }: SiteV
 
 /** What prevents this site from taking over, whatever its tenants. */
 function siteObstacles(view: SiteView): SiteFinding[] {
-  const { core, name, heard, now } = view;
-  const cooldown = Math.ceil(core.cooldownMs(now) / 1_000);
+  const { core, name, heard } = view;
   const other = heard.observer instanceof ObError ? undefined : heard.observer?.other;
   return [
     observerObstacle(view),
@@ -111,11 +110,6 @@ function siteObstacles(view: SiteView): SiteFinding[] {
       finding(
         `not every server of ${core.peer.name} has confirmed the lease`,
         'Start its servers that are down.',
-      ),
-    cooldown > 0 &&
-      finding(
-        `the minimum interval since the last failover ends in ${cooldown} s`,
-        'Until then, fail over by hand.',
       ),
   ].flatMap(each => each || []);
 }
@@ -143,7 +137,8 @@ export function refusalOf({ core, name, heard, archive, now }: SiteView, plan: F
   if (archive !== undefined && archive.doubt !== null) return archive.doubt;
   if (other.silentMs < thresholdMs / 2) return 'the observer still hears from the other site';
   if (!other.isEnforced) return 'not every server of the other site has confirmed the lease';
-  if (core.cooldownMs(now) > 0) return 'the last automatic failover is too recent';
+  if (core.cooldownMs(now) > 0 && core.watchedMs(now.at) < core.suspicionMs(now))
+    return 'the last automatic failover is too recent, so this one needs a longer silence';
   return planObstacle(plan, { from: core.peer.name, to: name })?.problem ?? null;
 }
 
@@ -153,8 +148,9 @@ const isReached = (heard: Answer | ObError | null): boolean =>
 export const settingsOf = ({
   id: _id,
   sites: _sites,
+  peerLeaseMs: _peerLeaseMs,
   ...settings
-}: Enrolment): Omit<Enrolment, 'id' | 'sites'> => settings;
+}: Enrolment): Omit<Enrolment, 'id' | 'sites' | 'peerLeaseMs'> => settings;
 
 /** `outgoing`: the other site's report, or undefined if it gave none. */
 export function infoOf(

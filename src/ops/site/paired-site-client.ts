@@ -13,6 +13,9 @@ import { isObError, isSurvivable, ObError } from '../../base/errors.ts';
 import type { Clock } from '../../platform/clock.ts';
 import { connectionTrustedMs, siteCallMs } from './limits.ts';
 
+/** On a slow link, the login for a patient request may take as long as this many responses. */
+const loginRoundTrips = 5;
+
 export interface SiteRoute {
   readonly from: string;
   readonly secret: string;
@@ -24,6 +27,8 @@ export interface SiteRequest {
   readonly timeoutMs: number;
   /** The id of the only site that may receive the request. */
   readonly site?: string;
+  /** If it times out, the link may only be slow, so the connection stays until another has logged in. */
+  readonly isPatient?: boolean;
 }
 
 /** A login at a paired site. */
@@ -53,6 +58,8 @@ interface Session {
   requests: number;
   /** New requests get another session. */
   isRetired: boolean;
+  /** Another connection is logging in, and then takes this one's place. */
+  isDoubted: boolean;
 }
 
 /** The other site did not execute the request. A new login shows whether the credential was revoked. */
@@ -65,6 +72,8 @@ const hasRoute = ({ route }: Session, { from, secret }: SiteRoute): boolean =>
 export class PairedSiteClient {
   readonly #options: PairedSiteClientOptions;
   readonly #sessions = new Set<Session>();
+  /** How long the last response took. */
+  #responseMs = 0;
   #isStopped = false;
 
   constructor(options: PairedSiteClientOptions) {
@@ -73,24 +82,26 @@ export class PairedSiteClient {
 
   /** Returns the unchecked response. Throws what a login throws, and what the other site throws. */
   async ask(route: SiteRoute, request: SiteRequest): Promise<unknown> {
-    const { op, body, timeoutMs, site } = request;
+    const { op, body, timeoutMs, site, isPatient = false } = request;
     const send = async (connection: SiteConnection): Promise<unknown> => {
       if (site !== undefined && site !== connection.peer.site)
         throw new ObError('OBS_PEER_UNREACHABLE', {
           address: route.from,
           why: 'another site responds there',
         });
+      const sentAt = this.#options.clock.now();
       const response = await connection.control(op, body, timeoutMs);
+      this.#responseMs = this.#options.clock.now() - sentAt;
       this.#options.onHeard(connection.peer.site);
       return response;
     };
-    if (timeoutMs > siteCallMs) await this.#retireIfDead(route);
+    if (!isPatient && timeoutMs > siteCallMs) await this.#retireIfDead(route);
     const isReused = (this.#current(route)?.connection ?? null) !== null;
     try {
-      return await this.#use(route, timeoutMs, send);
+      return await this.#use(route, timeoutMs, send, isPatient);
     } catch (error) {
       if (!isReused || !wasRejected(error)) throw error;
-      return this.#use(route, timeoutMs, send);
+      return this.#use(route, timeoutMs, send, isPatient);
     }
   }
 
@@ -142,8 +153,12 @@ export class PairedSiteClient {
     route: SiteRoute,
     timeoutMs: number,
     work: (connection: SiteConnection) => Promise<Value>,
+    isPatient = false,
   ): Promise<Value> {
-    const session = this.#current(route) ?? this.#open(route, Math.min(timeoutMs, siteCallMs));
+    const loginMs = isPatient
+      ? Math.max(siteCallMs, Math.ceil(loginRoundTrips * this.#responseMs))
+      : Math.min(timeoutMs, siteCallMs);
+    const session = this.#current(route) ?? this.#open(route, loginMs);
     session.requests += 1;
     try {
       session.connection = await session.login;
@@ -151,8 +166,10 @@ export class PairedSiteClient {
       session.heardAt = this.#options.clock.now();
       return value;
     } catch (error) {
+      if (isPatient && session.connection !== null && isObError(error, 'OBS_PEER_TIMEOUT'))
+        this.#replace(session, loginMs);
       // Another server of that site may do better. An error of the operation itself says nothing about that.
-      if (session.connection === null || (isObError(error) && error.code.startsWith('OBS_PEER_')))
+      else if (session.connection === null || (isObError(error) && error.code.startsWith('OBS_PEER_')))
         session.isRetired = true;
       throw error;
     } finally {
@@ -162,10 +179,36 @@ export class PairedSiteClient {
     }
   }
 
+  /** Requests take the oldest usable session, so they stay with `doubted` during the login. */
+  #replace(doubted: Session, loginMs: number): void {
+    if (doubted.isDoubted || this.#isStopped) return;
+    doubted.isDoubted = true;
+    const next = this.#open(doubted.route, loginMs);
+    const takeOver = (connection: SiteConnection): void => {
+      next.connection = connection;
+      this.#close(doubted);
+      if (!this.#sessions.has(next)) connection.close();
+    };
+    // The next request that times out tries again, and one that finds no connection reports the cause.
+    const giveUp = (): void => {
+      doubted.isDoubted = false;
+      this.#close(next);
+    };
+    next.login.then(takeOver, giveUp);
+  }
+
   #open({ from, secret }: SiteRoute, timeoutMs: number): Session {
     const route = { from, secret };
     const login = this.#options.login(route, timeoutMs);
-    const session = { route, login, connection: null, heardAt: 0, requests: 0, isRetired: false };
+    const session = {
+      route,
+      login,
+      connection: null,
+      heardAt: 0,
+      requests: 0,
+      isRetired: false,
+      isDoubted: false,
+    };
     this.#sessions.add(session);
     return session;
   }

@@ -19,9 +19,11 @@ const othersSettings = ['block', 'leave', 'promote'] as const;
 export const enrolmentSchema = z.object({
   id,
   sites: z.tuple([z.object({ id, name: z.string().max(128) }), z.object({ id, name: z.string().max(128) })]),
-  /** The length of a lease, and so the silence after which it may be revoked. */
+  /** The silence after which a site is suspected, and the longest that a lease lasts. */
   thresholdMs: whole.min(1),
-  /** The least time between two automatic failovers. */
+  /** A shorter lease between the sites. A site that refuses connections is suspected once it has run out. */
+  peerLeaseMs: whole.min(1).optional(),
+  /** For this long after an automatic failover, the next one needs a longer silence. */
   intervalMs: whole,
   others: z.enum(othersSettings),
   reinstates: z.boolean(),
@@ -59,6 +61,10 @@ export const renewalSchema = z.object({
   failedOverAt: whole.nullable().optional(),
   /** Absent until the site has given or withdrawn its word. */
   assurance: assuranceSchema.optional(),
+  /** To the other site: the sender counts on a lease of only this length, and not on a threshold. */
+  leaseMs: whole.optional(),
+  /** To the other site: how many entries of the archive's log the sender knows. Release 0.8 omits it. */
+  entries: whole.optional(),
 });
 export type Renewal = z.output<typeof renewalSchema>;
 
@@ -67,7 +73,9 @@ export const answerSchema = z.object({
   outcome: z.enum(['granted', 'revoked', 'ended', 'unknown']),
   /** The renewal's waivers are durable. */
   isWaived: z.boolean().optional(),
-  /** From the archive: why it stores no waiver or revocation now. */
+  /** From the archive: the sender is not listed as a reader, so this answer extends no lease. */
+  isNoLease: z.boolean().optional(),
+  /** From the archive: why the sender's last write there failed. */
   cannotStore: z.string().optional(),
   /** From the observer: what it knows of the other site. */
   other: z
@@ -80,7 +88,7 @@ export const answerSchema = z.object({
       revokedIn: whole.nullable(),
       /** From the archive: the time until a revocation would take effect. */
       waitMs: whole.optional(),
-      /** All waivers, in response to `revokes` once the revocation has taken effect. */
+      /** All waivers. The archive always gives them, and a process in response to a granted `revokes`. */
       waivers: z.array(waiverSchema).max(waiversMax).readonly().optional(),
     })
     .optional(),

@@ -9,6 +9,7 @@
  */
 import type { MonoMs } from '../../base/scalars.ts';
 import { siteLeaseShare, waiversPerRenewalMax } from '../limits.ts';
+import { repeatedSuspicionMs, watchedGapMsMax } from './limits.ts';
 import {
   type Answer,
   type Assurance,
@@ -71,13 +72,19 @@ export class SiteCore {
   #state: SiteState;
   #saved: SiteState;
   #peerGrantedAt: MonoMs;
-  /** When the newest granted renewal was sent. */
-  #leasedAt: Instant | null = null;
+  /** How long the leases granted so far last, from `#peerGrantedAt`. */
+  #peerLeaseMs: number;
+  /** The other site has refused a connection since then. */
+  #hasPeerRefused = false;
+  /** For how much of the other site's silence the observer was heard, and when it last answered. */
+  #watch: { readonly ms: number; readonly at: MonoMs };
+  /** When the newest granted renewal was sent, for each length of a lease. */
+  readonly #leasedAt = new Map<number, Instant>();
   #isRevoked = false;
   /** The other site has asked for a lease since it was revoked. */
   #isPeerBack = false;
   #peerAskedAt: MonoMs;
-  /** The observer's revocation in this generation. `isComplete`: its waivers have been merged. */
+  /** The observer's revocation in this generation. `isComplete`: it is in effect, and has its waivers. */
   #approval: { readonly isComplete: boolean } | null = null;
   #wantsRevocation = false;
   readonly #pending = new Set<Waiver>();
@@ -89,7 +96,9 @@ export class SiteCore {
     this.waivers = new Waivers(waivers);
     // The previous leader may have granted the lease a moment ago.
     this.#peerGrantedAt = now;
+    this.#peerLeaseMs = state.enrolment.thresholdMs;
     this.#peerAskedAt = now;
+    this.#watch = { ms: 0, at: now };
   }
 
   get state(): SiteState {
@@ -145,24 +154,30 @@ export class SiteCore {
       revokes: to === 'observer' && this.#wantsRevocation,
       ends: phase === 'ending' || phase === 'off',
       ...(phase === 'on' && assurance !== undefined && { assurance }),
+      ...(to === 'peer' && enrolment.peerLeaseMs !== undefined && { leaseMs: enrolment.peerLeaseMs }),
       waivers: [...this.#pending].slice(0, waiversPerRenewalMax),
       failedOverAt,
     };
   }
 
   /** `sent`: a time before the renewal was sent. */
-  answered(renewal: Renewal, sent: Instant, { outcome, isWaived, other, failedOverAt }: Answer): void {
+  answered(renewal: Renewal, sent: Instant, answer: Answer): void {
+    const { outcome, isWaived, isNoLease, other, failedOverAt } = answer;
     if (outcome === 'unknown') return;
     this.#isRevoked = outcome === 'revoked';
     if ((failedOverAt ?? 0) > (this.#state.failedOverAt ?? 0))
       this.#change({ failedOverAt: failedOverAt ?? null });
     if (outcome === 'ended') this.end(true);
     if (outcome !== 'granted') return;
-    if (this.#leasedAt === null || sent.at > this.#leasedAt.at) this.#leasedAt = sent;
+    const { leaseMs = this.#state.enrolment.thresholdMs } = renewal;
+    const isNewest = sent.at > (this.#leasedAt.get(leaseMs)?.at ?? Number.NEGATIVE_INFINITY);
+    if (isNoLease !== true && isNewest) this.#leasedAt.set(leaseMs, sent);
     if (isWaived === true) for (const waiver of renewal.waivers) this.#pending.delete(waiver);
-    if (other?.revokedIn !== this.#state.generation || this.#state.revocation !== null) return;
+    if (other === undefined || this.#state.revocation !== null) return;
     this.waivers.merge(other.waivers ?? []);
-    this.#approval = { isComplete: this.#approval?.isComplete === true || other.waivers !== undefined };
+    if (other.revokedIn !== this.#state.generation) return;
+    const isComplete = other.waivers !== undefined && (other.waitMs ?? 0) === 0;
+    this.#approval = { isComplete: isComplete || this.#approval?.isComplete === true };
   }
 
   /**
@@ -174,9 +189,9 @@ export class SiteCore {
   }
 
   remainingMs(now: Instant): number {
-    const leaseMs = this.#state.enrolment.thresholdMs * siteLeaseShare;
-    if (this.isIrrevocable) return leaseMs;
-    return this.#leasedAt === null ? 0 : Math.max(0, leaseMs - elapsedMs(this.#leasedAt, now));
+    if (this.isIrrevocable) return this.#state.enrolment.thresholdMs * siteLeaseShare;
+    const leftMs = [...this.#leasedAt].map(([ms, sent]) => ms * siteLeaseShare - elapsedMs(sent, now));
+    return Math.max(0, ...leftMs);
   }
 
   /**
@@ -195,7 +210,7 @@ export class SiteCore {
       ms,
       isRevoked: this.#isRevoked,
       ...(isAssured && { isAssured }),
-      ...(manual !== true && { failoverMs: thresholdMs + waitMs }),
+      ...(manual !== true && { failoverMs: Math.max(thresholdMs, this.suspicionMs(now)) + waitMs }),
     };
   }
 
@@ -240,7 +255,10 @@ export class SiteCore {
     }
     if (renewal.ends) this.end(false);
     if (this.#state.phase === 'ending' || this.#state.phase === 'off') return { outcome: 'ended' };
+    const leftMs = this.#peerGrantedAt + this.#peerLeaseMs - now;
+    this.#peerLeaseMs = Math.max(leftMs, renewal.leaseMs ?? enrolment.thresholdMs);
     this.#peerGrantedAt = now;
+    this.#hasPeerRefused = false;
     this.#wantsRevocation = false;
     return { outcome: 'granted', isWaived: this.waivers.accept(renewal.waivers), failedOverAt };
   }
@@ -249,7 +267,37 @@ export class SiteCore {
     return Math.floor(now - this.#peerGrantedAt);
   }
 
-  /** The time until the last automatic failover is long enough ago. */
+  /** A firewall may refuse connections too, so this shortens only the suspicion, and never a lease. */
+  peerRefused(): void {
+    this.#hasPeerRefused = true;
+  }
+
+  /**
+   * Call after each renewal at the observer, with what it said of the other site, if anything. A time in
+   * which the observer was down or this site stalled says nothing about the other site, so it does not count.
+   */
+  watched(other: Answer['other'], now: MonoMs): void {
+    const gapMs = Math.min(now - this.#watch.at, watchedGapMsMax(this.#state.enrolment.thresholdMs));
+    const ms = Math.min(this.#watch.ms + gapMs, other?.silentMs ?? 0, this.peerSilentMs(now));
+    this.#watch = { ms, at: now };
+  }
+
+  /** For how long neither grantor has heard the other site, as far as this site has watched it. */
+  watchedMs(now: MonoMs): number {
+    return Math.min(this.#watch.ms, this.peerSilentMs(now));
+  }
+
+  /** The watched silence that an automatic failover needs now. */
+  suspicionMs(now: Instant): number {
+    const { thresholdMs } = this.#state.enrolment;
+    return this.cooldownMs(now) > 0 ? repeatedSuspicionMs(thresholdMs) : this.#leastSuspicionMs;
+  }
+
+  get #leastSuspicionMs(): number {
+    return this.#hasPeerRefused ? this.#peerLeaseMs : this.#state.enrolment.thresholdMs;
+  }
+
+  /** The time until the last automatic failover is so long ago that it no longer lengthens the suspicion. */
   cooldownMs({ wall }: Instant): number {
     const { failedOverAt, enrolment } = this.#state;
     if (failedOverAt === null) return 0;
@@ -281,11 +329,10 @@ export class SiteCore {
       : this.leaseOf(site, other, now);
   }
 
-  /** The lease that this site granted has run out, and nothing but the observer prevents a revocation. */
-  mayRevoke(now: Instant): boolean {
-    const { phase, revocation, enrolment } = this.#state;
-    const isSilent = this.peerSilentMs(now.at) >= enrolment.thresholdMs;
-    return phase === 'on' && revocation === null && isSilent;
+  /** The lease that this site granted has run out, and is not revoked yet. */
+  suspects(now: MonoMs): boolean {
+    const { phase, revocation } = this.#state;
+    return phase === 'on' && revocation === null && this.peerSilentMs(now) >= this.#leastSuspicionMs;
   }
 
   /**
@@ -294,14 +341,16 @@ export class SiteCore {
    * primary of the other site.
    */
   consider(hasPlan: boolean, now: Instant, hasManual = false): 'revoked' | 'abandoned' | 'ask' | 'wait' {
-    const isAutomatic = hasPlan && this.#state.enrolment.manual !== true && this.cooldownMs(now) === 0;
+    const silentMs = this.isManuallyRevoked ? this.peerSilentMs(now.at) : this.watchedMs(now.at);
+    const isAutomatic = hasPlan && this.#state.enrolment.manual !== true && silentMs >= this.suspicionMs(now);
+    const isOrdered = hasManual && silentMs >= this.#leastSuspicionMs;
     if (isAutomatic && this.isManuallyRevoked && !this.#isPeerBack) {
       this.#change({ isManual: false, failedOverAt: now.wall });
       return 'revoked';
     }
     const approval = this.#approval;
     const wanted = this.#wantsRevocation;
-    this.#wantsRevocation = (isAutomatic || hasManual) && this.mayRevoke(now);
+    this.#wantsRevocation = (isAutomatic || isOrdered) && this.suspects(now.at);
     if (this.#wantsRevocation && approval?.isComplete !== true) return wanted ? 'wait' : 'ask';
     if (approval === null) return 'wait';
     this.#approval = null;
@@ -349,6 +398,7 @@ export class SiteCore {
   readmit(now: MonoMs): void {
     if (this.#state.revocation !== 'closing') return;
     this.#peerGrantedAt = now;
+    this.#hasPeerRefused = false;
     this.#change({ revocation: null, generation: this.#state.generation + 1 });
   }
 

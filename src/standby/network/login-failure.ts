@@ -22,6 +22,7 @@ export function notConnected(address: NetAddress, error: unknown): ObError {
     address: shown(address),
     why: reasonOf(error),
     ...(codes.includes('ECONNRESET') && { isReset: true }),
+    ...(codes.every(each => each === 'ECONNREFUSED') && { isRefused: true }),
   };
   return new ObError(code, details, error);
 }

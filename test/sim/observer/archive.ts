@@ -12,6 +12,12 @@ const reset = new ObError('OBS_ARCHIVE_UNAVAILABLE', {
   why: 'the connection was reset',
 });
 
+/** Release 0.8 takes an entry of any other format for damaged, and knows no readers. */
+function asReadByOld(key: string, bytes: Uint8Array | undefined): Uint8Array | undefined {
+  if (bytes === undefined || key.includes('/alive-')) return bytes;
+  return (JSON.parse(Buffer.from(bytes).toString()) as LeaseEntry).format === 1 ? bytes : Buffer.from('{}');
+}
+
 export class ModelArchive {
   readonly medium = new SimulatedMedium();
   /** The sites that read a copy in its place. */
@@ -22,6 +28,7 @@ export class ModelArchive {
   readonly delaysMs = new Map<string, number>();
   /** The sites that may only read. */
   readonly readers = new Set<string>();
+  areSignsUnreadable = false;
   readonly #world: ObserverWorld;
 
   constructor(world: ObserverWorld) {
@@ -55,6 +62,11 @@ export class ModelArchive {
     return () => void this.readers.delete(site);
   }
 
+  spoilSigns(): () => void {
+    this.areSignsUnreadable = true;
+    return () => void (this.areSignsUnreadable = false);
+  }
+
   slow(site: string, ms: number): () => void {
     this.delaysMs.set(site, ms);
     return () => void this.delaysMs.delete(site);
@@ -72,7 +84,8 @@ export class ModelArchive {
     const site = from.machine.party;
     const request = <Value>(kind: string, serve: (medium: SimulatedMedium) => Value): Promise<Value> => {
       sim.count(`archive ${kind}`);
-      if (this.resets.has(site) || (kind === 'writes' && this.readers.has(site)))
+      const isSpoiled = kind === 'reads of signs' && this.areSignsUnreadable;
+      if (isSpoiled || this.resets.has(site) || (kind === 'writes' && this.readers.has(site)))
         return new Promise((_, reject) => from.after(1, () => reject(reset)));
       return network.call(from, observer.process, requestMs, async () => {
         const value = serve(this.copies.get(site) ?? this.medium);
@@ -82,17 +95,20 @@ export class ModelArchive {
       });
     };
     const store: Pick<ObjectStore, 'get' | 'put' | 'putIfAbsent' | 'close'> = {
-      get: key => request('reads', medium => medium.get(key)),
+      get: key =>
+        request(key.includes('/alive-') ? 'reads of signs' : 'reads', medium =>
+          this.#world.site(site).isOld ? asReadByOld(key, medium.get(key)) : medium.get(key),
+        ),
       put: (key, bytes) => request('writes', medium => medium.put(key, bytes)),
       putIfAbsent: (key, bytes) =>
         request('writes', medium => {
           const outcome = medium.putIfAbsent(key, bytes);
-          const { state, waivers } = JSON.parse(Buffer.from(bytes).toString()) as LeaseEntry;
+          const { state, ...entry } = JSON.parse(Buffer.from(bytes).toString()) as LeaseEntry;
           sim.trace?.(
-            `${site} puts ${key}, ${outcome}: ${JSON.stringify({ ...state, enrolment: '', waivers })}`,
+            `${site} puts ${key}, ${outcome}: ${JSON.stringify({ ...state, enrolment: '', ...entry })}`,
           );
           if (outcome === 'exists') sim.count('entries that lost a race');
-          else if (waivers.length > 0) sim.count('waivers in the archive');
+          else if (entry.waivers.length > 0) sim.count('waivers in the archive');
           return outcome;
         }),
       close: () => Promise.resolve(),

@@ -1,4 +1,4 @@
-/** X1, X2 and X4, checked whenever a reply leaves or something becomes durable. X3 is in `recovery.ts`. */
+/** X1, X2, X4 and X10, checked when a reply leaves or something becomes durable. X3 is in `recovery.ts`. */
 import { isObError } from '../../../src/base/errors.ts';
 import type { SiteState } from '../../../src/role/observer/site-core.ts';
 import { protectionOf } from '../../../src/role/protection/record.ts';
@@ -27,6 +27,8 @@ class History {
 export class Invariants {
   /** No reply may be refused for the lease, and no failover be decided. */
   mustNotStop = false;
+  /** Replies may be refused, but no failover be decided. */
+  mustNotReplace = false;
   readonly #world: ObserverWorld;
   readonly #histories = new Map<Tenant, History>();
   /** When a grantor last granted a lease, by enrolment and site. */
@@ -106,6 +108,8 @@ export class Invariants {
     const { sim } = world;
     const lost = world.peerOf(site);
     sim.count(`revocations with others ${enrolment.others}`);
+    if (this.mustNotReplace)
+      this.#broken(`X10: ${site.name} replaced ${lost.name}, which showed life in time`);
     if (this.mustNotStop) this.#broken(`X4: ${site.name} replaced ${lost.name}, which could renew`);
     const holder = lost.servers.find(
       ({ process, lease }) => process.isAlive && lease.isRequired && lease.isHeld,
@@ -114,12 +118,15 @@ export class Invariants {
       this.#broken(`X1: ${site.name} revoked the lease that ${holder.process.machine.name} still holds`);
     // No clock runs faster than true time.
     const silentMs = sim.now - (this.#grantedAt.get(`${enrolment.id} ${lost.name}`) ?? 0);
-    if (silentMs < enrolment.thresholdMs)
+    const leastMs = lost.hasRefused
+      ? (enrolment.peerLeaseMs ?? enrolment.thresholdMs)
+      : enrolment.thresholdMs;
+    if (silentMs < leastMs)
       this.#broken(`X4: ${site.name} replaced ${lost.name} ${Math.round(silentMs)} ms after a grant`);
     if (isManual === true) return sim.count('revocations for a manual failover');
     const sinceMs = sim.now - (this.#revokedAt.get(enrolment.id) ?? Number.NEGATIVE_INFINITY);
     const skewMs = (sim.now + sim.stepMsMax) * 0.1 + sim.stepMsMax * 4;
-    if (!world.hasJumped && sinceMs + skewMs < enrolment.intervalMs)
+    if (!world.hasJumped && sinceMs + skewMs < enrolment.intervalMs && silentMs < 3 * enrolment.thresholdMs)
       this.#broken(`X4: ${site.name} failed over ${Math.round(sinceMs)} ms after the last failover`);
     this.#revokedAt.set(enrolment.id, sim.now);
   }

@@ -110,7 +110,7 @@ class RandomRun {
     const sim = this.#sim;
     const world = this.#world;
     const pausesLeader = sim.chance(0.08);
-    // A failover through the archive takes two thresholds.
+    // Replacing a site that reads the archive takes two thresholds.
     const stretch = world.archive === undefined ? 1 : 2;
     const lengthMs = stretch * thresholdMs * (isRelay || pausesLeader ? 6 : 2.5 + sim.upTo(1.5));
     world.isStormy = true;
@@ -195,9 +195,14 @@ class RandomRun {
   }
 
   #archiveFaults(): readonly Action[] {
-    const { archive } = this.#world;
+    const world = this.#world;
+    const { archive } = world;
     if (archive === undefined) return [];
     return [
+      () => archive.spoilSigns(),
+      () => world.refuse(this.#anySite()),
+      () => world.stop(this.#anySite()),
+      () => world.downgrade(this.#anySite()),
       () => archive.fill(),
       () => archive.reset(this.#anySite().name),
       () => archive.denyWrites(this.#anySite().name),

@@ -4,6 +4,7 @@
  */
 import type { ServerOperations } from '../../../src/api/operations.ts';
 import { must } from '../../../src/base/assert.ts';
+import { ObError } from '../../../src/base/errors.ts';
 import { FailoverControl } from '../../../src/ops/auto-failover/failover-control.ts';
 import type { FailoverStore, StoredFailover } from '../../../src/ops/auto-failover/failover-store.ts';
 import { controlCallMs, rowsValidMs } from '../../../src/ops/auto-failover/limits.ts';
@@ -18,6 +19,7 @@ import { Journal, Machine, notLeader, Process } from './machines.ts';
 import type { ObserverWorld } from './world.ts';
 
 const secret = 'obsite_pair_secret';
+const refused = new ObError('OBS_PEER_UNREACHABLE', { address: 'the site', why: 'refused', isRefused: true });
 const silent = { warn: () => {} } as unknown as Logger;
 
 export interface Server {
@@ -43,6 +45,11 @@ export class Site {
   canAssure = false;
   /** What the site has found of the other site's stamp in the archive. */
   stamp: SharedArchive['stamp'] = 'found';
+  /** The causes for which the other site's connections to this one are refused, and whether one ever was. */
+  refusals = 0;
+  hasRefused = false;
+  /** It runs release 0.8, which knows neither readers nor the shorter lease. */
+  isOld = false;
   /** Called when a server's request for the lease reaches the leader of the sys tenant. */
   onLeaseRequest: () => void = () => {};
   #deposed: Root | null = null;
@@ -169,14 +176,20 @@ export class Site {
         close: () => {},
       }),
       connectPeer: user => ({
-        ask: (request, ms) =>
-          peer.ask(process, Math.min(ms, 10_000), control => {
-            const answer = control.servePeer(user, request);
+        ask: (request, ms) => {
+          if (peer.refusals > 0) {
+            peer.hasRefused = true;
+            return new Promise((_, reject) => process.after(1, () => reject(refused)));
+          }
+          return peer.ask(process, Math.min(ms, 10_000), control => {
             const { renewal } = request as { renewal?: Renewal };
-            return renewal === undefined
-              ? answer
-              : (answer as Promise<Answer>).then(granted('other site', renewal, sim.now));
-          }),
+            if (renewal === undefined) return control.servePeer(user, request);
+            const { entries: _entries, leaseMs: _leaseMs, ...old } = renewal;
+            const known = this.isOld || peer.isOld ? old : renewal;
+            const answer = control.servePeer(user, { ...request, renewal: known });
+            return (answer as Promise<Answer>).then(granted('other site', renewal, sim.now));
+          });
+        },
         close: () => {},
       }),
       listPeer: () =>
@@ -187,7 +200,7 @@ export class Site {
           network.call(process, to, controlCallMs / 5, () =>
             Promise.resolve(reset ? lease.reset() : undefined),
           );
-        await Promise.all(this.servers.map(enforce));
+        return (await Promise.all(this.servers.map(enforce))).length;
       },
       record: ({ event, detail }) => {
         sim.count(event);

@@ -20,7 +20,7 @@ const maxLagMs = 700;
 
 export type Settings = Pick<
   EnableAutoFailover,
-  'others' | 'intervalMs' | 'reinstates' | 'observeOnly' | 'manual'
+  'others' | 'intervalMs' | 'reinstates' | 'observeOnly' | 'manual' | 'thresholdMs'
 >;
 
 export interface Layout {
@@ -147,6 +147,32 @@ export class ObserverWorld {
     };
   }
 
+  /** The site's port refuses the other site's root service, as a firewall or an ended process does. */
+  refuse(site: Site): () => void {
+    site.refusals += 1;
+    return () => void (site.refusals -= 1);
+  }
+
+  /** A clean stop that hands nothing over. */
+  stop(site: Site): () => void {
+    site.root?.control?.stop();
+    for (const { lease } of site.running) lease.stop();
+    const endings = [this.crash(site.machines), this.refuse(site)];
+    this.sim.count('clean stops');
+    return () => endings.forEach(end => end());
+  }
+
+  /** The site restarts with release 0.8, and then with this one. */
+  downgrade(site: Site): () => void {
+    const restartAs = (isOld: boolean): void => {
+      site.isOld = isOld;
+      this.crash(site.machines)();
+    };
+    this.sim.count('sites of release 0.8');
+    restartAs(true);
+    return () => restartAs(false);
+  }
+
   pause(machines: readonly Machine[], isSuspended = false): () => void {
     const processes = machines.map(machine => this.processOn(machine));
     const names = machines.map(({ name }) => name).join(' ');
@@ -163,11 +189,11 @@ export class ObserverWorld {
 
   enable(site: Site, settings: Settings): void {
     const request = {
+      thresholdMs,
       ...settings,
       site: null,
       observer: this.archive === undefined ? 'observer:2889' : 'archive',
       secret: 'secret',
-      thresholdMs,
       planOnly: false,
     };
     this.sim.trace?.(`enable at ${site.name}: ${JSON.stringify(settings)}`);

@@ -46,11 +46,14 @@ test.each([
     /^rome does not respond/,
   ],
   ['it is being disabled', { state: { phase: 'ending' } }, /being disabled/],
-  ['the last failover is recent', { state: { failedOverAt: justNow } }, /ends in 595 s/],
 ])('it is not ready if %s', (_, options, text) => {
   const info = failoverInfo(options);
   expect(isAutoFailoverReady(info)).toBe(false);
   expect(problems(info)).toEqual([expect.stringMatching(text)]);
+});
+
+test('a recent failover is no obstacle to the next', () => {
+  expect(isAutoFailoverReady(failoverInfo({ state: { failedOverAt: justNow } }))).toBe(true);
 });
 
 test("the primary site reports the other site's takeover, and its own way to the observer", () => {

@@ -9,10 +9,11 @@ const timeout = new ObError('OBS_PEER_TIMEOUT', { address: 'b:1', what: 'a reque
 
 function setUp() {
   const clock = new ManualClock();
-  const site = { id: 'b', isRevoked: false, isKept: true };
+  const site = { id: 'b', isRevoked: false, isKept: true, loginDelay: Promise.resolve() };
   const connections: { open: boolean; isDead: boolean; received: string[] }[] = [];
   const heard: string[] = [];
   const login = async () => {
+    await site.loginDelay;
     if (site.isRevoked) throw new ObError('OBS_SITE_CREDENTIAL_REFUSED', { address: 'b:1' });
     const connection = {
       peer: { site: site.id },
@@ -51,6 +52,23 @@ test('requests share one login, and each response is a sign of life', async () =
   ]);
   expect(connections).toMatchObject([{ open: true }]);
   expect(heard).toEqual(['b', 'b', 'b']);
+});
+
+test('a patient request that times out keeps its connection until another has logged in', async () => {
+  const { ask, site, connections } = setUp();
+  const patient = { isPatient: true };
+  await ask('one', patient);
+  const login = Promise.withResolvers<void>();
+  site.loginDelay = login.promise;
+  connections[0].isDead = true;
+  await expect(ask('late', patient)).rejects.toBe(timeout);
+  await expect(ask('late', patient)).rejects.toBe(timeout);
+  connections[0].isDead = false;
+  expect(await ask('two', patient)).toBe('two');
+  login.resolve();
+  await expect.poll(() => connections[0].open).toBe(false);
+  await ask('three', patient);
+  expect(connections.slice(1)).toMatchObject([{ open: true, received: ['three'] }]);
 });
 
 test('a revoked credential is reported as a login reports it', async () => {
