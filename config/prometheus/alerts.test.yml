@@ -258,6 +258,20 @@ tests:
         eval_time: 12m
         exp_samples: []
 
+  - name: automatic failover is ready for only some tenants
+    interval: 1m
+    input_series:
+      - { series: 'obstandby_auto_failover_state{site="a", instance="a1", state="ready"}', values: '1+0x90' }
+      - { series: 'obstandby_auto_failover_tenants_staying{site="a", instance="a1"}', values: '26+0x90' }
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples: []
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 31m
+        exp_samples:
+          - { labels: '{alertname="ObstandbyFailoverLeavesTenants"}', value: 1 }
+
   - name: the observer is down
     interval: 1m
     input_series:

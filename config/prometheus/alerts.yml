@@ -249,6 +249,15 @@ groups:
           summary: "{{ $labels.site }} reports that no automatic failover could happen"
           description: "Run obstandby status at that site for the cause and the next step."
 
+      - alert: ObstandbyFailoverLeavesTenants
+        expr: max by (site) (obstandby_auto_failover_tenants_staying) > 0
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          runbook: docs/emergencies/runbooks.md#with-automatic-failover
+          summary: "{{ $labels.site }} reports that an automatic failover would leave out {{ $value }} tenants"
+          description: "Run obstandby auto-failover at that site to see which would stay, and why."
+
       - alert: ObstandbyObserverUnreachable
         expr: max by (site) (obstandby_auto_failover_unreachable{party="observer"}) == 1
         for: 2m

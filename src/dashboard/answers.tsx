@@ -1,6 +1,7 @@
 /** The three questions, answered for the site or for one tenant. A stale answer counts as unknown. */
 import type { ComponentChildren, JSX } from 'preact';
-import type { AutoFailoverState, AutoFailoverSummary } from '../api/status/auto-failover-summary.ts';
+import { type AutoFailoverSummary, stateText } from '../api/status/auto-failover-summary.ts';
+import type { AutoFailoverState } from '../api/status/failover-verdict.ts';
 import {
   type Question,
   questions,
@@ -67,9 +68,7 @@ function AutoFailoverCard({
   const isPartial = state === 'ready' && staying > 0;
   const [tone, label] = isStale
     ? ['unknown', 'unknown']
-    : isPartial
-      ? ['warning', 'partly ready']
-      : [failoverTones[state], summary.isPending ? 'pending' : state.replace('-', ' ')];
+    : [isPartial ? 'warning' : failoverTones[state], stateText(summary)];
   return (
     <section class={`card answer ${tone}`}>
       <h2>Automatic failover</h2>

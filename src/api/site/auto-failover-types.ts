@@ -52,14 +52,22 @@ export const takeoverSchema = z.object({
   synchronous: z.int(),
   bounded: z.int(),
   unbounded: z.int(),
-  /** Standbys that would not be promoted, by reason, with the first few names. */
+  /** The other primaries of `from`, by the reason why they would not fail over, with the first few names. */
   staying: z.array(z.object({ why: z.string(), count: z.int(), tenants: z.array(z.string()) })),
   /** Why no failover could happen now. Empty if one could. */
   obstacles: z.array(z.object({ subject: z.string(), problem: z.string(), nextStep: z.string() })).readonly(),
   /** `to` does not reach the observer, so a manual failover there would be refused too. */
   lacksObserver: z.literal(true).optional(),
+  /** `to` cannot see which tenants `from` has degraded since they were last connected. Those would stay. */
+  isUpperBound: z.literal(true).optional(),
 });
 export type Takeover = z.output<typeof takeoverSchema>;
+
+export const promotedCount = ({ synchronous, bounded, unbounded }: Takeover): number =>
+  synchronous + bounded + unbounded;
+
+export const stayingCount = ({ staying }: Takeover): number =>
+  staying.reduce((sum, { count }) => sum + count, 0);
 
 export interface AutoFailoverInfo
   extends Pick<
@@ -86,27 +94,24 @@ export interface AutoFailoverInfo
   readonly takeovers: readonly Takeover[];
   /** What needs attention apart from the obstacles of `takeovers`. */
   readonly findings: readonly SiteFinding[];
-  /** The number of tenant copies that are closed or not applying, if any. The last finding covers them. */
+  /** The number of tenant copies that cannot serve or take over, if any. The last finding covers them. */
   readonly uncovered?: number;
+  /** The tenants whose primary is still at the site that this one has replaced. Absent if there is none. */
+  readonly leftBehind?: readonly { readonly tenant: string; readonly why: string }[];
 }
 
+/** Everything that stands in the way of an automatic failover, in either direction. */
+export const failoverObstacles = ({ findings, takeovers }: AutoFailoverInfo): SiteFinding[] => [
+  ...findings,
+  ...takeovers.flatMap(({ obstacles }) => obstacles),
+];
+
 /**
- * Whether an automatic failover could happen now, whichever site with primaries were lost. Observe-only mode
+ * Whether an automatic failover could happen now, whichever site with standbys were lost. Observe-only mode
  * would record it.
  */
-export const isAutoFailoverReady = ({ takeovers, findings }: AutoFailoverInfo): boolean =>
-  findings.length === 0 && takeovers.length > 0 && takeovers.every(({ obstacles }) => obstacles.length === 0);
-
-/** The other site does not respond, and nothing here would keep this one from taking over by itself. */
-export const isTakeoverPending = (info: AutoFailoverInfo): boolean =>
-  info.phase === 'on' &&
-  !info.observeOnly &&
-  info.manual !== true &&
-  info.holdsLease &&
-  info.replaced === null &&
-  info.uncovered === undefined &&
-  !info.reachesSite &&
-  info.takeovers.some(({ from, obstacles }) => from === info.site && obstacles.length === 0);
+export const isAutoFailoverReady = (info: AutoFailoverInfo): boolean =>
+  failoverObstacles(info).length === 0 && info.takeovers.some(takeover => promotedCount(takeover) > 0);
 
 export interface AutoFailoverOperations {
   /** Replaces earlier settings. With `planOnly`, runs every check and returns the effect they would have. */

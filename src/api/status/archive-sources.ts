@@ -3,7 +3,7 @@ import { countText } from '../../base/quantities.ts';
 import { shellWord } from '../../base/shell-word.ts';
 import type { TenantInfo } from '../tenant-types.ts';
 import { archiveStandbysOf } from './absent-standbys.ts';
-import { latest, namesText, type Outage, type OutageFacts } from './outage.ts';
+import { latest, namesOf, namesText, type Outage, type OutageFacts } from './outage.ts';
 import { unlistedProblem } from './problem.ts';
 import { sourceAddresses, sourceArchive } from './source-site.ts';
 
@@ -58,6 +58,7 @@ function sealed(standbys: readonly TenantInfo[]): Outage[] {
     {
       cause: 'no-primary',
       problem: `The primary of ${namesText(waiting)} has sealed its log for a switchover`,
+      unwritten: namesOf(waiting),
       refusal: `No site takes writes for ${countText(waiting.length, 'tenant')}.`,
       nextStep: `Finish the switchover: obstandby switchover ${whom} --to-primary. Or undo it with obstandby rollback ${whom} at the old primary's site.`,
       tenants: waiting,
@@ -134,6 +135,7 @@ function silent(
       ...outage,
       cause: 'site',
       problem: `${name ?? 'The primary site'} has written nothing to ${archive}`,
+      unwritten: namesOf(standbys),
       refusal: `If it is down, no site takes writes for ${countText(standbys.length, 'tenant')}.`,
       risks: ['If it has only lost the archive, it still commits, and this site falls behind.'],
       nextStep: `Run obstandby status at ${there}. If that site is lost, see what a failover would lose: obstandby failover --all --plan`,

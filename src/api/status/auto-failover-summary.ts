@@ -1,70 +1,35 @@
-/**
- * The state of automatic failover in one word and a few sentences, as `status`, the dashboard, `doctor` and
- * the metrics report it. Pure. Must never call observe-only mode ready.
- */
+/** The verdict on automatic failover in a few sentences, for `status`, the dashboard and `doctor`. Pure. */
 import { countText } from '../../base/quantities.ts';
+import { type AutoFailoverInfo, failoverObstacles, type Takeover } from '../site/auto-failover-types.ts';
 import {
-  type AutoFailoverInfo,
-  isAutoFailoverReady,
-  isTakeoverPending,
-  type Takeover,
-} from '../site/auto-failover-types.ts';
+  type AutoFailoverState,
+  type FailoverVerdict,
+  failoverVerdict,
+  isSiteStopped,
+  readyText,
+} from './failover-verdict.ts';
 import { ofSubject, type Problem, problemText } from './problem.ts';
 import type { TenantInfo } from '../tenant-types.ts';
 
-/**
- * `replaced`: the other site has taken over from this one. `failed-over`: this site has taken over, and the
- * other has not been readmitted.
- */
-export const autoFailoverStates = [
-  'ready',
-  'manual',
-  'observe-only',
-  'not-possible',
-  'failed-over',
-  'no-lease',
-  'replaced',
-] as const;
-export type AutoFailoverState = (typeof autoFailoverStates)[number];
-
-export interface AutoFailoverSummary {
-  readonly state: AutoFailoverState;
+export interface AutoFailoverSummary
+  extends Pick<FailoverVerdict, 'state' | 'tenants' | 'readyFor' | 'staying'> {
   /** The state is `not-possible` only because the site that this one would replace does not respond. */
   readonly isPending?: true;
   /** A one-sentence summary. */
   readonly headline: string;
-  /** Standbys that a failover would not promote. */
-  readonly staying: number;
   /** The settings, and the effect that a failover would have. */
   readonly details: readonly string[];
   /** Each problem with its next step. */
   readonly steps: readonly string[];
 }
 
-export function autoFailoverState(info: AutoFailoverInfo): AutoFailoverState {
-  if (info.observeOnly) return 'observe-only';
-  if (info.replaced !== null) return info.replaced === 'this' ? 'replaced' : 'failed-over';
-  if (!info.holdsLease) return 'no-lease';
-  if (info.manual === true) return 'manual';
-  return isAutoFailoverReady(info) ? 'ready' : 'not-possible';
-}
-
-/** The site's primaries acknowledge nothing, and their own next steps (e.g. `tenant open`) cannot help. */
-export const isSiteStopped = (state: AutoFailoverState | undefined): boolean =>
-  state === 'no-lease' || state === 'replaced';
-
-export const stayingCount = (takeovers: readonly Takeover[]): number =>
-  takeovers.flatMap(({ staying }) => staying).reduce((sum, { count }) => sum + count, 0);
-
 export function summarizeAutoFailover(info: AutoFailoverInfo): AutoFailoverSummary {
   const { site, observer, thresholdMs, takeovers, uncovered, failedOverAt, observeOnly } = info;
-  const state = autoFailoverState(info);
-  const isPending = state === 'not-possible' && isTakeoverPending(info);
+  const { state, isPending, possible, tenants, readyFor, staying } = failoverVerdict(info);
   // The state is also `not-possible` if only one direction is blocked.
-  const possible = info.phase === 'on' ? takeovers.filter(({ obstacles }) => obstacles.length === 0) : [];
   const directions = possible.map(({ from, to }) => `from ${from} to ${to}`).join(' or ');
   const headline = {
-    ready: 'An automatic failover could happen now.',
+    ready: `An automatic failover could happen now${staying === 0 ? '' : `, but would leave out ${countText(staying, 'tenant')}`}.`,
     manual: 'Each site needs its lease, but only an operator begins a failover.',
     'observe-only': 'Failovers are only recorded: no standby is promoted automatically.',
     'not-possible':
@@ -95,14 +60,21 @@ export function summarizeAutoFailover(info: AutoFailoverInfo): AutoFailoverSumma
     headline: isPending
       ? `${site} does not respond. If it is lost, this site takes over by itself.`
       : headline,
-    staying: stayingCount(takeovers),
+    tenants,
+    readyFor,
+    staying,
     details,
     steps: failoverProblems(info).map(problemText),
   };
 }
 
-export function failoverProblems({ findings, takeovers }: AutoFailoverInfo): Problem[] {
-  const all = [...findings, ...takeovers.flatMap(({ obstacles }) => obstacles)].map(ofSubject);
+export function stateText(summary: AutoFailoverSummary): string {
+  if (summary.isPending) return 'pending';
+  return summary.state === 'ready' ? readyText(summary) : summary.state.replace('-', ' ');
+}
+
+export function failoverProblems(info: AutoFailoverInfo): Problem[] {
+  const all = failoverObstacles(info).map(ofSubject);
   return [...new Map(all.map(each => [problemText(each), each])).values()];
 }
 
@@ -124,24 +96,32 @@ export function leaseAlarm(
   };
 }
 
+export const upperBoundText = ({ from, to }: Takeover): string =>
+  `${to} cannot see which tenants ${from} has degraded since they were last connected; those would stay`;
+
+/** The names of a group of tenants that would stay. A tenant that is very new may be counted, but not named. */
+export function stayingNames({ count, tenants }: Takeover['staying'][number]): string {
+  if (tenants.length === 0) return countText(count, 'new tenant');
+  return `${tenants.join(', ')}${count > tenants.length ? ` and ${count - tenants.length} more` : ''}`;
+}
+
 function takeoverTexts(takeover: Takeover, state: AutoFailoverState, isPossible: boolean): string[] {
-  const { from, to, synchronous, bounded, unbounded, staying } = takeover;
+  const { from, to, synchronous, bounded, unbounded, staying, isUpperBound } = takeover;
   const groups = [
     [synchronous, 'without loss'],
     [bounded, 'with a bounded loss'],
     [unbounded, 'without the last commits'],
   ] as const;
-  const promoted = groups
+  const counts = groups
     .flatMap(([count, loss]) => (count === 0 ? [] : `${countText(count, 'tenant')} ${loss}`))
     .join(', ');
+  const promoted = isUpperBound ? `at most ${counts}: ${upperBoundText(takeover)}` : counts;
+  const outcome =
+    state === 'observe-only'
+      ? `If it were enforced, ${to} could promote ${promoted}.`
+      : `If ${from} is lost, ${to} promotes ${promoted}.`;
   return [
-    ...(isPossible && state !== 'observe-only' ? [`If ${from} is lost, ${to} promotes ${promoted}.`] : []),
-    ...(isPossible && state === 'observe-only'
-      ? [`If it were enforced, ${to} could promote ${promoted}.`]
-      : []),
-    ...staying.map(({ why, count, tenants }) => {
-      const more = count > tenants.length ? ` and ${count - tenants.length} more` : '';
-      return `Not promoted at ${to}: ${tenants.join(', ')}${more} (${why}).`;
-    }),
+    ...(isPossible ? [outcome] : []),
+    ...staying.map(group => `Not promoted at ${to}: ${stayingNames(group)} (${group.why}).`),
   ];
 }

@@ -7,7 +7,7 @@ import type { TenantInfo } from '../tenant-types.ts';
 import { unseenPrimaryRisk } from './archive-sources.ts';
 import { type Cause, causeSeverities } from './cause.ts';
 import { type Finding, needsAction } from './findings.ts';
-import type { Outage, OutageFacts } from './outage.ts';
+import { listText, namesOf, type Outage, type OutageFacts } from './outage.ts';
 import { isRefused, outagesOf } from './outages.ts';
 import { type CauseCode, ofSubject } from './problem.ts';
 import { isSealed } from './tenant-state.ts';
@@ -20,6 +20,8 @@ const refusals: Partial<Record<CauseCode, string>> = {
   'size-limit': 'Writes that need more space fail.',
   exhausted: 'Clients of that server are refused.',
 };
+
+const causeNamesMax = 20;
 
 export interface Diagnosis {
   /** The most harmful first. */
@@ -139,6 +141,11 @@ function unexplained(
 
 function causeOf(outage: Outage, all: readonly TenantInfo[], isAllServed: boolean): Cause {
   const { cause: code, problem, since = null, nextStep, tenants, refused = [], refusal, risks = [] } = outage;
+  const { unwritten = [] } = outage;
+  const names = [...new Set([...unwritten, ...namesOf(refused)])].slice(0, causeNamesMax);
+  // The problem of a missing primary names its tenants itself.
+  const isWholeSite = unwritten.length === all.length && tenants.length === all.length;
+  const isNamed = isWholeSite || code === 'no-primary' || unwritten.length === 0;
   const isCritical = refused.length > 0 || refusal !== undefined || code === 'lease';
   const service = (): string | null => {
     if (all.length === 0) return null;
@@ -154,7 +161,9 @@ function causeOf(outage: Outage, all: readonly TenantInfo[], isAllServed: boolea
     problem,
     since,
     tenants: tenants.length,
-    service: refusal ?? service(),
+    ...(names.length > 0 && { names }),
+    service:
+      refusal === undefined ? service() : `${refusal}${isNamed ? '' : ` Affected: ${listText(unwritten)}.`}`,
     risk: risks.length === 0 ? null : risks.join(' '),
     nextStep,
   };

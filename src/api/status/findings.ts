@@ -7,10 +7,10 @@ import type { AdviceCode } from './advice.ts';
 import {
   type AutoFailoverSummary,
   failoverProblems,
-  isSiteStopped,
   leaseAlarm,
   summarizeAutoFailover,
 } from './auto-failover-summary.ts';
+import { isSiteStopped } from './failover-verdict.ts';
 import { jobProblem, queueProblems } from './job-attention.ts';
 import { atRiskWarningSeconds, lagsOf } from './lags.ts';
 import { type LimitWarning, tenantWarnings } from './limit-warnings.ts';

@@ -22,6 +22,8 @@ export interface Outage extends Problem {
   readonly refused?: readonly TenantInfo[];
   /** Present if it refuses clients in a way that the tenants' status does not show. */
   readonly refusal?: string | undefined;
+  /** The tenants for which `refusal` says that no site takes writes. Some may have no copy here. */
+  readonly unwritten?: readonly string[];
   readonly risks?: readonly string[];
   /** Selects its symptoms among the findings that are not of the area `tenant`. */
   readonly explains: (finding: Finding) => boolean;
@@ -31,6 +33,13 @@ export interface Outage extends Problem {
 
 export const latest = (times: readonly (number | null | undefined)[]): number | undefined =>
   times.reduce<number>((last, time) => Math.max(last, time ?? 0), 0) || undefined;
+
+const listedMax = 5;
+
+export const listText = (names: readonly string[]): string =>
+  `${names.slice(0, listedMax).join(', ')}${names.length > listedMax ? ` and ${names.length - listedMax} more` : ''}`;
+
+export const namesOf = (tenants: readonly TenantInfo[]): string[] => tenants.map(({ name }) => name);
 
 export const namesText = ([first, ...more]: readonly TenantInfo[]): string =>
   `${first?.name}${more.length === 0 ? '' : ` and ${more.length} more`}`;

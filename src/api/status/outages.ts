@@ -8,8 +8,9 @@ import type { TenantInfo } from '../tenant-types.ts';
 import { archiveSources, cannotReadArchive, silentArchiveStandbys } from './archive-sources.ts';
 import { leaseAlarm } from './auto-failover-summary.ts';
 import type { Finding } from './findings.ts';
+import { leftBehind, onlyAtSilentSites } from './left-behind.ts';
 import { lagsOf } from './lags.ts';
-import { latest, namesText, type Outage, type OutageFacts } from './outage.ts';
+import { latest, namesOf, namesText, type Outage, type OutageFacts } from './outage.ts';
 import { ofSubject, unlistedProblem } from './problem.ts';
 import { seeTenant, type UnreadyTenant } from './readiness.ts';
 import { observesPeer, sourceAddresses, sourceSiteOf } from './source-site.ts';
@@ -24,7 +25,9 @@ export const outagesOf = (facts: OutageFacts): Outage[] =>
     restartCheck,
     fullDisks,
     servers,
+    leftBehind,
     sites,
+    onlyAtSilentSites,
     stalledSources,
     archiveSources,
     silentArchiveStandbys,
@@ -185,6 +188,12 @@ function sourceOf({ standby }: TenantInfo, site: OutageFacts['site']): string | 
 const standbysOf = (id: string, { tenants, site }: Pick<OutageFacts, 'tenants' | 'site'>): TenantInfo[] =>
   tenants.filter(info => sourceOf(info, site) === id && observesPeer(info, site));
 
+/** Automatic failover knows the other site by its own name, which a pairing may lack. */
+function isReplaced(name: string, site: OutageFacts['site']): boolean {
+  const replaced = site?.autoFailover?.site;
+  return name === replaced || site?.pairings.some(each => each.site === replaced) !== true;
+}
+
 function remoteSite(
   { tenants, site, siteNames, autoFailover }: OutageFacts,
   id: string,
@@ -215,7 +224,8 @@ function remoteSite(
     isAwaited: tenants.some(({ awaited }) => awaited?.sites.includes(id)),
     explains: ({ cause, area }: Finding) => isLost && (cause === 'site' || area === 'failover'),
   } as const;
-  if (isLost && autoFailover?.state === 'failed-over')
+  // The tenants that the failover has left behind are an outage of their own.
+  if (isLost && autoFailover?.state === 'failed-over' && isReplaced(pairing?.site ?? name, site))
     return [
       {
         ...outage,
@@ -249,6 +259,7 @@ function remoteSite(
         standbys.length === 0 || alive.length > 0
           ? undefined
           : `If it is down, no site takes writes for ${countText(standbys.length, 'tenant')}.`,
+      unwritten: alive.length > 0 ? [] : namesOf(standbys),
       risks: [...lossRisk(primaries), ...(isDecided ? [] : restartRisk(closing))],
       nextStep: isLost
         ? lostSiteStep(name, alive.length > 0 ? [] : standbys, refused, takesOver)
@@ -319,6 +330,7 @@ function stalledSources(facts: OutageFacts): Outage[] {
       problem: `${name} responds, but has sent no log`,
       since: latest(stalled.map(({ standby }) => standby?.lag.datumTime)),
       tenants: stalled,
+      unwritten: namesOf(stalled),
       refusal: `If it has lost most of its servers, no site takes writes for ${countText(stalled.length, 'tenant')}.`,
       nextStep: `Run obstandby status at ${name}. If it cannot be repaired, see what a failover would lose: obstandby failover --all --plan`,
       explains: ({ problem }) => problem === ofSubject(unlisted).problem,
@@ -345,6 +357,7 @@ function closedPrimaries({ tenants, site }: OutageFacts): Outage[] {
       since: latest(waiting.map(({ standby }) => standby?.lag.datumTime)),
       nextStep: `${seeTenant(first)} If that is the primary and cannot be repaired, promote this standby: obstandby failover ${first.tenant} --force`,
       tenants: waiting,
+      unwritten: namesOf(waiting),
       refusal: `Neither site takes writes for ${countText(waiting.length, 'tenant')}.`,
       explains: () => false,
     },
@@ -444,7 +457,9 @@ function standbyArchives({ tenants, site, findings }: OutageFacts): Outage[] {
   const remote = blockedStandbys(site);
   const theirs = primariesOf(remote, tenants);
   const there = remote[0]?.remote?.site;
-  const ownProblem = own[0]?.standby?.obstacle?.problem ?? findings.find(explains)?.problem;
+  const ownProblem =
+    own[0]?.standby?.obstacle?.problem ??
+    findings.find(each => explains(each) && each.area !== 'failover')?.problem;
   const isShared = tenants.some(hasFailingArchive);
   const outages: Outage[] = [];
   if (ownProblem !== undefined && (own.length > 0 || !(isShared || tenants.some(cannotReadArchive))))
@@ -463,7 +478,7 @@ function standbyArchives({ tenants, site, findings }: OutageFacts): Outage[] {
       nextStep: `Run obstandby status at ${there}.`,
       tenants: theirs,
       risks: [`A failover to ${there} would be refused.`],
-      explains: () => false,
+      explains: ({ cause, area }) => cause === 'archive' && area === 'failover',
     });
   return outages;
 }

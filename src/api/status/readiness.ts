@@ -49,6 +49,13 @@ export const seeTenant = ({ tenant, remote }: UnreadyTenant): string =>
   `See why with obstandby status ${remote === undefined ? tenant : `${remote.tenant} at ${remote.site}`}.`;
 
 /**
+ * Whether automatic failover cannot help a tenant with this obstacle. It overrides a failover's checks of the
+ * archive, but if that is the observer, a site that cannot use it revokes no lease.
+ */
+export const defeatsFailover = ({ kind }: Obstacle, usesArchive: boolean): boolean =>
+  kind === 'closed' || kind === 'stopped' || (kind === 'refused' && usesArchive);
+
+/**
  * Automatic failover plans from stored roles. This adds what they do not show: a closed primary is not
  * replaced while its site holds the lease, and a standby that has stopped is not promoted. It replaces an
  * earlier result.
@@ -58,8 +65,8 @@ export function withReadiness(info: AutoFailoverInfo, unready: readonly UnreadyT
   const { uncovered: before, ...planned } = info;
   const findings = before === undefined ? info.findings : info.findings.slice(0, -1);
   const [first, ...others] = unready.filter(
-    ({ kind, remote }) =>
-      (kind === 'closed' || kind === 'stopped') && (remote?.site ?? info.site) === info.site,
+    each =>
+      defeatsFailover(each, info.usesArchive === true) && (each.remote?.site ?? info.site) === info.site,
   );
   if (first === undefined) return { ...planned, findings };
   const more = others.length === 0 ? '' : ` and ${others.length} more`;
@@ -67,6 +74,7 @@ export function withReadiness(info: AutoFailoverInfo, unready: readonly UnreadyT
     subject: 'automatic failover',
     problem: `it cannot help ${first.tenant}${more}: at ${first.remote?.site ?? 'this site'}, ${first.problem}`,
     nextStep: seeTenant(first),
+    ...(first.kind === 'refused' && { cause: 'archive' as const }),
   };
   return { ...planned, findings: [...findings, finding], uncovered: 1 + others.length };
 }

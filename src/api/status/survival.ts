@@ -8,7 +8,7 @@ import type { ArchiveStandbyInfo } from '../site/site-types.ts';
 import { failureOf, serverOf } from '../cluster/cluster-lookup.ts';
 import type { ClusterInfo, ReplicaInfo } from '../cluster/cluster-types.ts';
 import type { JobInfo, JobList } from '../cluster/job-types.ts';
-import { autoFailoverState } from './auto-failover-summary.ts';
+import { failoverVerdict } from './failover-verdict.ts';
 import { atRiskWarningSeconds, isOnServer, lagsOf } from './lags.ts';
 import type { Lag } from './overview-types.ts';
 import { type Obstacle, obstacleOf, seeTenant, type UnreadyTenant } from './readiness.ts';
@@ -98,7 +98,7 @@ function leaseAnswer(info: AutoFailoverInfo | undefined): Answer | null {
 
 /** Returns whether a tenant would now fail over by itself, and lose no commit. */
 function losslessFailover(info: AutoFailoverInfo | undefined): (tenant: TenantInfo) => boolean {
-  if (info === undefined || autoFailoverState(info) !== 'ready') return () => false;
+  if (info === undefined || failoverVerdict(info).state !== 'ready') return () => false;
   const staying = info.takeovers.flatMap(each => each.staying);
   if (staying.some(({ count, tenants }) => count > tenants.length)) return () => false;
   const names = new Set(staying.flatMap(({ tenants }) => tenants));

@@ -4,8 +4,8 @@ import {
   type AutoFailoverInfo,
   type AutoFailoverOperations,
   autoFailoverThresholdMs,
-  isAutoFailoverReady,
 } from '../../api/site/auto-failover-types.ts';
+import { failoverVerdict } from '../../api/status/failover-verdict.ts';
 import { autoFailoverText, othersMeanings } from '../text/auto-failover-text.ts';
 import type { CliCommand } from '../cli-command.ts';
 import { type CommonOptions, withTarget } from '../command.ts';
@@ -49,8 +49,7 @@ export function addAutoFailover(program: CliCommand): void {
           { ok: true, enabled: false, ready: false },
           `${notEnabled} To set it up: obstandby auto-failover enable --help`,
         );
-      else
-        output.result({ ok: true, enabled: true, ...withReadiness(info) }, autoFailoverText(info, 'status'));
+      else output.result({ ok: true, enabled: true, ...withVerdict(info) }, autoFailoverText(info, 'status'));
     });
 
   withTarget(parent.command('enable'))
@@ -98,7 +97,7 @@ export function addAutoFailover(program: CliCommand): void {
       };
       const info = await api.call('auto-failover-enable', request);
       output.result(
-        { ok: true, planOnly, ...withReadiness(info) },
+        { ok: true, planOnly, ...withVerdict(info) },
         autoFailoverText(info, planOnly ? 'plan' : 'enabled'),
       );
     });
@@ -118,7 +117,10 @@ export function addAutoFailover(program: CliCommand): void {
     });
 }
 
-const withReadiness = (info: AutoFailoverInfo): object => ({ ready: isAutoFailoverReady(info), ...info });
+function withVerdict(info: AutoFailoverInfo): object {
+  const { state, readyFor, tenants } = failoverVerdict(info);
+  return { ready: state === 'ready', readyFor, tenants, ...info };
+}
 
 function disableText(
   { wasEnabled, site, isPeerDone }: Awaited<ReturnType<AutoFailoverOperations['disableAutoFailover']>>,

@@ -1,11 +1,13 @@
 /** The state of automatic failover, or a plan to enable it, as text. */
-import {
-  type AutoFailoverInfo,
-  isAutoFailoverReady,
-  isTakeoverPending,
-  type Takeover,
-} from '../../api/site/auto-failover-types.ts';
+import { type AutoFailoverInfo, promotedCount, type Takeover } from '../../api/site/auto-failover-types.ts';
 import type { SiteFinding } from '../../api/site/site-types.ts';
+import { stayingNames, upperBoundText } from '../../api/status/auto-failover-summary.ts';
+import {
+  type FailoverVerdict,
+  failoverVerdict,
+  isUnobstructed,
+  readyText,
+} from '../../api/status/failover-verdict.ts';
 import { countText, secondsText } from '../../base/quantities.ts';
 import { timeText } from '../../client/time-text.ts';
 import { type Lines, paragraphs } from './printable.ts';
@@ -22,21 +24,14 @@ const findingLines = ({ problem, nextStep }: SiteFinding): string[] => [
   `    → ${nextStep}`,
 ];
 
-function takeoverLines({
-  from,
-  to,
-  synchronous,
-  bounded,
-  unbounded,
-  staying,
-  obstacles,
-}: Takeover): string[] {
+function takeoverLines(takeover: Takeover, isPossible: boolean): string[] {
+  const { from, to, synchronous, bounded, unbounded, staying, obstacles, isUpperBound } = takeover;
   const moving = [
     [synchronous, 'with no acknowledged commit lost'],
     [bounded, 'with a loss of at most the RPO bound'],
     [unbounded, 'with the last commits lost, without a bound'],
   ] as const;
-  const isPossible = obstacles.length === 0;
+  const verb = !isPossible ? 'could otherwise' : isUpperBound ? 'might' : 'would';
   return [
     isPossible
       ? `If ${from} is lost, ${to} takes over:`
@@ -44,23 +39,20 @@ function takeoverLines({
     ...obstacles.flatMap(findingLines),
     ...moving
       .filter(([count]) => count > 0)
-      .map(
-        ([count, loss]) =>
-          `  ${countText(count, 'tenant')} ${isPossible ? 'would' : 'could otherwise'} fail over ${loss}`,
-      ),
-    ...staying.map(({ why, count, tenants }) => {
-      const more = count > tenants.length ? ` and ${count - tenants.length} more` : '';
-      return `  ${countText(count, 'tenant')} would stay (${tenants.join(', ')}${more}): ${why}`;
-    }),
+      .map(([count, loss]) => `  ${countText(count, 'tenant')} ${verb} fail over ${loss}`),
+    ...(isUpperBound && promotedCount(takeover) > 0 ? [`  ${upperBoundText(takeover)}`] : []),
+    ...staying.map(
+      group => `  ${countText(group.count, 'tenant')} would stay (${stayingNames(group)}): ${group.why}`,
+    ),
   ];
 }
 
-function headline(info: AutoFailoverInfo): string {
-  if (info.phase === 'ending') return 'being disabled';
-  if (info.observeOnly) return 'enabled in observe-only mode, so NO tenant fails over';
-  if (info.manual === true) return 'enabled in manual mode, so only an operator begins a failover';
-  if (isTakeoverPending(info)) return 'enabled, and this site takes over if that one stays silent';
-  return `enabled, ${isAutoFailoverReady(info) ? 'and ready' : 'but NOT ready'}`;
+function headline({ phase, manual }: AutoFailoverInfo, verdict: FailoverVerdict): string {
+  if (phase === 'ending') return 'being disabled';
+  if (verdict.state === 'observe-only') return 'enabled in observe-only mode, so NO tenant fails over';
+  if (manual === true) return 'enabled in manual mode, so only an operator begins a failover';
+  if (verdict.isPending) return 'enabled, and this site takes over if that one stays silent';
+  return `enabled, ${verdict.state === 'ready' ? `and ${readyText(verdict)}` : 'but NOT ready'}`;
 }
 
 function stateLines({
@@ -96,12 +88,15 @@ const costText = ({ observer = '', observeOnly, thresholdMs }: AutoFailoverInfo)
 export function autoFailoverText(info: AutoFailoverInfo, view: 'plan' | 'enabled' | 'status'): Lines {
   const { site, observer, thresholdMs, intervalMs, others, reinstates, takeovers, findings } = info;
   const [usesArchive, isManual] = [info.usesArchive === true, info.manual === true];
+  const verdict = failoverVerdict(info);
+  // In a plan, the enrolment has not begun.
+  const possible = view === 'plan' ? takeovers.filter(isUnobstructed) : verdict.possible;
   const wait = usesArchive ? ', and as long again for the lease to end' : '';
   const interval = `; at least ${secondsText(intervalMs / 1_000)} between two failovers`;
   const head = [
     view === 'plan'
       ? `Plan: enable automatic failover with ${site}. Nothing was changed.`
-      : `Automatic failover with ${site} is ${headline(info)}.`,
+      : `Automatic failover with ${site} is ${headline(info, verdict)}.`,
     ...findings.flatMap(findingLines),
     `  Observer:   ${usesArchive ? 'the archive ' : ''}${observer}`,
     `  Threshold:  ${secondsText(thresholdMs / 1_000)} of silence${wait}${isManual ? '' : interval}`,
@@ -115,7 +110,7 @@ export function autoFailoverText(info: AutoFailoverInfo, view: 'plan' | 'enabled
     ...(info.observeOnly && takeovers.length > 0
       ? [['Without --observe-only, the following would apply.']]
       : []),
-    ...takeovers.map(takeoverLines),
+    ...takeovers.map(each => takeoverLines(each, possible.includes(each))),
     ...(nothing ? [['No tenant has a standby at the other site, so none would fail over.']] : []),
     ...(view === 'status' ? [] : [[costText(info)]]),
   ]);

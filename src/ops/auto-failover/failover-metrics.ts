@@ -1,10 +1,6 @@
 /** Metrics of automatic failover. Every server reports its lease, and the leader of `sys` the rest. */
 import { Gauge, type Registry } from 'prom-client';
-import {
-  autoFailoverState,
-  autoFailoverStates,
-  stayingCount,
-} from '../../api/status/auto-failover-summary.ts';
+import { autoFailoverStates, failoverVerdict } from '../../api/status/failover-verdict.ts';
 import type { AutoFailoverInfo } from '../../api/site/auto-failover-types.ts';
 
 export interface FailoverMetricSources {
@@ -20,7 +16,11 @@ export function addFailoverMetrics(registry: Registry, sources: FailoverMetricSo
   const unreachable = gauge('unreachable', '1 if this site cannot renew its lease with the party.', [
     'party',
   ]);
-  const staying = gauge('tenants_staying', 'Standbys that an automatic failover would not promote.');
+  const staying = gauge(
+    'tenants_staying',
+    'Tenants that an automatic failover would leave out, also for lack of a standby.',
+  );
+  const ready = gauge('tenants_ready', 'Tenants that would fail over now if their primary site were lost.');
   const last = gauge(
     'last_timestamp_seconds',
     'When the last automatic failover was decided; 0 if none was.',
@@ -31,15 +31,16 @@ export function addFailoverMetrics(registry: Registry, sources: FailoverMetricSo
     registers: [registry],
     collect() {
       const info = sources.info();
-      const current = info && autoFailoverState(info);
+      const verdict = info && failoverVerdict(info);
       lease.set(Number(sources.holdsLease()));
-      for (const state of autoFailoverStates) states.set({ state }, Number(state === current));
+      for (const state of autoFailoverStates) states.set({ state }, Number(state === verdict?.state));
       unreachable.set({ party: 'observer' }, Number(info?.reachesObserver === false));
       unreachable.set({ party: 'site' }, Number(info?.reachesSite === false));
-      staying.set(stayingCount(info?.takeovers ?? []));
+      staying.set(verdict?.staying ?? 0);
+      ready.set(verdict?.readyFor ?? 0);
       last.set(info?.observeOnly === false ? (info.failedOverAt ?? 0) / 1e6 : 0);
     },
   });
   // Registered after the gauge that sets them.
-  for (const each of [states, unreachable, staying, last]) registry.registerMetric(each);
+  for (const each of [states, unreachable, staying, ready, last]) registry.registerMetric(each);
 }

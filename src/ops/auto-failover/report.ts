@@ -7,7 +7,14 @@ import type { Answer, Enrolment, Instant } from '../../role/observer/protocol.ts
 import type { Grantor, SiteCore } from '../../role/observer/site-core.ts';
 import { protectionOf, wantsStandby } from '../../role/protection/record.ts';
 import type { RoleRow } from '../../role/row.ts';
-import { namesMax } from './limits.ts';
+import {
+  type Census,
+  emptyCensus,
+  leftBehindOf,
+  stayingOf,
+  withAllPrimaries,
+  withoutUnready,
+} from './census.ts';
 
 export interface SiteView {
   readonly core: SiteCore;
@@ -60,20 +67,23 @@ function planObstacle(
       );
 }
 
-/** Null if `to` has no standby of a primary at `from`. */
+/** Null if `to` has no standby of a primary at `from`. `expected` is what would come of the plan. */
 export function takeoverOf(
   plan: FailoverPlan,
   { from, to }: Direction,
   obstacles: readonly SiteFinding[] = [],
+  expected: FailoverPlan = plan,
 ): Takeover | null {
   if (plan.promote.length + plan.stay.length === 0) return null;
-  const staying = [...Map.groupBy(plan.stay, ({ why }) => why)].map(([why, group]) => ({
-    why,
-    count: group.length,
-    tenants: group.slice(0, namesMax).map(({ row }) => row.tenant),
-  }));
+  const staying = stayingOf(expected);
   const own = planObstacle(plan, { from, to });
-  return { from, to, ...countsOf(plan), staying, obstacles: own === null ? obstacles : [...obstacles, own] };
+  return {
+    from,
+    to,
+    ...countsOf(expected),
+    staying,
+    obstacles: own === null ? obstacles : [...obstacles, own],
+  };
 }
 
 function observerObstacle({ heard: { observer }, name, address, archive }: SiteView): SiteFinding | null {
@@ -115,13 +125,24 @@ function siteObstacles(view: SiteView): SiteFinding[] {
 }
 
 /** What would happen by itself if the other site were lost. Null also once it has been replaced. */
-export function incomingTakeover(view: SiteView, plan: FailoverPlan): Takeover | null {
-  const { revocation, enrolment } = view.core.state;
+export function incomingTakeover(
+  view: SiteView,
+  plan: FailoverPlan,
+  { unready }: Census = emptyCensus,
+): Takeover | null {
+  const { core, heard, archive, name } = view;
+  const { revocation, enrolment } = core.state;
   if (revocation !== null || enrolment.manual === true) return null;
-  const takeover = takeoverOf(plan, { from: view.core.peer.name, to: view.name }, siteObstacles(view));
-  return takeover === null || isReached(view.heard.observer)
-    ? takeover
-    : { ...takeover, lacksObserver: true };
+  const expected = withoutUnready(plan, unready, archive !== undefined);
+  const takeover = takeoverOf(plan, { from: core.peer.name, to: name }, siteObstacles(view), expected);
+  return (
+    takeover && {
+      ...takeover,
+      ...(!isReached(heard.observer) && { lacksObserver: true }),
+      // An observer process discloses its waivers only with a revocation.
+      ...(archive === undefined && !isReached(heard.peer) && { isUpperBound: true }),
+    }
+  );
 }
 
 /**
@@ -157,13 +178,15 @@ export function infoOf(
   view: SiteView,
   plan: FailoverPlan,
   outgoing: Takeover | null | undefined,
+  census: Census = emptyCensus,
 ): AutoFailoverInfo {
   const { core, heard, now } = view;
   const { enrolment, phase, revocation, failedOverAt } = core.state;
   const site = core.peer.name;
   const holdsLease = core.remainingMs(now) > 0;
-  const incoming = incomingTakeover(view, plan);
-  const takeovers = [incoming, outgoing].flatMap(each => each ?? []);
+  const incoming = incomingTakeover(view, plan, census);
+  const takeovers = withAllPrimaries({ incoming, outgoing }, { own: view.name, other: site }, census);
+  const leftBehind = revocation === null || enrolment.observeOnly ? [] : leftBehindOf(plan, census);
   const findings = [siteFinding(view, plan, outgoing !== undefined), view.undone].flatMap(each => each ?? []);
   const unobserved = incoming === null ? observerObstacle(view) : null;
   if (unobserved !== null) findings.push(unobserved);
@@ -184,6 +207,7 @@ export function infoOf(
     failedOverAt,
     takeovers,
     findings,
+    ...(leftBehind.length > 0 && { leftBehind }),
   };
 }
 

@@ -77,6 +77,7 @@ export function missingFinding(store: CataloguePorts['store'], { name, site, rec
     : 'obstandby failover --all';
   return {
     subject: name,
+    onlyAt: site,
     problem: `this tenant of ${site} has no copy here${isArchived ? '' : ' and no archive'}`,
     nextStep: `Start ${site} again. If it is lost: ${isArchived ? take : `obstandby standby unfollow ${site}`}`,
   };

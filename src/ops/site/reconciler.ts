@@ -30,6 +30,7 @@ import {
 } from './reconcile-core.ts';
 import type { Pairing, SiteStore } from './site-store.ts';
 import { TaskQueue } from './task-queue.ts';
+import { type Uncopied, uncopiedOf } from './uncopied.ts';
 
 export interface SiteListing {
   readonly tenants: readonly RemoteTenant[];
@@ -64,6 +65,8 @@ const ifMoved =
 
 export class Reconciler {
   unready: readonly UnreadyTenant[] = [];
+  /** By pairing, as of the last comparison in which that site responded. */
+  readonly uncopied = new Map<string, Uncopied>();
   readonly #options: ReconcilerOptions;
   readonly #queue: TaskQueue;
   readonly #ages = new FindingAges();
@@ -100,6 +103,8 @@ export class Reconciler {
     this.#revision += 1;
     this.#findings = [];
     this.unready = [];
+    for (const site of this.uncopied.keys())
+      if (!this.#options.store.state.pairings.some(each => each.site === site)) this.uncopied.delete(site);
     this.#queue.plan([]);
     this.#pace = new ComparisonPace();
     this.#rest = new ComparisonRest();
@@ -213,6 +218,7 @@ export class Reconciler {
       const found = [...failures, ...findings];
       this.#findings = this.#ages.dated(found, clock.wall());
       this.unready = unreadyOf({ local, remote });
+      for (const [site, listed] of remote) this.uncopied.set(site, uncopiedOf(local, listed));
       const isSettled = tasks.length + busy.size + found.length + this.unready.length === 0;
       this.#rest.compared(isSettled ? jointRevision(ownRevision, listings) : null, clock.now());
       await this.#options.onObserved?.({ state: store.state, local, remote });

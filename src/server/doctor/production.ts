@@ -1,6 +1,7 @@
 /** Grades the checklist in docs/operate/deployment.md for `obstandby doctor --production`. Pure. */
 import { expiresSoon } from '../../api/status/limit-warnings.ts';
-import { isSiteStopped, summarizeAutoFailover } from '../../api/status/auto-failover-summary.ts';
+import { summarizeAutoFailover } from '../../api/status/auto-failover-summary.ts';
+import { isSiteStopped, readyText } from '../../api/status/failover-verdict.ts';
 import type { AutoFailoverInfo } from '../../api/site/auto-failover-types.ts';
 import type { ClusterInfo } from '../../api/cluster/cluster-types.ts';
 import type { JobKind, JobList } from '../../api/cluster/job-types.ts';
@@ -81,7 +82,13 @@ export function gradeSurvival(answer: SiteAnswer | undefined, accident: string):
 }
 
 export function gradeAutoFailover(info: AutoFailoverInfo): Verdict {
-  const { state, headline, steps } = summarizeAutoFailover(info);
+  const summary = summarizeAutoFailover(info);
+  const { state, headline, steps, staying } = summary;
+  if (state === 'ready' && staying > 0)
+    return warning(
+      `automatic failover is ${readyText(summary)}`,
+      'See which would stay, and why, with obstandby auto-failover.',
+    );
   if (state === 'ready') return ok('an automatic failover could happen now');
   if (state === 'manual' && steps.length === 0) return ok('the sites hold leases for a manual failover');
   const fix = steps[0] ?? 'Run obstandby auto-failover enable without --observe-only.';

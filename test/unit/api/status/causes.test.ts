@@ -7,7 +7,7 @@ import { assessSite } from '../../../../src/api/status/findings.ts';
 import { addCauseMetrics } from '../../../../src/ops/dashboard/cause-metrics.ts';
 import { VirtualTime } from '../../../support/sim/virtual-time.ts';
 import { clusterInfo } from '../../../support/cluster-info.ts';
-import { down, failoverInfo } from '../../../support/failover-view.ts';
+import { down, failoverInfo, failoverPlan, staying } from '../../../support/failover-view.ts';
 import { tenantInfo } from '../../../support/tenant-info.ts';
 
 const { endLsn, endScn } = tenantInfo().log;
@@ -288,4 +288,46 @@ test.each([
   const idle = tenantInfo({ name: 'idle', archive });
   const failing = many(2, { followers: [], archive: { ...archive, ...fault }, nextStepCode });
   expect(linesOf([...failing, idle], [])).toEqual([expect.stringMatching(line)]);
+});
+
+const failedOver = (stay, promote = []) => ({
+  ...failoverInfo({ peer: down, state: { revocation: 'promoting' } }, { ...failoverPlan([], stay), promote }),
+  site: 'oslo',
+});
+const cutOff = name => standbyIn(name, 'CHECK NETWORK');
+const uncopied = { subject: 'new', onlyAt: 'oslo', problem: 'it has no copy here', nextStep: 'Take it.' };
+
+test.each([
+  ['is unreachable', [lost]],
+  ['responds, but has no lease yet', []],
+])('a tenant that a failover leaves behind is critical and named while its old site %s', (_, findings) => {
+  const lines = linesOf([...many(2), cutOff('logs')], findings, [], [], failedOver([staying('logs')]));
+  expect(lines[0]).toMatch(
+    /^CRITICAL: The failover from oslo has not promoted logs \(it is in maximum performance\)\. No site takes writes for 1 tenant\./,
+  );
+  expect(lines.join()).not.toContain('are served');
+});
+
+test('a tenant that was promoted after the root service read the roles is not left behind', () => {
+  const info = failedOver([], [{ row: { tenant: 't0' }, maxLossMs: 0 }]);
+  expect(linesOf(many(2), [lost], [], [], info)).toEqual([
+    expect.stringMatching(/^WARNING: This site has taken over from oslo .* All 2 tenants are served\./),
+  ]);
+});
+
+test.each([
+  ['an automatic failover', failedOver([]), /^CRITICAL: The failover from oslo has not promoted new /],
+  ['a manual one', undefined, /^CRITICAL: new: it has no copy here\. If oslo is down, no site takes writes/],
+])('a tenant without a copy here is critical after %s', (_, info, first) => {
+  const lines = linesOf(many(2), [lost, uncopied], [], [], info);
+  expect(lines).toEqual([
+    expect.stringMatching(first),
+    expect.stringContaining('This alone refuses no client'),
+  ]);
+});
+
+test('the standbys that a manual failover has left are named', () => {
+  expect(linesOf([...many(2), cutOff('logs')])[0]).toContain(
+    'no site takes writes for 1 tenant. Affected: logs.',
+  );
 });

@@ -1,9 +1,6 @@
 import { expect, test } from 'vitest';
-import {
-  autoFailoverStates,
-  leaseAlarm,
-  summarizeAutoFailover,
-} from '../../../../src/api/status/auto-failover-summary.ts';
+import { leaseAlarm, summarizeAutoFailover } from '../../../../src/api/status/auto-failover-summary.ts';
+import { autoFailoverStates } from '../../../../src/api/status/failover-verdict.ts';
 import { autoFailoverLines } from '../../../../src/cli/text/auto-failover-lines.ts';
 import { down, failoverInfo, failoverInfos, failoverPlan, staying } from '../../../support/failover-view.ts';
 
@@ -16,8 +13,8 @@ test('a site without automatic failover has no line about it', () => {
 test('a ready site says what a failover would promote, and what it would leave', () => {
   const stay = 'abcdef'.split('').map(name => staying(name));
   expect(lines(failoverInfo({}, failoverPlan([0, 0, 2_000], stay)))).toEqual([
-    'Automatic failover: ready',
-    '  An automatic failover could happen now.',
+    'Automatic failover: ready for 3 of 9 tenants',
+    '  An automatic failover could happen now, but would leave out 6 tenants.',
     '  If rome is lost, oslo promotes 2 tenants without loss, 1 tenant with a bounded loss.',
     '  Not promoted at oslo: a, b, c, d, e and 1 more (it is in maximum performance).',
     '  Observer obs:2889, threshold 30 s.',
@@ -56,7 +53,7 @@ test('a site whose primary has just fallen silent does not deny the failover tha
   expect(lines(failoverInfo({ peer: down })).slice(0, 3)).toEqual([
     'Automatic failover: pending',
     '  rome does not respond. If it is lost, this site takes over by itself.',
-    '  If rome is lost, oslo promotes 1 tenant without loss.',
+    '  If rome is lost, oslo promotes at most 1 tenant without loss: oslo cannot see which tenants rome has degraded since they were last connected; those would stay.',
   ]);
   for (const options of [{ peer: down, state: { phase: 'ending' } }, { observer: down }])
     expect(lines(failoverInfo(options)).join()).toMatch(

@@ -24,6 +24,7 @@ test('each scrape shows the present state, and nothing once this server no longe
     'site_lease_held 1',
     'state{state="ready"} 1',
     'tenants_staying 2',
+    'tenants_ready 1',
   ]);
   expect(await scrape(failoverInfos['no-lease'], false)).toEqual([
     'state{state="no-lease"} 1',

@@ -1,0 +1,117 @@
+/**
+ * Accounts for every primary of the two sites. A failover's plan knows only the standbys' role rows, so it
+ * lacks the tenants without a standby, and takes a standby that has stopped for a sound one. Pure.
+ */
+import {
+  type AutoFailoverInfo,
+  promotedCount,
+  stayingCount,
+  type Takeover,
+} from '../../api/site/auto-failover-types.ts';
+import { defeatsFailover, type UnreadyTenant } from '../../api/status/readiness.ts';
+import type { FailoverPlan } from '../../role/observer/eligibility.ts';
+import { holdsWrites, isDropped, type RoleRow } from '../../role/row.ts';
+import type { FailoverPorts } from './ports.ts';
+import { namesMax } from './limits.ts';
+
+export interface Census {
+  /** The number of primaries here. */
+  readonly primaries: number;
+  /** Those of them that had no copy at the other site at the last comparison. */
+  readonly ownUncopied: readonly string[];
+  /** The other site's primaries that have no copy here. */
+  readonly theirUncopied: readonly string[];
+  /** The obstacles of the copies here. */
+  readonly unready: readonly UnreadyTenant[];
+}
+
+export const emptyCensus: Census = { primaries: 0, ownUncopied: [], theirUncopied: [], unready: [] };
+
+/** The rows are newer than the comparison, so they decide where the two differ. */
+export function censusOf(
+  rows: readonly RoleRow[],
+  compared: ReturnType<NonNullable<FailoverPorts['compared']>>,
+): Census {
+  const { own = [], theirs = [] } = compared?.uncopied ?? {};
+  const here = new Set(rows.map(({ incarnation }) => incarnation));
+  return {
+    primaries: rows.filter(row => holdsWrites(row) && !isDropped(row)).length,
+    ownUncopied: own.flatMap(({ name, incarnation }) => (here.has(incarnation) ? name : [])),
+    theirUncopied: theirs.flatMap(({ name, incarnation }) => (here.has(incarnation) ? [] : name)),
+    unready: compared?.unready.filter(({ remote }) => remote === undefined) ?? [],
+  };
+}
+
+/** Moves the standbys whose promotion would fail to those that stay. */
+export function withoutUnready(
+  plan: FailoverPlan,
+  unready: readonly UnreadyTenant[],
+  usesArchive: boolean,
+): FailoverPlan {
+  const problems = new Map(
+    unready.filter(each => defeatsFailover(each, usesArchive)).map(({ tenant, kind }) => [tenant, kind]),
+  );
+  const failing = plan.promote.flatMap(({ row }) => {
+    const kind = problems.get(row.tenant);
+    if (kind === undefined) return [];
+    const state = kind === 'closed' ? 'is not open' : 'has stopped applying log';
+    return { row, why: `its standby ${kind === 'refused' ? 'cannot use the archive' : state}` };
+  });
+  const promote = plan.promote.filter(({ row }) => !problems.has(row.tenant));
+  return { ...plan, promote, stay: [...plan.stay, ...failing] };
+}
+
+export const stayingOf = ({ stay }: FailoverPlan): Takeover['staying'] =>
+  [...Map.groupBy(stay, ({ why }) => why)].map(([why, group]) => ({
+    why,
+    count: group.length,
+    tenants: group.slice(0, namesMax).map(({ row }) => row.tenant),
+  }));
+
+const noStandbyAt = (site: string): string => `it has no standby at ${site}`;
+
+function withUncopied(
+  takeover: Takeover | null,
+  { from, to }: Pick<Takeover, 'from' | 'to'>,
+  count: number,
+  names: readonly string[],
+): Takeover[] {
+  if (count <= 0) return takeover === null ? [] : [takeover];
+  const none = { from, to, synchronous: 0, bounded: 0, unbounded: 0, staying: [], obstacles: [] };
+  // More names than tenants means that some have got their standby since, and it is not known which.
+  const tenants = names.length > count ? [] : names.slice(0, namesMax);
+  const known = takeover ?? none;
+  return [{ ...known, staying: [...known.staying, { why: noStandbyAt(to), count, tenants }] }];
+}
+
+/**
+ * Adds the primaries without a standby to the reports of both directions. `outgoing` is undefined if the other
+ * site gave no report. Without any standby there is no takeover to describe.
+ */
+export function withAllPrimaries(
+  {
+    incoming,
+    outgoing,
+  }: { readonly incoming: Takeover | null; readonly outgoing: Takeover | null | undefined },
+  { own, other }: { readonly own: string; readonly other: string },
+  { primaries, ownUncopied, theirUncopied }: Census,
+): Takeover[] {
+  if (incoming === null && !outgoing) return [];
+  const reported = outgoing ? promotedCount(outgoing) + stayingCount(outgoing) : 0;
+  return [
+    ...withUncopied(incoming, { from: other, to: own }, theirUncopied.length, theirUncopied),
+    ...(outgoing === undefined
+      ? []
+      : withUncopied(outgoing, { from: own, to: other }, primaries - reported, ownUncopied)),
+  ];
+}
+
+/** The tenants whose primary is at the other site, after its lease was revoked. */
+export const leftBehindOf = (
+  { stay, promote }: FailoverPlan,
+  { theirUncopied }: Census,
+): NonNullable<AutoFailoverInfo['leftBehind']> => [
+  ...stay.map(({ row, why }) => ({ tenant: row.tenant, why })),
+  ...theirUncopied.map(tenant => ({ tenant, why: noStandbyAt('this site') })),
+  ...promote.map(({ row }) => ({ tenant: row.tenant, why: 'its promotion is still to come' })),
+];

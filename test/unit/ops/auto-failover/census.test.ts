@@ -1,0 +1,93 @@
+/** Every presentation of the verdict accounts for every primary. */
+import { expect, test } from 'vitest';
+import { summarizeAutoFailover } from '../../../../src/api/status/auto-failover-summary.ts';
+import { failoverVerdict } from '../../../../src/api/status/failover-verdict.ts';
+import { withReadiness } from '../../../../src/api/status/readiness.ts';
+import { autoFailoverLines } from '../../../../src/cli/text/auto-failover-lines.ts';
+import { autoFailoverText } from '../../../../src/cli/text/auto-failover-text.ts';
+import { linesText } from '../../../../src/cli/text/printable.ts';
+import { censusOf, emptyCensus } from '../../../../src/ops/auto-failover/census.ts';
+import { infoOf, takeoverOf } from '../../../../src/ops/auto-failover/report.ts';
+import { uncopiedOf } from '../../../../src/ops/site/uncopied.ts';
+import { gradeAutoFailover } from '../../../../src/server/doctor/production.ts';
+import { down, failoverPlan, siteView } from '../../../support/failover-view.ts';
+import { tenantInfo } from '../../../support/tenant-info.ts';
+
+const textOf = info => linesText(autoFailoverText(info, 'status'));
+const planOf = (...names) => ({
+  ...failoverPlan(),
+  promote: names.map(tenant => ({ row: { tenant }, maxLossMs: 0 })),
+});
+const lossless = 'would fail over with no acknowledged commit lost';
+const named = name => ({ name, incarnation: name });
+
+test('the primary site counts its tenants without a standby, wherever the verdict is shown', () => {
+  const outgoing = takeoverOf(failoverPlan([0, 0, 0, 0]), { from: 'oslo', to: 'rome' });
+  const ownUncopied = Array.from({ length: 26 }, (_, at) => `t${at}`);
+  const info = infoOf(siteView(), failoverPlan([]), outgoing, { ...emptyCensus, primaries: 30, ownUncopied });
+  expect(failoverVerdict(info)).toMatchObject({ state: 'ready', readyFor: 4, tenants: 30, staying: 26 });
+  expect(textOf(info)).toMatch(/^Automatic failover with rome is enabled, and ready for 4 of 30 tenants\./);
+  expect(textOf(info)).toContain(`4 tenants ${lossless}`);
+  expect(textOf(info)).toContain(
+    '26 tenants would stay (t0, t1, t2, t3, t4 and 21 more): it has no standby at rome',
+  );
+  expect(autoFailoverLines(summarizeAutoFailover(info))[0]).toContain('ready for 4 of 30 tenants');
+  expect(gradeAutoFailover(info)).toMatchObject({
+    grade: 'warning',
+    detail: expect.stringContaining('4 of 30'),
+  });
+});
+
+test('the standby site counts them too, and its own primaries without a standby', () => {
+  const census = { ...emptyCensus, primaries: 1, ownUncopied: ['own'], theirUncopied: ['t2', 't3'] };
+  const info = infoOf(siteView(), planOf('t1'), null, census);
+  expect(failoverVerdict(info)).toMatchObject({ state: 'ready', readyFor: 1, tenants: 4 });
+  expect(textOf(info)).toContain(
+    'If oslo is lost now, rome does NOT take over:\n  1 tenant would stay (own)',
+  );
+});
+
+test.each([
+  ['stopped', undefined, 1, 'not-possible'],
+  ['closed', undefined, 1, 'not-possible'],
+  ['refused', { doubt: null }, 1, 'not-possible'],
+  ['refused', undefined, 2, 'ready'],
+])(
+  'a standby that is %s, with the archive %j as observer, leaves %i to fail over',
+  (kind, archive, count, state) => {
+    const unready = [{ tenant: 't2', kind, problem: 'why' }];
+    const planned = infoOf({ ...siteView(), archive }, planOf('t1', 't2'), null, { ...emptyCensus, unready });
+    const info = withReadiness(planned, unready);
+    expect(failoverVerdict(info)).toMatchObject({ state, readyFor: count, tenants: 2 });
+    expect(textOf(info)).toMatch(new RegExp(`${count} tenants? ${lossless}`));
+  },
+);
+
+test('a site that cannot see the waivers promises nothing while the other one is silent', () => {
+  const textWith = archive =>
+    textOf(infoOf({ ...siteView({ peer: down }), archive }, planOf('t1'), undefined));
+  expect(textWith(undefined)).not.toContain(lossless);
+  expect(textWith(undefined)).toContain('oslo cannot see which tenants rome has degraded');
+  expect(textWith({ doubt: null })).toContain(lossless);
+});
+
+test('after a failover, a tenant without a copy is left behind until it has one', () => {
+  const compared = { unready: [], uncopied: { own: [], theirs: [named('new')] } };
+  const view = siteView({ peer: down, state: { revocation: 'promoting' } });
+  const leftBehind = rows => infoOf(view, failoverPlan([]), undefined, censusOf(rows, compared)).leftBehind;
+  expect(leftBehind([])).toEqual([{ tenant: 'new', why: 'it has no standby at this site' }]);
+  expect(leftBehind([named('new')])).toBeUndefined();
+});
+
+test('a copy that is still being created is no standby', () => {
+  const local = ['copied', 'copying', 'alone'].map(name => tenantInfo(named(name)));
+  const listed = [
+    { ...named('copied'), role: 'STANDBY' },
+    { ...named('copying'), role: null },
+    { ...named('theirs'), role: 'PRIMARY' },
+  ];
+  expect(uncopiedOf(local, listed)).toMatchObject({
+    own: [named('copying'), named('alone')],
+    theirs: [named('theirs')],
+  });
+});
