@@ -163,6 +163,12 @@ export const stagedSliceShare = 1 / 16;
 /** Bytes of the pages that a switch changes before it is avoided. A worker writes them without a pause. */
 export const switchPageBytesMax = 2_147_483_648;
 
+// --- lost workers ---
+/** A request, or the opening of a database, fails once this many workers in a row were lost with it. */
+export const workerLossesMax = 4;
+/** The first attempt after a loss is immediate. Each further one in a row waits this much longer. */
+export const workerRetryStepMs = 100;
+
 // --- rewind ---
 /** A larger database leaves a shared worker before it is rewound. */
 export const sharedRewindBytesMax = 8_388_608;

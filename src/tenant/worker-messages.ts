@@ -139,6 +139,8 @@ export interface WorkerOperations {
       pageBytes: number;
       sizeBytesMax: number;
       stagedFromBytes: number;
+      /** The last sequence of the tenant's previous worker. */
+      lastSequence?: number;
     } & Metered;
     answer: AppliedState;
   };
@@ -272,8 +274,11 @@ export interface WorkerOperations {
     answer: { lostCounters: readonly string[] };
   };
   writePast: { request: { path: string }; answer: null };
-  /** Answers when everything sent before has run, or waits for a staged commit. */
-  barrier: { request: Record<never, never>; answer: null };
+  /**
+   * Answers when everything sent before has run, or waits for a staged commit. `opens`: a database that is
+   * closed or lost is opened for it.
+   */
+  barrier: { request: { opens?: boolean }; answer: null };
   /**
    * Like `barrier`, for a leader whose writer is held. Also captures other programs' commits to the file, as
    * the next write would, and replies with their number.

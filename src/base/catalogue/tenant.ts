@@ -63,6 +63,12 @@ export const tenantErrors = {
     hint: 'Try again when obstandby status shows that the tenant is open.',
     mysql: { number: 1053, sqlState: '08S01' },
   },
+  OBS_TENANT_ENGINE_LOST: {
+    kind: 'unavailable',
+    message: 'the worker of tenant {tenant} ended before it could finish this request',
+    hint: 'The request had no effect. Try again. If this repeats, the server log says why workers end.',
+    mysql: { number: 1317, sqlState: '70100' },
+  },
   OBS_TENANT_SESSION_CLOSED: {
     message: 'this session of tenant {tenant} is closed',
     hint: 'Open a new session.',

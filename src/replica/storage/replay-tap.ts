@@ -21,7 +21,7 @@ interface PageChanges {
 
 export interface PageWatch {
   readonly hasChanges: boolean;
-  /** The engine is closing or about to lead. */
+  /** The engine is closing, recovering or about to lead. */
   readonly isEnded: boolean;
   /** Pauses replay for `snapshot`, and takes the changes up to it. Null if it was too slow to be valid. */
   take(snapshot: () => Promise<unknown>): Promise<PageChanges | null>;
@@ -81,6 +81,11 @@ export class ReplayTap {
   /** Call before the engine closes or leads. */
   async end(): Promise<void> {
     this.isOpen = false;
+    await this.endWatch();
+  }
+
+  /** Call before the database is recovered. The next watcher's first snapshot waits for the recovery. */
+  async endWatch(): Promise<void> {
     if (this.#watcher === undefined) return;
     this.#watcher.isEnded = true;
     await this.#watcher.release();

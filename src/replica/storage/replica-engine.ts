@@ -150,6 +150,7 @@ export class ReplicaEngine {
         logger: host.logger,
         onFatal: host.onFatal,
         onDamage: error => this.#listener.onDamage(error),
+        onLost: () => this.tap.endWatch(),
         beforeSuspend: host.beforeSuspend,
         notLeading: () => replica.notLeading(),
         replyHold: () => replica.replyHold,

@@ -14,7 +14,7 @@ import { type Lsn, lsn, scn } from '../../base/scalars.ts';
 import { type Clock, sleep } from '../../platform/clock.ts';
 import type { EngineLimits } from '../engine-limits.ts';
 import type { LeaderEnd, StorageState } from '../worker-messages.ts';
-import type { WorkerChannel } from './worker-pool.ts';
+import type { Asker } from './lost-requests.ts';
 
 /** The writer is held and nothing is in flight. */
 export interface Quiet {
@@ -42,7 +42,8 @@ const checkpoint: Attempt = { waitsForReaders: false, flushes: true, verifiesWal
 
 export interface CheckpointScheduleOptions {
   readonly tenant: string;
-  readonly channel: WorkerChannel;
+  /** The steps of one attempt must run on one worker. */
+  readonly pinWorker: () => Asker;
   readonly clock: Clock;
   readonly limits: EngineLimits;
   /** Returns the LSN that the database has reached. */
@@ -179,7 +180,7 @@ export class CheckpointSchedule {
     this.#start(attempt).catch((error: unknown) => this.#options.onFailure(error));
   }
 
-  /** Serializes attempts. Returns undefined if readers blocked this one, or if it does not flush. */
+  /** Serializes attempts. Returns undefined if this one was blocked or lost, or if it does not flush. */
   async #start(attempt: Attempt): Promise<LogPosition | undefined> {
     if (this.#paused) {
       throw new ObError('OBS_TENANT_NOT_OPEN', { tenant: this.#options.tenant, state: 'changing its role' });
@@ -189,7 +190,7 @@ export class CheckpointSchedule {
     const previous = this.#running?.catch((error: unknown) => {
       if (!isObError(error, 'OBS_TENANT_LOCK_WAIT')) throw error;
     });
-    const running = Promise.resolve(previous).then(() => this.#copy(attempt));
+    const running = Promise.resolve(previous).then(() => this.#attempt(attempt));
     const settled = running.then(position => position ?? before);
     this.#running = settled;
     // The await below throws the failure to this caller.
@@ -201,8 +202,18 @@ export class CheckpointSchedule {
     }
   }
 
-  async #copy(attempt: Attempt): Promise<LogPosition | undefined> {
-    const { beforeCopy, channel, clock, limits, onStorage, quiesce } = this.#options;
+  async #attempt(attempt: Attempt): Promise<LogPosition | undefined> {
+    try {
+      return await this.#copy(attempt, this.#options.pinWorker());
+    } catch (error) {
+      if (!isObError(error, 'OBS_TENANT_ENGINE_LOST')) throw error;
+      this.#dirty = true;
+      return undefined;
+    }
+  }
+
+  async #copy(attempt: Attempt, channel: Asker): Promise<LogPosition | undefined> {
+    const { beforeCopy, clock, limits, onStorage, quiesce } = this.#options;
     const quiet = await quiesce(attempt.lockWaitMs ?? limits.lockWaitMs);
     try {
       const readersWaitMs = attempt.waitsForReaders ? limits.readersWaitMs : 0;
@@ -231,18 +242,18 @@ export class CheckpointSchedule {
         return undefined;
       }
       if (attempt.whileQuiet !== undefined) {
-        const position = await this.#makeDurable();
+        const position = await this.#makeDurable(channel);
         await attempt.whileQuiet();
         return position;
       }
     } finally {
       quiet.release();
     }
-    return attempt.flushes ? this.#makeDurable() : undefined;
+    return attempt.flushes ? this.#makeDurable(channel) : undefined;
   }
 
-  async #makeDurable(): Promise<LogPosition> {
-    this.#position = await this.#options.channel.ask('makeDurable', {});
+  async #makeDurable(channel: Asker): Promise<LogPosition> {
+    this.#position = await channel.ask('makeDurable', {});
     this.#taken = true;
     this.#options.onCheckpoint(this.#position);
     return this.#position;

@@ -124,8 +124,8 @@ export class CommitPipeline {
   }
 
   /** Entries that end here or before are in the database, and committed. */
-  get committedEnd(): Lsn {
-    return this.#committedEnd;
+  get reachedLsn(): Lsn {
+    return this.#committedEnd > this.#resume.lsn ? this.#committedEnd : this.#resume.lsn;
   }
 
   /** Starts a term: the database has everything up to `position`, the log's end. */

@@ -48,7 +48,7 @@ export interface SessionHost extends TransactionHost {
   sequenceOf(seen: SeenWal): number | undefined;
 }
 
-/** Counts undos. `begun` is ahead of `ended` while one is in progress. */
+/** Counts undos and lost workers. `begun` is ahead of `ended` until the database is in order again. */
 export interface UndoCount {
   readonly begun: number;
   readonly ended: number;
@@ -429,7 +429,7 @@ export class TenantSession implements EngineSession {
           if ((await this.#isKept(claim, outcome.result.seen)) && host.undone.begun === begun)
             return outcome.result;
         }
-      } else await host.channel.ask('barrier', {});
+      } else await host.channel.ask('barrier', { opens: true });
       host.refuseAll();
     }
   }

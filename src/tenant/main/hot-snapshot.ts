@@ -4,10 +4,11 @@
  * snapshot is open, the log from its start is retained (L7).
  */
 import { assert } from '../../base/assert.ts';
+import { isObError } from '../../base/errors.ts';
 import type { LogHold, LogPosition, LogReader } from '../../base/log-access.ts';
 import type { Lsn, Scn } from '../../base/scalars.ts';
 import type { EngineSnapshot } from '../engine.ts';
-import type { WorkerChannel } from './worker-pool.ts';
+import type { Asker } from './lost-requests.ts';
 
 export class HotSnapshot implements EngineSnapshot {
   readonly startLsn: Lsn;
@@ -15,14 +16,14 @@ export class HotSnapshot implements EngineSnapshot {
   readonly startChecksum: number;
   readonly startPages: number;
   readonly pageBytes: number;
-  readonly #channel: WorkerChannel;
+  readonly #channel: Asker;
   readonly #snapshot: number;
   readonly #hold: LogHold;
   #end: { readonly minimumLsn: Lsn; readonly fileBytes: number } | undefined;
   #closed = false;
 
   private constructor(
-    channel: WorkerChannel,
+    channel: Asker,
     hold: LogHold,
     opened: { snapshot: number; start: LogPosition; startPages: number; pageBytes: number },
   ) {
@@ -38,7 +39,7 @@ export class HotSnapshot implements EngineSnapshot {
 
   /** `checkpoint`: the last durable one; the copy starts there or at a newer one. */
   static async open(
-    channel: WorkerChannel,
+    channel: Asker,
     log: LogReader,
     checkpoint: LogPosition,
     from: number,
@@ -71,6 +72,8 @@ export class HotSnapshot implements EngineSnapshot {
     if (this.#closed) return;
     this.#closed = true;
     this.#hold.release();
-    await this.#channel.ask('closeSnapshot', { snapshot: this.#snapshot });
+    await this.#channel.ask('closeSnapshot', { snapshot: this.#snapshot }).catch((error: unknown) => {
+      if (!isObError(error, 'OBS_TENANT_ENGINE_LOST')) throw error;
+    });
   }
 }

@@ -3,11 +3,11 @@
  * The database file is a cache of the log, so opening the engine first recovers the file to the committed end
  * of the log. As leader, the engine appends captured redo to the log and gates replies (commit-pipeline.ts).
  * As follower, it passes committed log to the worker. The role manager decides mode changes; the engine never
- * does.
+ * does. If its worker is lost, it recovers the database on another, and keeps its mode and its sessions.
  */
 import { isObError, ObError } from '../../base/errors.ts';
 import type { LogAppender, LogChunk, LogPosition, LogReader } from '../../base/log-access.ts';
-import { type Lsn, lsn, type Scn } from '../../base/scalars.ts';
+import { type Lsn, type Scn } from '../../base/scalars.ts';
 import type { Clock } from '../../platform/clock.ts';
 import type { ResourceBudget } from '../../platform/resource-budget.ts';
 import { ApplyGate } from './apply-gate.ts';
@@ -15,6 +15,7 @@ import { BusyTime } from '../busy-time.ts';
 import { CheckpointSchedule, type Quiet } from './checkpoint-schedule.ts';
 import { CommitPipeline, type ReplyHold } from './commit-pipeline.ts';
 import { databasePath } from '../database-path.ts';
+import { DatabaseRecovery, type RecoveryOptions } from './database-recovery.ts';
 import type {
   AppliedLog,
   EngineMode,
@@ -33,9 +34,10 @@ import { HotSnapshot } from './hot-snapshot.ts';
 import { IdleTicker } from './idle-ticker.ts';
 import { drainStatementMsMin, moveLockWaitMs } from '../isolation/limits.ts';
 import type { Movable } from '../isolation/placement.ts';
-import { engineSessionsMax, gatherWritersMin, sharedRewindBytesMax } from '../limits.ts';
-import { feedLog, type RecoveryOptions, recoverFile } from './log-feed.ts';
+import { engineSessionsMax, gatherWritersMin, sharedRewindBytesMax, workerLossesMax } from '../limits.ts';
+import { feedLog } from './log-feed.ts';
 import type { LongRead, LongReadOrder, SeenWal } from './long-reads.ts';
+import { pauseAfter, transactionLost } from './lost-requests.ts';
 import { OutcomeExpiry } from './outcome-expiry.ts';
 import { PageScrub } from './page-scrub.ts';
 import { writePastState } from './rewind.ts';
@@ -71,6 +73,8 @@ export interface TenantEngineOptions extends RecoveryOptions {
   readonly onCheckpoint?: (position: LogPosition) => void;
   /** Called before an idle database is closed. It may read from it, and must not reject for a failed read. */
   readonly beforeSuspend?: ((engine: TenantEngine) => Promise<void>) | undefined;
+  /** Called when the worker was lost. Must resolve when the caller's processes have closed the database. */
+  readonly onLost?: () => Promise<void>;
   /** The error for clients that need a leader while this engine is not one. The default reports a standby. */
   readonly notLeading?: () => ObError;
   /** Delays acknowledgements and strong reads beyond the local commit, if set. */
@@ -84,7 +88,14 @@ export interface TenantEngineOptions extends RecoveryOptions {
  */
 export async function openTenantEngine(options: TenantEngineOptions): Promise<TenantEngine> {
   const open = (): Promise<TenantEngine> => new SqliteEngine(options).open();
-  return options.budget?.admitDatabase(open) ?? open();
+  for (let attempt = 1; ; attempt++) {
+    try {
+      return await (options.budget?.admitDatabase(open) ?? open());
+    } catch (error) {
+      if (!isObError(error, 'OBS_TENANT_ENGINE_LOST') || attempt === workerLossesMax) throw error;
+    }
+    await pauseAfter(options.clock, attempt);
+  }
 }
 
 class SqliteEngine implements TenantEngine, SessionHost, Movable {
@@ -100,6 +111,7 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
   readonly #log: LogAppender & LogReader;
   readonly #sessions = new Set<TenantSession>();
   readonly #checkpoints: CheckpointSchedule;
+  readonly #recovery: DatabaseRecovery;
   readonly #ticker: IdleTicker;
   readonly #scrub: PageScrub;
   readonly #outcomes: OutcomeExpiry;
@@ -134,6 +146,7 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
     this.channel = new SuspendableChannel({
       tenant,
       pool: options.pool,
+      clock,
       onCaptured: captured => this.#captured(captured),
       onCorrupt: error => this.#corrupt(error),
       onEvent: event => this.#noteEvent(event),
@@ -152,6 +165,16 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
         this.#scrub.waitAnew();
       },
       onUnverified: error => this.#backgroundFailure(error, 'page check'),
+      onLost: () => this.#lost(),
+      recover: async attach => {
+        this.#storage = await this.#recovery.reopen(attach);
+      },
+      onRecovered: skipsVerification => this.#recovered(skipsVerification),
+      onUnrecovered: error => {
+        if (isObError(error) && error.kind === 'corrupt' && options.onDamage) options.onDamage(error);
+        else if (this.#mode !== 'closed') this.#backgroundFailure(error, 'recovery after a lost worker');
+      },
+      lastStorage: () => this.#storage,
     });
     this.writers = new WriterQueue(
       tenant,
@@ -180,7 +203,7 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
     this.#storage = { pageBytes: options.pageBytes, databasePages: 0, walBytes: 0 };
     this.#checkpoints = new CheckpointSchedule({
       tenant,
-      channel: this.channel,
+      pinWorker: () => this.channel.pinned(),
       clock,
       limits: this.limits,
       // This runs at every commit. Reading the log state is expensive, and the schedule may lag by a commit.
@@ -190,9 +213,29 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
       onStorage: storage => {
         this.#storage = storage;
       },
-      beforeCopy: async to => options.beforeCopy?.(to),
+      beforeCopy: async to => {
+        await options.beforeCopy?.(to);
+        this.#recovery.noteCopy(to);
+      },
       onCheckpoint: position => options.onCheckpoint?.(position),
       onFailure: error => this.#backgroundFailure(error, 'checkpoint'),
+    });
+    const { sizeBytesMax, stagedFromBytes } = this.limits;
+    this.#recovery = new DatabaseRecovery(options, {
+      pipeline: this.pipeline,
+      settings: {
+        pageBytes: options.pageBytes,
+        sizeBytesMax,
+        stagedFromBytes,
+        busyMemory: this.#busy.memory,
+      },
+      follows: () => (this.#mode === 'leader' ? undefined : this.#applied),
+      refuseAll: () => this.refuseAll(),
+      onStarted: (checkpoint, position) => {
+        this.#checkpoints.opened(checkpoint, position);
+        // A crash may have left the last checkpoint unreported. The log must know it before any truncation.
+        if (checkpoint !== undefined) options.onCheckpoint?.(checkpoint);
+      },
     });
     this.#ticker = new IdleTicker({
       clock,
@@ -221,7 +264,12 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
 
   async open(): Promise<this> {
     try {
-      await this.#recover(this.#options.mode);
+      const { mode } = this.#options;
+      const applied = await this.#recovery.open(this.channel.pinned(), mode);
+      this.#follow(applied);
+      this.#gate.begin(applied.position.lsn);
+      this.pipeline.lead(applied.position);
+      this.#mode = mode;
     } catch (error) {
       this.#unsubscribe();
       await this.channel.ask('close', {});
@@ -348,11 +396,11 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
     await this.drainWrites('the tenant is becoming a standby', 0);
     await this.#checkpoints.pause();
     for (;;) {
-      const { resume, committedEnd } = this.pipeline;
-      const appliedLsn = committedEnd > resume.lsn ? committedEnd : resume.lsn;
+      const { resume, reachedLsn: appliedLsn } = this.pipeline;
       const applied = await this.channel.ask('demote', { position: resume, appliedLsn });
       if (applied !== null) {
         this.#gate.begin(appliedLsn);
+        this.#recovery.demotedLsn = appliedLsn;
         this.#mode = 'follower';
         this.modeChanges += 1;
         this.#follow(applied);
@@ -394,7 +442,7 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
   async snapshot(from = 0): Promise<EngineSnapshot> {
     this.refuseAll();
     if (!this.#checkpoints.taken) await this.#checkpoints.run();
-    return HotSnapshot.open(this.channel, this.#log, this.#checkpoints.position, from);
+    return HotSnapshot.open(this.channel.pinned(), this.#log, this.#checkpoints.position, from);
   }
 
   async checkPages(options: PageCheckOptions): Promise<{ readonly pages: number }> {
@@ -511,23 +559,23 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
     this.#sessions.delete(session);
   }
 
-  async #recover(mode: 'leader' | 'follower'): Promise<void> {
-    const checkpoint = await recoverFile(this.channel, this.#options);
-    const { pageBytes } = this.#options;
-    const applied = await this.channel.ask('start', {
-      mode,
-      pageBytes,
-      sizeBytesMax: this.limits.sizeBytesMax,
-      stagedFromBytes: this.limits.stagedFromBytes,
-      busyMemory: this.#busy.memory,
-    });
-    this.#checkpoints.opened(checkpoint, applied.position);
-    // A crash may have left the last checkpoint unreported. The log must know it before any truncation.
-    if (checkpoint !== undefined) this.#options.onCheckpoint?.(checkpoint);
-    this.#follow(applied);
-    this.#gate.begin(applied.position.lsn);
-    this.pipeline.lead(applied.position);
-    this.#mode = mode;
+  #lost(): void {
+    this.#undosBegun += 1;
+    const { pool, onLost } = this.#options;
+    this.#recovery.noteLoss(pool.longReads.end(this.#databasePath, this.#notOpen()), onLost?.());
+    const notice = transactionLost();
+    for (const session of this.#sessions) session.endTransaction(notice, true);
+    if (this.#staging.ended !== undefined) this.#noteEvent('staging-ended');
+  }
+
+  #recovered(skipsVerification: boolean): void {
+    this.#options.logger.info({ tenant: this.tenant }, 'database recovered after the loss of its worker');
+    this.#undosEnded = this.#undosBegun;
+    this.#newest = { sequence: 0, storage: this.#storage };
+    if (this.#mode !== 'closed') this.#options.budget?.opened(this.#ticker);
+    this.#ticker.wake();
+    if (this.#storage.walBytes > 0) this.#checkpoints.grown(this.#storage.walBytes);
+    if (skipsVerification) void this.#scrub.checkSoon();
   }
 
   async #applyNext(chunk: LogChunk, listsPages = false): Promise<AppliedState> {
@@ -547,6 +595,7 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
 
   #captured(captured: Captured): void {
     this.#storage = captured.storage;
+    this.#recovery.lastSequence = captured.sequence;
     this.#newest = { sequence: captured.sequence, storage: captured.storage };
     this.pipeline.captured(captured);
     this.#checkpoints.grown(captured.storage.walBytes);
@@ -665,8 +714,7 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
         throw error;
       }
       if (this.#staging.changes === changes) {
-        const { resume: position, committedEnd } = this.pipeline;
-        const committedLsn = lsn(Math.max(position.lsn, committedEnd));
+        const { resume: position, reachedLsn: committedLsn } = this.pipeline;
         return { end: { position, committedLsn }, lsn: committedLsn, release: () => turn.release() };
       }
       turn.release();

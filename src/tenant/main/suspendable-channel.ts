@@ -4,14 +4,28 @@
  * chooses then; senders notice only the delay. Role changes and requests that need no data are answered
  * without reopening, so that a leader change of thousands of idle tenants opens none of them.
  *
+ * A database whose worker was lost is much like a suspended one, but the next request has it recovered from
+ * the log. `lost-requests.ts` decides about the requests that the worker had.
+ *
  * SQLite's own reads cannot be checked, so requests also wait until the pages of an opened database have been
  * verified.
  */
 import { must } from '../../base/assert.ts';
 import { isObError, ObError } from '../../base/errors.ts';
+import type { Clock } from '../../platform/clock.ts';
 import type { ResourceBudget } from '../../platform/resource-budget.ts';
 import type { RunningWork } from '../engine.ts';
 import type { Movable } from '../isolation/placement.ts';
+import { workerLossesMax } from '../limits.ts';
+import {
+  type Asker,
+  type ChannelRequest,
+  countLoss,
+  engineLost,
+  pauseAfter,
+  PinnedAnswer,
+  replyAfterLoss,
+} from './lost-requests.ts';
 import type {
   CommitEvent,
   OperationName,
@@ -25,6 +39,7 @@ import type { Captured, Settled, Settler, WorkerChannel, WorkerPool } from './wo
 export interface SuspendableChannelOptions {
   readonly tenant: string;
   readonly pool: WorkerPool;
+  readonly clock: Clock;
   readonly budget?: ResourceBudget | undefined;
   readonly onSuspended?: (storage: StorageState) => void;
   readonly onCaptured: (captured: Captured) => void;
@@ -35,34 +50,48 @@ export interface SuspendableChannelOptions {
   readonly onReopened: () => void;
   /** The pages could not be verified, or one is damaged. */
   readonly onUnverified: (error: unknown) => void;
-}
-
-interface Waiting {
-  readonly kind: OperationName;
-  readonly send: () => void;
-  readonly settler: Settler<never>;
+  /** The worker has ended, and with it all transactions and a staged commit. */
+  readonly onLost: () => void;
+  /** Gives the database its last state again, on the worker that `attach` returns. */
+  readonly recover: (attach: () => Asker) => Promise<void>;
+  /** `skipsVerification`: requests do not wait for the pages to be verified. */
+  readonly onRecovered: (skipsVerification: boolean) => void;
+  readonly onUnrecovered: (error: unknown) => void;
+  readonly lastStorage: () => StorageState;
 }
 
 export class SuspendableChannel implements WorkerChannel {
   readonly #options: SuspendableChannelOptions;
-  /** Exactly one of these two is set, except during a reopen. */
+  /** Exactly one of these two is set, except during a reopen and after a loss. */
   #worker: WorkerChannel | undefined;
   #suspended: SuspendedDatabase | undefined;
   /** Requests that arrived while the database was closing or opening. Their senders bound their number. */
-  #waiting: Waiting[] | undefined;
+  #waiting: ChannelRequest[] | undefined;
   /** `close` was sent, so the worker may be gone and the file may belong to another engine. */
   #isClosed = false;
-  /** Set while the requests that waited in vain for room are being answered. */
+  /** Set while the requests that waited in vain for the database are being answered. */
   #refusal: ObError | undefined;
   #verification: Promise<void> | undefined;
+  /** All pages were verified since the database was opened, and no damage was seen. */
+  #isVerified = false;
+  #isLost = false;
+  /** Work that finds this changed after a wait leaves the channel alone. */
+  #losses = 0;
+  /** The losses since the database last served. */
+  #lossesInARow = 0;
 
   constructor(options: SuspendableChannelOptions) {
     this.#options = options;
-    this.#worker = this.#attach();
+    this.#attach();
   }
 
   get isSuspended(): boolean {
-    return this.#worker === undefined;
+    return this.#worker === undefined && !this.#isLost;
+  }
+
+  /** True from the loss of its worker until the database is recovered. Its files cannot be read meanwhile. */
+  get isLost(): boolean {
+    return this.#isLost;
   }
 
   /** False only while the database is suspended, and known to have no column families. */
@@ -86,7 +115,9 @@ export class SuspendableChannel implements WorkerChannel {
     settler: Settler<WorkerOperations[Name]['answer']>,
   ): void {
     if (this.#waiting !== undefined) {
-      this.#waiting.push({ kind, send: () => this.send(kind, request, settler), settler });
+      // A recovery waits for the commits in flight, and they may wait for an undo.
+      if (this.#isLost && kind === 'undo') this.#answerUnopened(kind, request, settler);
+      else this.#waiting.push({ kind, request, settler });
       return;
     }
     if (this.#isClosed) {
@@ -95,9 +126,10 @@ export class SuspendableChannel implements WorkerChannel {
     }
     this.#isClosed = kind === 'close';
     if (this.#worker !== undefined) this.#worker.send(kind, request, settler);
-    else if (!this.#answerSuspended(kind, request, settler)) {
+    else if (!this.#answerUnopened(kind, request, settler)) {
       if (this.#refusal !== undefined) return this.#refuse(settler, this.#refusal);
-      this.#reopenInTurn();
+      if (this.#isLost) void this.#recover();
+      else this.#reopenInTurn();
       this.send(kind, request, settler);
     }
   }
@@ -125,106 +157,190 @@ export class SuspendableChannel implements WorkerChannel {
     return this.#worker?.running?.();
   }
 
+  /** Its requests fail with OBS_TENANT_ENGINE_LOST from the next loss of a worker on. */
+  pinned(): Asker {
+    return this.#pin(this);
+  }
+
   /** Holds requests until all pages are verified. After damage, the worker itself refuses statements. */
   verifyFirst(): void {
-    const worker = must(this.#worker, 'a database that is verified is open');
+    // A recovery ends with its own verification.
+    if (this.#isLost) return;
+    const worker = this.#pin(must(this.#worker, 'a database that is verified is open'));
+    const losses = this.#losses;
     this.#waiting ??= [];
+    this.#isVerified = false;
     const verify = async (): Promise<void> => {
       // No request is served after a close.
-      for (let first = 1, isLast = false; !isLast && this.#waiting?.[0]?.kind !== 'close';) {
+      for (let first = 1; !this.#isVerified && this.#waiting?.[0]?.kind !== 'close';) {
         const slice = await worker.ask('verifyPages', { first });
         first += slice.pages;
-        ({ isLast } = slice);
+        this.#isVerified = slice.isLast;
       }
     };
     this.#verification = verify()
-      .catch(this.#options.onUnverified)
+      .catch((error: unknown) => {
+        if (losses === this.#losses) this.#options.onUnverified(error);
+      })
       .then(() => {
+        if (losses !== this.#losses) return;
         this.#verification = undefined;
-        this.#sendWaiting();
+        this.#serve();
       });
   }
 
   /** Closes the database, unless it is in use or has changes that no checkpoint holds. */
-  suspend(): Promise<'suspended' | SuspendRefusal> {
-    const worker = this.#worker;
-    if (this.#waiting !== undefined || this.#isClosed) return Promise.resolve('in-use');
-    if (worker === undefined) return Promise.resolve('suspended');
+  async suspend(): Promise<'suspended' | SuspendRefusal> {
+    const [worker, losses] = [this.#worker, this.#losses];
+    if (this.#waiting !== undefined || this.#isClosed) return 'in-use';
+    if (worker === undefined) return this.#isLost ? 'unsaved' : 'suspended';
     this.#waiting = [];
-    return worker.ask('suspend', {}).then(
-      async answer => {
-        if (typeof answer !== 'string') {
-          await this.#detach(worker);
-          this.#suspended = answer;
-          this.#options.onSuspended?.(answer.storage);
-        }
-        this.#sendWaiting();
-        return typeof answer === 'string' ? answer : 'suspended';
-      },
-      (error: unknown) => {
-        this.#sendWaiting();
-        throw error;
-      },
-    );
+    try {
+      const answer = await this.#pin(worker).ask('suspend', {});
+      if (typeof answer === 'string') return answer;
+      if (losses === this.#losses) await this.#detach(worker);
+      if (losses !== this.#losses) return 'unsaved';
+      this.#suspended = answer;
+      this.#options.onSuspended?.(answer.storage);
+      return 'suspended';
+    } catch (error) {
+      if (losses === this.#losses) throw error;
+      return 'unsaved';
+    } finally {
+      if (losses === this.#losses) this.#sendWaiting();
+    }
   }
 
   #reopenInTurn(): void {
     const { budget } = this.#options;
     this.#waiting = [];
-    if (budget === undefined) return this.#reopen(() => {});
+    if (budget === undefined) return void this.#reopen();
     budget
-      .admitDatabase(() => new Promise<void>(resolve => this.#reopen(resolve)))
+      .admitDatabase(() => this.#reopen())
       .catch((error: unknown) => {
         if (!isObError(error)) throw error;
-        this.#refusal = error;
-        this.#sendWaiting();
-        this.#refusal = undefined;
+        this.#refuseAll(error);
       });
   }
 
-  #reopen(onEnd: () => void): void {
+  async #reopen(): Promise<void> {
     const database = must(this.#suspended, 'a tenant without a worker is suspended');
-    const worker = this.#attach();
-    this.#worker = worker;
-    const settle = (settled: Settled<null>): void => {
-      onEnd();
-      if (settled.kind === 'failure') {
-        void this.#detach(worker).then(() => this.#refuseWaiting(settled.error));
-        return;
-      }
-      this.#suspended = undefined;
-      this.#options.onReopened();
-      this.verifyFirst();
-    };
-    worker.send('reopen', { database, busyMemory: this.#options.busyMemory }, { settle });
+    const [worker, losses] = [this.#attach(), this.#losses];
+    this.#isVerified = false;
+    try {
+      await this.#pin(worker).ask('reopen', { database, busyMemory: this.#options.busyMemory });
+    } catch (error) {
+      if (losses === this.#losses) await this.#detach(worker);
+      if (losses === this.#losses) this.#refuseFirst(error as ObError);
+      return;
+    }
+    if (losses !== this.#losses) return;
+    this.#suspended = undefined;
+    this.#options.onReopened();
+    this.verifyFirst();
+  }
+
+  /** The worker has ended, and the database waits for a request that needs it. */
+  #lost(unanswered: readonly ChannelRequest[]): void {
+    const { tenant, onLost } = this.#options;
+    this.#worker = this.#suspended = this.#verification = undefined;
+    this.#isLost = true;
+    this.#losses += 1;
+    this.#lossesInARow += 1;
+    unanswered.forEach(countLoss);
+    this.#waiting = [...unanswered, ...(this.#waiting ?? [])];
+    // This frees the writer, and what the next in line send may belong to transactions that end too.
+    onLost();
+    this.#waiting = this.#waiting.filter(sent => {
+      const reply = replyAfterLoss(tenant, sent);
+      if (reply !== undefined) queueMicrotask(() => sent.settler.settle(reply));
+      return reply === undefined;
+    });
+    if (this.#lossesInARow < workerLossesMax) this.#sendWaiting();
+    else this.#refuseAll(engineLost(tenant));
+  }
+
+  async #recover(): Promise<void> {
+    const losses = this.#losses;
+    this.#waiting = [];
+    try {
+      await pauseAfter(this.#options.clock, this.#lossesInARow);
+      await this.#options.recover(() => this.#pin(this.#attach()));
+    } catch (error) {
+      if (losses === this.#losses && this.#worker !== undefined) await this.#detach(this.#worker);
+      if (losses !== this.#losses) return;
+      this.#options.onUnrecovered(error);
+      return this.#refuseAll(isObError(error) ? error : engineLost(this.#options.tenant));
+    }
+    if (losses !== this.#losses) return;
+    this.#isLost = false;
+    this.#options.onRecovered(this.#isVerified);
+    // The pause would otherwise grow with the database, whose pages were in use a moment ago.
+    if (this.#isVerified) this.#serve();
+    else this.verifyFirst();
   }
 
   #attach(): WorkerChannel {
     const { pool, onCaptured, onCorrupt, onEvent, movable } = this.#options;
-    return pool.attach(onCaptured, onCorrupt, movable, onEvent);
+    const noteCorrupt = (error: ObError): void => {
+      this.#isVerified = false;
+      onCorrupt(error);
+    };
+    this.#worker = pool.attach(onCaptured, noteCorrupt, movable, onEvent, lost => this.#lost(lost));
+    return this.#worker;
   }
 
   async #detach(worker: WorkerChannel): Promise<void> {
-    await worker.ask('close', {});
+    const losses = this.#losses;
+    try {
+      await this.#pin(worker).ask('close', {});
+    } catch (error) {
+      if (losses === this.#losses) throw error;
+    }
+    if (losses !== this.#losses) return;
     worker.release();
     this.#worker = undefined;
+  }
+
+  #pin(channel: WorkerChannel): Asker {
+    const losses = this.#losses;
+    return {
+      ask: (kind, request) => {
+        if (losses !== this.#losses) return Promise.reject(engineLost(this.#options.tenant));
+        const answer = new PinnedAnswer<WorkerOperations[typeof kind]['answer']>();
+        channel.send(kind, request, answer);
+        return answer.promise;
+      },
+    };
+  }
+
+  #serve(): void {
+    this.#lossesInARow = 0;
+    this.#sendWaiting();
   }
 
   #sendWaiting(): void {
     const waiting = this.#waiting ?? [];
     this.#waiting = undefined;
-    for (const { send } of waiting) send();
+    for (const { kind, request, settler } of waiting) this.send(kind, request, settler as Settler<unknown>);
   }
 
   /** The first request caused the attempt. Each of the others needs no database or gets its own attempt. */
-  #refuseWaiting(error: ObError): void {
+  #refuseFirst(error: ObError): void {
     const first = this.#waiting?.shift();
     if (first !== undefined) this.#refuse(first.settler, error);
     this.#sendWaiting();
   }
 
+  /** Refuses the waiting requests that need the database. */
+  #refuseAll(error: ObError): void {
+    this.#refusal = error;
+    this.#sendWaiting();
+    this.#refusal = undefined;
+  }
+
   #refuse(settler: Settler<never>, error: ObError): void {
-    const sequence = must(this.#suspended, 'a database that did not reopen is suspended').visibleSequence;
+    const sequence = this.#suspended?.visibleSequence ?? 0;
     queueMicrotask(() => settler.settle({ kind: 'failure', sequence, error, transactionEnded: false }));
   }
 
@@ -238,24 +354,32 @@ export class SuspendableChannel implements WorkerChannel {
   }
 
   /** False if the request needs the database. */
-  #answerSuspended(kind: OperationName, request: unknown, settler: Settler<never>): boolean {
-    const database = must(this.#suspended, 'a tenant without a worker is suspended');
+  #answerUnopened(kind: OperationName, request: unknown, settler: Settler<never>): boolean {
+    const database = this.#suspended;
     let value: unknown = null;
     switch (kind) {
       case 'promote':
+        if (database === undefined) return false;
         this.#suspended = { ...database, follows: null };
         value = database.storage;
         break;
       case 'demote': {
         const follows = request as WorkerOperations['demote']['request'];
-        this.#suspended = { ...database, follows };
-        value = { position: follows.position, resume: follows.position, storage: database.storage };
+        const { position } = follows;
+        this.#suspended = database && { ...database, follows };
+        value = {
+          position,
+          wholeScn: position.scn,
+          storage: database?.storage ?? this.#options.lastStorage(),
+        };
         break;
       }
       case 'catchUp':
         value = 0;
         break;
       case 'barrier':
+        if ((request as WorkerOperations['barrier']['request']).opens === true) return false;
+        break;
       case 'undo':
       case 'continueStaged':
       case 'abandonStaged':
@@ -268,7 +392,7 @@ export class SuspendableChannel implements WorkerChannel {
       default:
         return false;
     }
-    const sequence = database.visibleSequence;
+    const sequence = database?.visibleSequence ?? 0;
     queueMicrotask(() => settler.settle({ kind: 'answer', sequence, value: value as never }));
     return true;
   }

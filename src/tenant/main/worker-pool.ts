@@ -31,6 +31,7 @@ import {
   workersMax,
 } from '../limits.ts';
 import { LongReads } from './long-reads.ts';
+import type { ChannelRequest } from './lost-requests.ts';
 import { mayCombineTables } from '../query-plan.ts';
 import type {
   CommitEvent,
@@ -181,6 +182,7 @@ export class WorkerPool {
     onCorrupt: (error: ObError) => void = () => {},
     movable?: Movable,
     onEvent: (event: CommitEvent) => void = () => {},
+    _onLost?: (unanswered: readonly ChannelRequest[]) => void,
   ): WorkerChannel {
     assert(!this.#failed && !this.#closed, 'a pool that has ended takes no tenants');
     const tenant = this.#nextTenant++;

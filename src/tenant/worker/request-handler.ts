@@ -287,6 +287,7 @@ export class TenantRequestHandler {
       case 'start':
         this.timer = request.busyMemory && new TurnTimer(request.busyMemory);
         core.staged.stagedFromBytes = request.stagedFromBytes;
+        core.numberFrom(request.lastSequence ?? 0);
         return core.start(request.mode, request.pageBytes, request.sizeBytesMax);
       case 'read':
         if (!request.statement.internal) core.refuseIfDamaged();

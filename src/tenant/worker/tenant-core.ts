@@ -177,9 +177,8 @@ export class TenantCore {
     const core = new TenantCore(directory, tenantName, incarnation, checksumsLsn, true);
     core.#cacheKibibytes = cacheKibibytes;
     core.staged.stagedFromBytes = database.stagedFromBytes;
-    core.#lastSequence = database.lastSequence;
+    core.numberFrom(database.lastSequence);
     core.#visibleSequence = database.visibleSequence;
-    core.#undoMarks = new UndoMarks(database.lastSequence);
     core.#recoveredLsn = checksumsLsn;
     core.#demotedLsn = follows?.appliedLsn ?? lsn(0);
     try {
@@ -191,6 +190,12 @@ export class TenantCore {
       throw error;
     }
     return core;
+  }
+
+  /** Continues the sequences of an earlier core. */
+  numberFrom(lastSequence: number): void {
+    this.#lastSequence = lastSequence;
+    this.#undoMarks = new UndoMarks(lastSequence);
   }
 
   get mode(): EngineMode {
