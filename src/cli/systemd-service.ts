@@ -82,6 +82,7 @@ function wordsOf({ command, options }: SetUp): string[] {
     // The unit can write only its state directory, and the command runs there.
     if (name === 'config' || name === 'data') throw usageError(`specify only one of --systemd and ${flag}`);
     if (name === 'caFile') return [`${flag}=${resolve(String(value))}`];
+    if (value === false) return [flag.replace('--', '--no-')];
     return value === true ? [flag] : [`${flag}=${String(value)}`];
   });
   return [command, ...flags, '--json', ...(command === 'join' ? ['--exit'] : [])];

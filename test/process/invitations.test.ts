@@ -167,7 +167,7 @@ test('a bad invitation gets its own error, and leaves no file', async () => {
 
 test('a proxy uses the peer port, which opens SQL and HTTP to nothing else', async () => {
   [ofProxy, proxyPort] = [await invite('proxy', 'app'), await freePort()];
-  await proxy.join(ofProxy, 'ready', ['--port', String(proxyPort)]);
+  await proxy.join(ofProxy, 'ready', ['--port', String(proxyPort), '--no-libsql']);
   await untilWritable('root@shop');
   const { pin, addresses } = parseInvitation(ofProxy);
   const [{ urls, token }] = parse(readFileSync(join(proxy.home, 'proxy.yaml'), 'utf8')).sites;
@@ -313,5 +313,16 @@ test('without the site that invited it, a restarted proxy serves a new tenant of
   await Promise.all([a, a2, proxy].map(each => each.kill()));
   await create(b, 'last');
   await proxy.join(ofProxy, 'ready');
+  await untilWritable('root@last');
+});
+
+test('a new machine replaces the lost site, and the running proxy serves it instead', async () => {
+  const { body } = await obstandby(b, 'invite', 'site', 'a', '--replace');
+  const [{ id: lost }] = parse(readFileSync(join(proxy.home, 'proxy.yaml'), 'utf8')).sites;
+  await c.join(body.invitation);
+  await untilFollowing(c, 4);
+  const learned = () => JSON.parse(readFileSync(join(proxy.home, 'proxy.yaml.routes.json.sites'), 'utf8'));
+  await until('the proxy to learn of it', learned, ({ replaced }) => replaced.includes(lost));
+  expect((await obstandby(c, 'switchover', 'last')).exitCode).toBe(0);
   await untilWritable('root@last');
 });

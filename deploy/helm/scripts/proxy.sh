@@ -11,5 +11,5 @@ is_set_up() {
 
 until [ -e proxy.yaml ]; do
   is_set_up && invitation=$(at_site invite proxy "$POD" --valid 5m) &&
-    echo "$invitation" | obstandby join --exit --libsql --wait 4m || sleep 10
+    echo "$invitation" | obstandby join --exit --wait 4m || sleep 10
 done

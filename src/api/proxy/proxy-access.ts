@@ -30,5 +30,7 @@ export const pairedSitesSchema = z.object({
   known: z.array(z.string()),
   /** The newly covered sites that accept the same token. */
   sites: z.array(siteAccessSchema),
+  /** The ids of lost sites that have been replaced. */
+  replaced: z.array(z.string()).default([]),
 });
 export type PairedSites = z.output<typeof pairedSitesSchema>;

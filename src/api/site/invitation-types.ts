@@ -12,6 +12,8 @@ export const invitationInputs = {
     validMs: z.int().min(1).max(604_800_000, 'must be at most 7 days').default(3_600_000),
     /** For a site: once it has joined, the pair gets maximum availability and automatic failover. */
     autoFailover: z.boolean().optional(),
+    /** For a site: it takes the place of the lost site of that name, with its protection and failover. */
+    replace: z.boolean().optional(),
   }),
   revoke: z.strictObject({
     id: z.string().regex(/^[0-9a-f]{16}$/, 'must be an id from obstandby invite list'),

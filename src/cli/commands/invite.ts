@@ -10,6 +10,7 @@ import { independenceText } from '../text/auto-failover-text.ts';
 interface InviteOptions {
   readonly valid: string;
   readonly autoFailover?: boolean;
+  readonly replace?: boolean;
 }
 
 const kinds = [
@@ -29,29 +30,46 @@ export function addInvite(program: CliCommand): void {
       .argument(argument, meaning)
       .option('--valid <time>', 'how long it can be used, up to 7d', '1h');
     if (kind === 'site')
-      command.option(
-        '--auto-failover',
-        'once it has joined, give all tenants maximum availability, and enable automatic failover with the observer, or else with the archive',
-      );
+      command
+        .option(
+          '--auto-failover',
+          'once it has joined, give all tenants maximum availability, and enable automatic failover with the observer, or else with the archive',
+        )
+        .option(
+          '--replace',
+          'it takes the place of the lost site of this name, with the same protection and automatic failover',
+        );
     command
       .description(`Print an invitation with which one machine becomes ${what}`)
       .examples(`invite ${kind} ${example} > ${example}.invitation`)
-      .runOnServer(async ({ api, output }, invitee: string, { valid, autoFailover }: InviteOptions) => {
-        const validMs = durationMs(valid);
-        makeOutputPrivate();
-        const created = await api.call('invitation-create', { kind, invitee, validMs, autoFailover });
-        output.note([
-          `This invitation is a secret. It works once, until ${timeText(created.expireTime)}.`,
-          'On the other machine, run obstandby join and paste it, or: obstandby join --invitation-file FILE',
-        ]);
-        if (created.observer !== undefined)
+      .runOnServer(
+        async ({ api, output }, invitee: string, { valid, autoFailover, replace }: InviteOptions) => {
+          const validMs = durationMs(valid);
+          makeOutputPrivate();
+          const created = await api.call('invitation-create', {
+            kind,
+            invitee,
+            validMs,
+            autoFailover,
+            replace,
+          });
           output.note([
-            `Once ${invitee} has joined, commits wait for it, and either site takes over from the other by itself.`,
-            independenceText(created.observer),
+            `This invitation is a secret. It works once, until ${timeText(created.expireTime)}.`,
+            'On the other machine, run obstandby join and paste it, or: obstandby join --invitation-file FILE',
           ]);
-        for (const warning of created.warnings) output.note(warning);
-        output.result({ ok: true, ...created }, created.invitation);
-      });
+          if (replace === true)
+            output.note(
+              `Once the new ${invitee} has joined, the old one can no longer log in. Do not start it again.`,
+            );
+          if (created.observer !== undefined)
+            output.note([
+              `Once ${invitee} has joined, commits wait for it, and either site takes over from the other by itself.`,
+              independenceText(created.observer),
+            ]);
+          for (const warning of created.warnings) output.note(warning);
+          output.result({ ok: true, ...created }, created.invitation);
+        },
+      );
   }
 
   withTarget(invite.command('list'))

@@ -80,7 +80,8 @@ export function addJoin(program: CliCommand): void {
       '--port <port>',
       "port for MySQL clients (default: 2881; for a proxy 2883), or an observer's port (2889)",
     )
-    .option('--libsql', 'also serve libSQL clients, at --port plus 9 (2890); for a proxy plus 8 (2891)')
+    .option('--libsql', 'for a site or a server: also serve libSQL clients, at --port plus 9 (2890)')
+    .option('--no-libsql', 'for a proxy: do not serve libSQL clients on loopback, at --port plus 8 (2891)')
     .option(
       '--ca-file <file>',
       'for a proxy: PEM CA certificates of sites that have their own (default: $OBSTANDBY_CA_FILE)',
@@ -251,7 +252,7 @@ async function joinAsServer(joining: Joining): Promise<number> {
 async function joinAsProxy(joining: Joining): Promise<undefined> {
   const { output, options, invitation, steps, machine, path, newFile } = joining;
   if (newFile !== null) {
-    const { host = '127.0.0.1', port = '2883', libsql } = options;
+    const { host = '127.0.0.1', port = '2883', libsql = true } = options;
     const settings = localSettings(output, { host, port: portsFrom(port).sql, libsql });
     const caFile =
       options.caFile ?? (process.env['OBSTANDBY_PROXY_SERVERS_TLS_CA_FILE'] || caFileOf({}) || undefined);

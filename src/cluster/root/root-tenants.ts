@@ -10,6 +10,7 @@ import type { ReinstateOutcome } from '../../api/site/rejoin-types.ts';
 import type { Progress, TenantInfo } from '../../api/tenant-types.ts';
 import { must } from '../../base/assert.ts';
 import { isObError, isSurvivable, ObError } from '../../base/errors.ts';
+import { coldRoleOf } from '../../sys/cold-record.ts';
 import { rootCallMs, rootOrderMs, routedFindMs, routedVerbMs } from '../../base/limits.ts';
 import type { NodeId, TenantId } from '../../base/scalars.ts';
 import {
@@ -316,10 +317,10 @@ export class RootTenants {
     }
   }
 
-  /** Reads the role from the tenant's row, so it needs no leader. */
+  /** Reads the tenant's row, so it needs no leader. A cold tenant has the role in which it would wake. */
   async roleOf(name: string): Promise<TenantRole> {
     const { rootState, options } = this.#context;
-    return (await options.tenants.role(rootState.tenant(name).id)).role;
+    return coldRoleOf(await options.tenants.role(rootState.tenant(name).id)).role;
   }
 
   /**

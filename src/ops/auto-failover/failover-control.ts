@@ -158,6 +158,29 @@ export class FailoverControl implements AutoFailoverOperations {
     throw refused('end the pairing', 'automatic failover uses it', 'run obstandby auto-failover disable');
   }
 
+  /** What would enable it again as it is now. Undefined unless it uses the pairing of this user. */
+  settingsWith(user: string): EnableAutoFailover | undefined {
+    const site = this.#enabled;
+    if (site?.routes.user !== user) return undefined;
+    const route = site.routes.observer;
+    const observer =
+      'archive' in route
+        ? { observer: archiveAsObserver }
+        : { observer: route.address, secret: route.secret };
+    const { thresholdMs, intervalMs, others, reinstates, observeOnly, manual } = site.core.state.enrolment;
+    return {
+      thresholdMs,
+      intervalMs,
+      others,
+      reinstates,
+      observeOnly,
+      manual,
+      ...observer,
+      site: null,
+      planOnly: false,
+    };
+  }
+
   /** Throws if the archive is the observer, and `isAffected` holds for its location, which has no keys. */
   mustKeepArchive(what: string, isAffected: (observer: string) => boolean): void {
     const observer = this.#enabled?.routes.observer;

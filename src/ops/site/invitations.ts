@@ -37,8 +37,10 @@ import { expiredError, hexDigits, invitationText, refusedError } from './invitat
 import { withAutoFailover } from './invited-enrolment.ts';
 import { invitationKeepMs, invitationsMax } from './limits.ts';
 import { ProxyAdmission, type ProxyAdmissionPorts } from './proxy-admission.ts';
+import { pairingOfLost, type SiteReplacement } from './replacement.ts';
 import {
   issuedPairing,
+  type LostSite,
   type SiteState,
   type SiteStore,
   type StoredInvitation,
@@ -65,6 +67,7 @@ interface InvitationsOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
+  readonly replacement: () => SiteReplacement;
 }
 
 const claim = hexDigits(64);
@@ -100,8 +103,12 @@ export class Invitations implements InvitationOperations {
     const addresses = ports.advertise();
     if (addresses === null) throw new ObError('OBS_SERVER_STARTING');
     if (kind === 'server' && ports.cluster === null) throw new ObError('OBS_CLUSTER_OF_ONE');
-    if (kind === 'site') this.#mustBeNewSite(store.state, invitee);
-    const observer = request.autoFailover === true ? { observer: this.#observerFor(kind) } : null;
+    if (request.replace === true && kind !== 'site')
+      throw refusedError('only a site can be replaced', 'invite it as a new one');
+    const lost = request.replace === true ? await this.#options.replacement().describe(invitee) : undefined;
+    if (kind === 'site') this.#mustBeNewSite(store.state, invitee, lost);
+    const addsFailover = request.autoFailover === true && lost?.enrolment === undefined;
+    const observer = addsFailover ? { observer: this.#observerFor(request) } : null;
     const id = Buffer.from(random.bytes(8)).toString('hex');
     const secret = Buffer.from(random.bytes(32)).toString('base64url');
     const keys = scramVerifierOf(await deriveScramKeys(secret, Buffer.from(id), scramIterationsMin));
@@ -114,7 +121,7 @@ export class Invitations implements InvitationOperations {
       if (kept.length >= invitationsMax && spare === undefined)
         throw refusedError(`${invitationsMax} are open`, 'run obstandby invite revoke for one of them');
       const others = kept.length < invitationsMax ? kept : kept.filter(each => each !== spare);
-      const stored = { ...info, storedKey, serverKey, claim: null };
+      const stored = { ...info, storedKey, serverKey, claim: null, ...(lost && { replaces: lost }) };
       return { invitations: [...others, observer === null ? stored : { ...stored, autoFailover: true }] };
     });
     const isLocal = addresses.split(';').every(each => isLocalHost(parseAddress(each)?.host ?? ''));
@@ -127,10 +134,10 @@ export class Invitations implements InvitationOperations {
     return { ...info, state: 'open', invitation, warnings, ...observer };
   }
 
-  #observerFor(kind: InvitationRequest['kind']): string {
+  #observerFor({ kind, invitee }: InvitationRequest): string {
     const { observer, defaultArchive, pairings } = this.#options.store.state;
     if (kind !== 'site') throw refusedError('only a site can fail over', 'leave out automatic failover');
-    const paired = pairings.find(({ secret }) => secret !== null);
+    const paired = pairings.find(({ site, secret }) => secret !== null && site !== invitee);
     if (paired !== undefined)
       throw refusedError(
         `automatic failover binds two sites, and this one is already paired with ${paired.site}`,
@@ -188,14 +195,16 @@ export class Invitations implements InvitationOperations {
   }
 
   async #grant(user: string, request: Exclude<Redemption, { kind: 'check' }>): Promise<object> {
-    const { store, ports, operations, random, clock } = this.#options;
-    const { id, kind, invitee } = this.#get(user);
+    const { store, ports, operations, random, clock, replacement } = this.#options;
+    const { id, kind, invitee, replaces: lost } = this.#get(user);
     if (request.kind !== kind)
       throw new ObError('OBS_INVITATION_WRONG_KIND', { kind, why: `it was given to a ${request.kind}` });
     // Read first, so that a missing key does not use up the invitation.
     const shared = kind === 'site' || kind === 'server' ? ports.sharedKey : undefined;
     const archiveKey = shared && { file: shared.file, key: await shared.read() };
     const claimed = hash('sha256', request.claim);
+    const isOpen = stateOf(this.#get(user), clock.wall()) === 'open';
+    const kept = lost && isOpen ? await replacement().release(lost) : {};
     await store.update(state => {
       const stored = this.#get(user);
       const refusal = this.#refusal(stored, claimed);
@@ -205,12 +214,17 @@ export class Invitations implements InvitationOperations {
         each === stored ? { ...each, claim: claimed } : each,
       );
       if (request.kind !== 'site') return { invitations };
-      this.#mustBeNewSite(state, invitee);
+      this.#mustBeNewSite(state, invitee, lost);
       const secret = newCredential(random, { id, pins: [ports.pin, request.pin] });
       const failover = stored.autoFailover && withAutoFailover(clock.wall());
-      const pairing = { ...issuedPairing(invitee, secret), isMutual: true, ...failover };
-      return { invitations, pairings: withPairing(state.pairings, pairing) };
+      const inherited = lost && {
+        replaced: lost.ids,
+        ...(lost.enrolment !== undefined && { awaitsEnrolment: lost.enrolment }),
+      };
+      const pairing = { ...issuedPairing(invitee, secret), isMutual: true, ...failover, ...inherited };
+      return { invitations, pairings: withPairing(state.pairings, pairing), ...kept };
     });
+    if (lost !== undefined) await replacement().forget(lost);
     if (request.kind === 'proxy') return { sites: await this.#sitesFor(`proxy-${id.slice(0, 8)}`) };
     if (request.kind === 'observer') {
       await store.update(() => ({ observer: { address: request.address, secret: request.secret } }));
@@ -248,13 +262,14 @@ export class Invitations implements InvitationOperations {
     return this.proxies.admit(token);
   }
 
-  #mustBeNewSite({ pairings }: SiteState, site: string): void {
+  #mustBeNewSite(state: SiteState, site: string, lost: LostSite | undefined): void {
     if (site === this.#options.ports.name)
       throw refusedError(`${site} is the name of the inviting site`, 'choose another name');
-    if (pairings.some(each => each.site === site))
+    const replaced = lost && pairingOfLost(state, lost);
+    if (state.pairings.some(each => each.site === site && each !== replaced))
       throw refusedError(
         `the inviting site is already paired with ${site}`,
-        `choose another name, or first run obstandby standby unfollow ${site} there`,
+        `choose another name, or, if ${site} is lost, run obstandby invite site ${site} --replace there`,
       );
   }
 

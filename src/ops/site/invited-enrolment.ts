@@ -72,13 +72,14 @@ export class InvitedEnrolment {
     const pairing = this.#pairing;
     if (pairing?.id === undefined || !this.#work.isDue('')) return;
     const { observer } = store.state;
-    const request = enableAutoFailoverInput.parse({
-      site: pairing.site,
+    const defaults = {
       observer: observer?.address ?? archiveAsObserver,
       secret: observer?.secret,
       others: 'leave',
       reinstates: true,
-    });
+    };
+    const settings = pairing.awaitsEnrolment === true ? defaults : pairing.awaitsEnrolment;
+    const request = enableAutoFailoverInput.parse({ ...settings, site: pairing.site });
     this.#work.attempt(() => enable(request).then(() => cancelInvitedEnrolment(store))).catch(onFatal);
   }
 }

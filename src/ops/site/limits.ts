@@ -50,6 +50,8 @@ export const invitationKeepMs = 604_800_000;
 export const invitationCallMs = 45_000;
 /** The invited proxies whose names a site remembers. */
 export const admittedProxiesMax = 4_096;
+/** The lost sites whose ids a pairing remembers, for the proxies and tenants that still name them. */
+export const replacedSitesMax = 32;
 /** A site keeps every TLS key, for machines that have missed a rotation. */
 export const rotationsMax = 1_000;
 /** The interval at which a server refreshes its copy of the TLS keys and pins. */

@@ -46,19 +46,21 @@ export function policyTasks(
 ): PolicyTask[] {
   const sites = state.pairings
     .filter(({ secret }) => secret !== null)
-    .map(({ site, id, protection }) => {
+    .map(({ site, id, protection, replaced }) => {
       const standbys = remote.get(site)?.filter(({ role }) => role === 'STANDBY') ?? [];
-      return { id, protection, copies: Map.groupBy(standbys, ({ incarnation }) => incarnation) };
+      return { id, protection, replaced, copies: Map.groupBy(standbys, ({ incarnation }) => incarnation) };
     });
   const planFor = (info: TenantInfo, stored: ProtectionSetting): Inheritance | undefined => {
     const chosen = stored.standby;
-    const offers = sites.flatMap(({ id, protection, copies }) => {
+    const offers = sites.flatMap(({ id, protection, replaced: lost, copies }) => {
       const names = copies.get(info.incarnation)?.map(({ name }) => name) ?? [];
       const kept = chosen?.site === id ? chosen?.tenant : undefined;
       const tenant = [kept, info.name].find(name => name && names.includes(name)) ?? names[0] ?? kept;
-      return id === undefined || tenant === undefined ? [] : { standby: { site: id, tenant }, protection };
+      return id === undefined || tenant === undefined
+        ? []
+        : { standby: { site: id, tenant }, protection, lost };
     });
-    const rank = ({ standby, policy }: Required<Inheritance>): number =>
+    const rank = ({ standby, policy }: Required<Omit<Inheritance, 'lost'>>): number =>
       2 * strengthOf(policy) + Number(standby.site === chosen?.site);
     // If the tenant already has a mode above maximum performance, a move to another standby takes effect at
     // once, and commits would wait for it to catch up. So the new standby must be connected and lack little
@@ -75,7 +77,9 @@ export function policyTasks(
       .flatMap(({ standby, protection: policy }) => (policy === undefined ? [] : { standby, policy }))
       .sort((one, other) => rank(other) - rank(one));
     if (strongest !== undefined && originOf(stored) === 'policy') return strongest;
-    // A lost site may have been replaced by a new one, which has another id.
+    const heir = offers.find(({ lost }) => lost?.some(site => site === chosen?.site));
+    if (heir !== undefined) return canProtect(heir) ? { standby: heir.standby, lost: heir.lost } : undefined;
+    // A lost site may also have been unfollowed, and a new one paired, which has another id.
     const isReplaced = sites.length === 1 && !info.followers.some(({ site }) => site === chosen?.site);
     return isReplaced && offers[0] ? { standby: offers[0].standby } : undefined;
   };
@@ -182,7 +186,8 @@ export class PolicyKeeper {
     const { state, local } = observation;
     const pass = ++this.#pass;
     const hasWork =
-      state.pairings.some(each => each.protection) || local.some(each => each.protection?.pending);
+      state.pairings.some(each => each.protection ?? each.replaced) ||
+      local.some(each => each.protection?.pending);
     const tasks = hasWork ? policyTasks(observation, await store.primaryProtections()) : [];
     const change = async (task: PolicyTask) => {
       if (pass === this.#pass) await operations.inheritProtection(task.name, task);

@@ -72,7 +72,7 @@ export class ProxyAdmission {
     };
     if (store.state.proxies.includes(name))
       await Promise.allSettled(this.pairings.filter(({ from }) => from !== null).map(cover));
-    return { pin: ports.pin, known, sites };
+    return { pin: ports.pin, known, sites, replaced: this.pairings.flatMap(({ replaced = [] }) => replaced) };
   }
 
   /** Serves a paired site logged in as `user`. Returns `{}` if the proxy's token is not valid here. */

@@ -231,7 +231,7 @@ export class FindingAges {
   }
 }
 
-const usesCredential = ({ standby }: TenantInfo, { secret }: Pairing): boolean =>
+export const usesCredential = ({ standby }: TenantInfo, { secret }: Pairing): boolean =>
   secret !== null && standby?.source?.includes(`USER=${userOf(secret)}@`) === true;
 
 const hasRevokedCredential = (info: TenantInfo, pairing: Pairing): boolean =>

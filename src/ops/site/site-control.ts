@@ -44,6 +44,7 @@ import { PolicyKeeper } from './protection-policy.ts';
 import { listed } from './listed-tenants.ts';
 import type { RemoteTenant } from './reconcile-core.ts';
 import { type ListedTenants, Reconciler, type SiteListing } from './reconciler.ts';
+import { SiteReplacement } from './replacement.ts';
 import { RoleBatch, type RoleBatchOptions } from '../role-change/role-batch.ts';
 import { type KeyState, keyStateOf, rotateKey } from './site-keys.ts';
 import { addresses, type Listing, listingRequest, readListing, tenantName } from './site-listing.ts';
@@ -85,7 +86,12 @@ export interface SitePorts extends InvitationPorts {
   readonly reports: Pick<StandbyReportsOptions, 'openArchive' | 'publishNames' | 'news'>;
   readonly autoFailover?: () => Pick<
     FailoverControl,
-    'enableUnlessEnrolled' | 'info' | 'mustNotUse' | 'mustKeepArchive'
+    | 'enableUnlessEnrolled'
+    | 'disableAutoFailover'
+    | 'settingsWith'
+    | 'info'
+    | 'mustNotUse'
+    | 'mustKeepArchive'
   >;
 }
 
@@ -107,6 +113,7 @@ export class SiteControl extends Invitations implements Omit<SiteOperations, 'si
   readonly #reconciler: Reconciler;
   readonly #policies: PolicyKeeper;
   readonly #enrolment: InvitedEnrolment;
+  readonly #replacement: SiteReplacement;
   readonly #batch: RoleBatch;
   readonly #reports: StandbyReports;
   /** Listings cached by user while a paired site pages through them, as collecting tenants is expensive. */
@@ -116,8 +123,9 @@ export class SiteControl extends Invitations implements Omit<SiteOperations, 'si
   #isRestoring = false;
 
   constructor(options: SiteControlOptions) {
-    super(options);
+    super({ ...options, replacement: () => this.#replacement });
     this.#options = options;
+    this.#replacement = new SiteReplacement({ ...options, archiveToKeep: each => this.#archiveToKeep(each) });
     const { sourceOf, changeGroup, promotions, coldRoles, tenants } = options.ports;
     this.#batch = new RoleBatch({ ...options, sourceOf, changeGroup, promotions, coldRoles, tenants });
     this.#policies = new PolicyKeeper(options);

@@ -3,6 +3,7 @@
  * encrypted, because they hold credentials. Only the root service's leader opens this store, so it can answer
  * reads from memory.
  */
+import type { EnableAutoFailover } from '../../api/site/auto-failover-types.ts';
 import type { InvitationInfo } from '../../api/site/invitation-types.ts';
 import type { SiteRoleChange } from '../../api/site/site-types.ts';
 import type { TenantInfo } from '../../api/tenant-types.ts';
@@ -45,8 +46,10 @@ export interface Pairing {
   readonly id?: string | undefined;
   /** The site made this pairing with an archive by itself, and follows only the site with this id there. */
   readonly followedSite?: string;
-  /** The site was invited with automatic failover, which is not enabled yet. */
-  readonly awaitsEnrolment?: true;
+  /** Automatic failover is yet to be enabled: with the defaults, or as it was with the replaced site. */
+  readonly awaitsEnrolment?: true | EnableAutoFailover;
+  /** The ids of the lost sites whose place this one has taken. */
+  readonly replaced?: readonly string[];
   readonly protection?: (ProtectionPolicy & { readonly revision: number }) | undefined;
 }
 
@@ -89,6 +92,15 @@ export function withPairing(pairings: readonly Pairing[], pairing: Pairing): Pai
   ];
 }
 
+/** A paired site that an invitation replaces. */
+export interface LostSite {
+  /** The user name of its credential. */
+  readonly user: string;
+  /** Its id, and those of the sites that it had replaced. */
+  readonly ids: readonly string[];
+  readonly enrolment?: NonNullable<Pairing['awaitsEnrolment']>;
+}
+
 export interface StoredInvitation extends Omit<InvitationInfo, 'state'> {
   /** The SCRAM verifier of the invitation's secret, salted with the id. */
   readonly storedKey: string;
@@ -96,6 +108,7 @@ export interface StoredInvitation extends Omit<InvitationInfo, 'state'> {
   /** The hash of the claim that used the invitation. */
   readonly claim: string | null;
   readonly autoFailover?: true;
+  readonly replaces?: LostSite;
 }
 
 export interface BatchJournal {
@@ -219,6 +232,14 @@ export class SiteStore {
     await this.update(({ acceptedSites = [] }) => ({
       acceptedSites: [...new Set([...acceptedSites, ...ids])].slice(-acceptedSitesMax),
     }));
+  }
+
+  /** Unregisters the standbys of these sites from all tenants. */
+  async forgetStandbys(siteIds: readonly string[]): Promise<void> {
+    await this.#session.run(
+      'DELETE FROM __obs_follower WHERE site IN (SELECT value FROM json_each(?))',
+      JSON.stringify(siteIds),
+    );
   }
 
   /** By tenant id. Unlike a tenant's status, these are known while it is dormant or has no leader. */

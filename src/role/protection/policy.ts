@@ -18,14 +18,16 @@ export interface ProtectionPolicy extends ProtectionGoal {
 export interface Inheritance {
   /** The tenant's standby at the paired site. */
   readonly standby: StandbyId;
-  /** Without a policy, the standby only replaces the one that a pending mode waits for. */
+  /** Without a policy, the standby only replaces the one that a pending mode waits for, or a lost one. */
   readonly policy?: ProtectionPolicy;
+  /** The ids of the sites that an operator has declared lost. */
+  readonly lost?: readonly string[] | undefined;
 }
 
 /** Returns null if unchanged. A stronger mode becomes pending, so no commit waits for a lagging standby. */
 export function inherited(
   stored: ProtectionSetting,
-  { standby, policy }: Inheritance,
+  { standby, policy, lost = [] }: Inheritance,
 ): ProtectionSetting | null {
   const changed = (change: Partial<ProtectionSetting>): ProtectionSetting | null => {
     const setting = { ...settingOf(stored), ...change, standby };
@@ -33,7 +35,8 @@ export function inherited(
       ? setting
       : null;
   };
-  if (policy === undefined) return stored.mode === 'maximum-performance' ? changed({}) : null;
+  const mayMove = stored.mode === 'maximum-performance' || lost.some(site => site === stored.standby?.site);
+  if (policy === undefined) return mayMove ? changed({}) : null;
   if (originOf(stored) === 'tenant') return null;
   const { mode, maxLagMs, timeoutMs, provisionalReads } = policy;
   const goal = { mode, maxLagMs };

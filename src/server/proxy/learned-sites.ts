@@ -1,7 +1,7 @@
 /**
- * What an invited proxy learns after it has joined: the sites that were paired later, and each site's current
- * TLS key. It asks all of its sites, so it does not depend on the one that invited it. A file keeps the
- * result for the next start.
+ * What an invited proxy learns after it has joined: the sites that were paired or replaced later, and each
+ * site's current TLS key. It asks all of its sites, so it does not depend on the one that invited it. A file
+ * keeps the result for the next start.
  */
 import { readFileSync } from 'node:fs';
 import { z } from 'zod';
@@ -29,6 +29,7 @@ const fileSchema = z.object({
   owner: z.string(),
   sites: z.array(clusterAccessSchema.extend({ name: z.string() })),
   successors: z.record(pinSchema, pinSchema),
+  replaced: z.array(z.string()).default([]),
 });
 
 export class LearnedSites {
@@ -46,7 +47,7 @@ export class LearnedSites {
     this.#configured = sites;
     this.#path = `${cacheFile}.sites`;
     this.#logger = logger;
-    this.#state = { owner: sites[0]?.token ?? '', sites: [], successors: {} };
+    this.#state = { owner: sites[0]?.token ?? '', sites: [], successors: {}, replaced: [] };
     try {
       const stored = fileSchema.parse(JSON.parse(readFileSync(this.#path, 'utf8')));
       if (stored.owner === this.#state.owner) this.#state = stored;
@@ -61,7 +62,8 @@ export class LearnedSites {
   /** The configured sites, and then the learned ones. */
   get sites(): readonly ProxySite[] {
     const learned = this.#state.sites.filter(({ id }) => !this.#configured.some(each => each.id === id));
-    return [...this.#configured, ...learned.map(site => ({ ...site, invited: true }))];
+    const all = [...this.#configured, ...learned.map(site => ({ ...site, invited: true }))];
+    return all.filter(({ id }) => !this.#state.replaced.includes(id));
   }
 
   get successors(): Readonly<Record<string, string>> {
@@ -94,6 +96,7 @@ export class LearnedSites {
   #merge(source: ProxySite, response: PairedSites): void {
     const state = this.#state;
     this.#known.set(source.id, response.known);
+    state.replaced = [...new Set([...state.replaced, ...response.replaced])].slice(-learnedMax);
     const stored = pinOfUrl(source.urls[0] ?? '');
     if (stored !== undefined && response.pin !== (state.successors[stored] ?? stored)) {
       state.successors = { ...state.successors, [stored]: response.pin };

@@ -45,5 +45,5 @@ test('a token that no invitation gave out opens no other site', async () => {
 
 test('a site that is down is left for the next request', async () => {
   const a = site('a', [name], { serve: () => Promise.reject(new Error('down')) });
-  expect(await a.pairedSites(name, hash, [])).toEqual({ pin, known: [], sites: [] });
+  expect(await a.pairedSites(name, hash, [])).toEqual({ pin, known: [], sites: [], replaced: [] });
 });

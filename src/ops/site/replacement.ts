@@ -1,0 +1,83 @@
+/**
+ * Lets an invited site take the place of a paired site that is lost. Nothing changes until the invitation is
+ * used. The new site then gets the name, the protection policy and the automatic failover of the old one.
+ *
+ * Must never give up a site that responds, or that is still the primary of a tenant.
+ */
+import { namesText } from '../catalogue/differences.ts';
+import { userOf } from './credential.ts';
+import { refusedError } from './invitation-text.ts';
+import { replacedSitesMax, siteCallMs } from './limits.ts';
+import { usesCredential } from './reconcile-core.ts';
+import type { SiteControlOptions } from './site-control.ts';
+import type { LostSite, Pairing, SiteState } from './site-store.ts';
+
+interface ReplacementOptions extends Pick<SiteControlOptions, 'store' | 'catalogue' | 'ports'> {
+  readonly archiveToKeep: (pairing: Pairing) => Promise<Pick<SiteState, 'keptArchive'>>;
+}
+
+/** Null once that pairing has ended. */
+export const pairingOfLost = ({ pairings }: SiteState, { user }: LostSite): Pairing | null =>
+  pairings.find(({ secret }) => secret !== null && userOf(secret) === user) ?? null;
+
+export class SiteReplacement {
+  readonly #options: ReplacementOptions;
+
+  constructor(options: ReplacementOptions) {
+    this.#options = options;
+  }
+
+  /** What an invitation must remember of the site. Throws OBS_INVITATION_REFUSED. */
+  async describe(site: string): Promise<LostSite> {
+    const { store, ports } = this.#options;
+    const pairing = store.state.pairings.find(each => each.site === site);
+    if (pairing === undefined || pairing.secret === null)
+      throw refusedError(
+        `this site is not paired with ${site}`,
+        'look its name up in obstandby status, or invite a new site without --replace',
+      );
+    await this.#mustBeLost(pairing);
+    const user = userOf(pairing.secret);
+    const enrolment = ports.autoFailover?.().settingsWith(user) ?? pairing.awaitsEnrolment;
+    const ids = [...(pairing.replaced ?? []), ...(pairing.id === undefined ? [] : [pairing.id])];
+    return { user, ids: ids.slice(-replacedSitesMax), ...(enrolment !== undefined && { enrolment }) };
+  }
+
+  /**
+   * Runs before the pairing is replaced, and returns what to store with that. It ends automatic failover
+   * with the observer's consent, so that the old machine could not take over if it returned.
+   */
+  async release(lost: LostSite): Promise<Pick<SiteState, 'keptArchive'>> {
+    const { store, ports, archiveToKeep } = this.#options;
+    const pairing = pairingOfLost(store.state, lost);
+    if (pairing === null) return {};
+    await this.#mustBeLost(pairing);
+    const failover = ports.autoFailover?.();
+    if (failover?.settingsWith(lost.user) !== undefined)
+      await failover.disableAutoFailover({ force: false, planOnly: false });
+    return archiveToKeep(pairing);
+  }
+
+  /** Runs once the old site can no longer log in. Restarted primaries then stop waiting for its standbys. */
+  async forget({ user, ids }: LostSite): Promise<void> {
+    await this.#options.ports.disconnect(user);
+    await this.#options.store.forgetStandbys(ids);
+  }
+
+  async #mustBeLost(pairing: Pairing): Promise<void> {
+    const { catalogue, ports } = this.#options;
+    const { site } = pairing;
+    if (await catalogue.sites.ask(pairing, siteCallMs, true))
+      throw refusedError(`${site} still responds`, 'stop its servers, and repeat the command');
+    const standbys = (await ports.tenants()).filter(
+      info => info.role !== 'PRIMARY' && usesCredential(info, pairing),
+    );
+    const missing = (await catalogue.operations.missingTenants()).filter(each => each.site === site);
+    const names = [...standbys, ...missing].map(({ name }) => name);
+    if (names.length > 0)
+      throw refusedError(
+        `${site} is still the primary of ${namesText(names)}`,
+        'run obstandby failover --all here, and repeat the command',
+      );
+  }
+}
