@@ -11,7 +11,7 @@ import {
 import { defeatsFailover, type UnreadyTenant } from '../../api/status/readiness.ts';
 import type { FailoverPlan } from '../../role/observer/eligibility.ts';
 import { holdsWrites, isDropped, type RoleRow } from '../../role/row.ts';
-import type { FailoverPorts } from './ports.ts';
+import type { Compared } from '../site/uncopied.ts';
 import { namesMax } from './limits.ts';
 
 export interface Census {
@@ -28,10 +28,7 @@ export interface Census {
 export const emptyCensus: Census = { primaries: 0, ownUncopied: [], theirUncopied: [], unready: [] };
 
 /** The rows are newer than the comparison, so they decide where the two differ. */
-export function censusOf(
-  rows: readonly RoleRow[],
-  compared: ReturnType<NonNullable<FailoverPorts['compared']>>,
-): Census {
+export function censusOf(rows: readonly RoleRow[], compared: Compared | undefined): Census {
   const { own = [], theirs = [] } = compared?.uncopied ?? {};
   const here = new Set(rows.map(({ incarnation }) => incarnation));
   return {

@@ -34,6 +34,7 @@ import { decryptJson, encryptJson } from '../../rpc/encrypted-json.ts';
 import { parseBody } from '../../rpc/node-body.ts';
 import { SecretBox } from '../../rpc/secret-box.ts';
 import { userOf } from '../site/credential.ts';
+import { type Census, censusOf, withAllPrimaries } from './census.ts';
 import { EnrolledSite } from './enrolled-site.ts';
 import type { Routes } from './failover-store.ts';
 import { controlCallMs, peerCommandMs, reportCallMs, reportValidMs } from './limits.ts';
@@ -99,7 +100,12 @@ export class FailoverControl implements AutoFailoverOperations {
   readonly #commands = new SerialQueue();
   #site: EnrolledSite | null = null;
   /** The costly parts of the last `info`. */
-  #last: { site: EnrolledSite; plan: FailoverPlan; outgoing: Takeover | null | undefined } | null = null;
+  #last: {
+    site: EnrolledSite;
+    plan: FailoverPlan;
+    outgoing: Takeover | null | undefined;
+    census: Census;
+  } | null = null;
   #refreshAt = 0;
 
   private constructor(ports: FailoverPorts) {
@@ -202,8 +208,14 @@ export class FailoverControl implements AutoFailoverOperations {
       site.plan(),
       isSilent ? undefined : this.#failures.attempt("get the other site's report", ask()),
     ]);
-    this.#last = { site, plan, outgoing };
-    return infoOf(site.view, plan, outgoing);
+    const census = await this.#census(site.routes);
+    this.#last = { site, plan, outgoing, census };
+    return infoOf(site.view, plan, outgoing, census);
+  }
+
+  async #census({ user }: Routes): Promise<Census> {
+    const { store, compared } = this.#ports;
+    return censusOf(await store.recentRows(), compared?.(user));
   }
 
   /**
@@ -220,7 +232,12 @@ export class FailoverControl implements AutoFailoverOperations {
     }
     const last = this.#last?.site === site ? this.#last : null;
     const outgoing = site.view.heard.peer instanceof ObError ? undefined : last?.outgoing;
-    return infoOf(site.view, last?.plan ?? { promote: [], stay: [], isPossible: false }, outgoing);
+    return infoOf(
+      site.view,
+      last?.plan ?? { promote: [], stay: [], isPossible: false },
+      outgoing,
+      last?.census,
+    );
   }
 
   enableAutoFailover(request: EnableAutoFailover): Promise<AutoFailoverInfo> {
@@ -269,8 +286,10 @@ export class FailoverControl implements AutoFailoverOperations {
       id: random.uuid(),
       sites: [own, there.site],
     });
-    const previews = request.manual === true ? [] : [await this.#preview(there.site, others), there.takeover];
-    const takeovers = previews.flatMap(each => each ?? []);
+    const previews = { incoming: await this.#preview(there.site, others), outgoing: there.takeover };
+    const names = { own: own.name, other: there.site.name };
+    const takeovers =
+      request.manual === true ? [] : withAllPrimaries(previews, names, await this.#census(routes));
     const reached = { holdsLease: true, reachesObserver: true, reachesSite: true };
     const planned: AutoFailoverInfo = {
       ...settingsOf(enrolment),
@@ -348,7 +367,10 @@ export class FailoverControl implements AutoFailoverOperations {
         return (await site?.serve(request.renewal)) ?? { outcome: 'unknown' };
       case 'report':
         // Until 0.10: without `isThisRelease`, a site of 0.8.0 refuses `--manual` and `--observer archive`.
-        return { takeover: site && incomingTakeover(site.view, await site.plan()), isThisRelease: true };
+        return {
+          takeover: site && incomingTakeover(site.view, await site.plan(), await this.#census(site.routes)),
+          isThisRelease: true,
+        };
       case 'check': {
         await this.#check(routesOf(request.observer));
         const last = this.#site?.core.state.enrolment.id ?? null;

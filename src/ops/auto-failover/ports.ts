@@ -1,6 +1,5 @@
 /** What automatic failover needs from the rest of the server. */
 import type { ServerOperations } from '../../api/operations.ts';
-import type { UnreadyTenant } from '../../api/status/readiness.ts';
 import type { TenantId } from '../../base/scalars.ts';
 import type { ServicePorts } from '../../platform/service-ports.ts';
 import type { SiteSightings } from '../../replica/sites/site-sightings.ts';
@@ -11,7 +10,7 @@ import type { PromotionQueue } from '../role-change/promotion-queue.ts';
 import type { Router } from '../router.ts';
 import type { SharedArchive } from '../site/promise-keeper.ts';
 import type { Pairing } from '../site/site-store.ts';
-import type { Uncopied } from '../site/uncopied.ts';
+import type { Compared } from '../site/uncopied.ts';
 import type { ArchiveObserverPorts } from './archive-observer.ts';
 import type { FailoverStore } from './failover-store.ts';
 import type { ProcessLink, ProcessRoute } from './observer-link.ts';
@@ -45,9 +44,7 @@ export interface FailoverPorts extends ServicePorts, ArchiveObserverPorts {
   /** The incarnations of the paired site's tenants. */
   readonly listPeer: (user: string) => Promise<readonly string[]>;
   /** What the last comparison with the paired site found. Undefined until the whole root service has started. */
-  readonly compared?: (
-    user: string,
-  ) => { readonly unready: readonly UnreadyTenant[]; readonly uncopied: Uncopied | undefined } | undefined;
+  readonly compared?: (user: string) => Compared | undefined;
   /**
    * Checks that every server honours the lease. With `reset`, each drops its lease and needs a new one.
    * Throws OBS_FAILOVER_REFUSED.

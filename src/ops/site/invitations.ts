@@ -53,6 +53,8 @@ export interface InvitationPorts extends ProxyAdmissionPorts {
   readonly advertise: () => string | null;
   /** `jobs.retentionMs`, which a new site copies. */
   readonly retentionMs: number;
+  /** `notify.url`, which a new server or site copies. It is a secret. */
+  readonly notifyUrl?: () => string | null;
   /** `archive.sharedKeyFile`, which a new server or site copies. */
   readonly sharedKey?: { readonly file: string; readonly read: () => Promise<string> };
   /** What a new server needs; null on a standalone server. */
@@ -190,7 +192,7 @@ export class Invitations implements InvitationOperations {
     const refusal = this.#refusal(this.#get(user), null);
     const { retentionMs, sharedKey } = this.#options.ports;
     return refusal === null
-      ? { retentionMs, keyFile: sharedKey?.file }
+      ? { retentionMs, keyFile: sharedKey?.file, ...(kind === 'site' && { notifyUrl: this.#notifyUrl }) }
       : audited(() => Promise.reject(refusal));
   }
 
@@ -232,12 +234,17 @@ export class Invitations implements InvitationOperations {
     }
     if (request.kind === 'server') {
       if (request.address !== null) await operations.addServer(request.address, invitee, () => {});
-      return { secret: ports.cluster?.secret, settings: ports.cluster?.settings, archiveKey };
+      const settings = { ...ports.cluster?.settings, notify: { url: this.#notifyUrl } };
+      return { secret: ports.cluster?.secret, settings, archiveKey };
     }
     const secret = store.state.pairings.find(each => each.secret?.startsWith(`obsite_${id}_`))?.secret;
     // The pairing was ended since.
     if (secret === undefined) throw new ObError('OBS_INVITATION_USED');
     return { secret, archiveKey };
+  }
+
+  get #notifyUrl(): string | undefined {
+    return this.#options.ports.notifyUrl?.() ?? undefined;
   }
 
   #refusal(stored: StoredInvitation, claimed: string | null): ObError | null {

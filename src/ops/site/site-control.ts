@@ -59,6 +59,7 @@ import {
 } from './site-store.ts';
 import { unpaired } from './standby-report-core.ts';
 import { StandbyReports, type StandbyReportsOptions } from './standby-reports.ts';
+import type { Compared } from './uncopied.ts';
 
 /** Dependencies outside this site's root service. */
 export interface SitePorts extends InvitationPorts {
@@ -178,6 +179,12 @@ export class SiteControl extends Invitations implements Omit<SiteOperations, 'si
 
   get unready(): readonly UnreadyTenant[] {
     return this.#reconciler.unready;
+  }
+
+  /** What the last comparison with the paired site of this user found. */
+  comparedWith(user: string): Compared {
+    const { unready, uncopied } = this.#reconciler;
+    return { unready, uncopied: uncopied.get(this.#pairingOf(user)?.site ?? '') };
   }
 
   /** Where the reconciler archives a tenant that this site has taken over from the site with that id. */

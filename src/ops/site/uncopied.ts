@@ -1,4 +1,5 @@
 /** Finds the primaries of two paired sites that have no copy at the other one. Pure. */
+import type { UnreadyTenant } from '../../api/status/readiness.ts';
 import { knowsRole } from '../../api/status/tenant-state.ts';
 import type { TenantInfo } from '../../api/tenant-types.ts';
 import type { RemoteTenant } from './reconcile-core.ts';
@@ -11,6 +12,12 @@ export interface Uncopied {
   readonly own: readonly Named[];
   /** The primaries of the paired site. */
   readonly theirs: readonly Named[];
+}
+
+export interface Compared {
+  readonly unready: readonly UnreadyTenant[];
+  /** Undefined until the paired site has responded. */
+  readonly uncopied: Uncopied | undefined;
 }
 
 /** A copy that is still being created does not count. */
