@@ -200,6 +200,8 @@ export const replicaReportSchema = z.object({
   isWaking: z.boolean().optional(),
   /** The time from the loss of a site until its automatic failover begins. */
   failoverMs: z.number().optional(),
+  /** A role change of the tenant is running at this site, or waits its turn in a failover there. */
+  isChangingRole: z.boolean().optional(),
   /** A primary's leader has every commit that was acknowledged in this role epoch and later. */
   intactSince: z.number().optional(),
 });

@@ -18,6 +18,8 @@ export const hungReconnectTimeouts = 5;
  */
 export const unknownTenantWaitMs = 1_000;
 export const unknownTenantPollMs = 100;
+/** The most that a running role change adds to a hold. The libSQL port waits 120 s for its login. */
+export const roleChangeWaitMsMax = 100_000;
 /** How long a tenant's servers are still probed after its last session has ended. */
 export const watchLingerMs = 60_000;
 /**

@@ -114,6 +114,10 @@ export class RoutedSession implements LinkOwner, WatchingSession, RecordedSessio
     return this.inTransaction || this.#isTransactionLost;
   }
 
+  get isBusy(): boolean {
+    return this.#usesLeader;
+  }
+
   get canMove(): boolean {
     return (this.flags & transactionFlags) === 0;
   }

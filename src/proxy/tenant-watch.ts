@@ -36,6 +36,7 @@ import {
   lagAfterLookMs,
   lagAfterReadMs,
   lagProbeMs,
+  roleChangeWaitMsMax,
   twoPrimariesIntervals,
   unknownTenantWaitMs,
 } from './limits.ts';
@@ -50,6 +51,8 @@ export interface WatchOptions extends ProbeOptions {
 }
 
 export interface WatchingSession {
+  /** A command is on its way to the leader, or is running there. */
+  readonly isBusy: boolean;
   /** A server is hung, or a leader changed: the session may have to give up a connection. */
   checkLinks(): void;
   /** Logs in at the leader if the session has no connection there. Never rejects. */
@@ -129,6 +132,8 @@ export class TenantWatch {
   #lastFailure: string | undefined;
   /** When a replica was last known to be waking. */
   #wakingAt = Number.NEGATIVE_INFINITY;
+  /** When a site last reported a role change. */
+  #changingAt = Number.NEGATIVE_INFINITY;
   /** Until then, every probe asks for the SCNs. */
   #measuresUntil: number;
   #measuring: Promise<void> | undefined;
@@ -302,14 +307,18 @@ export class TenantWatch {
 
   /**
    * A tenant that waits its turn to wake has not lost its leader, so `holdMs` counts from the end of its
-   * wake. Likewise it counts from the time at which an automatic failover would begin.
+   * wake. Likewise it counts from the time at which an automatic failover would begin, and from the end of a
+   * role change that is running.
    */
   #extended(deadline: number): number {
     const { clock, settings } = this.#options;
     if (this.#isImpatient) return deadline;
     const wakingAt = this.members.some(member => this.#isWaking(member)) ? clock.now() : this.#wakingAt;
-    const latest = deadline + wakeWaitMsMax;
-    return Math.max(deadline + this.#failoverMs, Math.min(wakingAt + settings.holdMs, latest));
+    return Math.max(
+      deadline + this.#failoverMs,
+      Math.min(wakingAt + settings.holdMs, deadline + wakeWaitMsMax),
+      Math.min(this.#changingAt + settings.holdMs, deadline + roleChangeWaitMsMax),
+    );
   }
 
   /** An operator who has lowered `holdMs` wants a quick error, and keeps it. */
@@ -421,6 +430,7 @@ export class TenantWatch {
       const identity = observation.identity === this.identity ? this.identity : null;
       this.#observations.set(member.key, { ...observation, identity });
       this.#reports.set(member.key, observation);
+      if (observation.isChangingRole === true) this.#changingAt = this.#options.clock.now();
       if (observation.leader !== null) this.#hint(member, observation.leader);
     }
     const before = this.#leaderKeys();
@@ -431,8 +441,15 @@ export class TenantWatch {
     if (hasChanged) void this.attach(this.sessions);
     const hasWakeEnded = member.key === this.#waker && !this.#isWaking(member);
     if (hasWakeEnded || this.routing.primary?.answersWrites === true) this.#waker = undefined;
-    if (this.#waiters.size > 0 && !this.#isSpared(member))
-      this.#hurry(hasWakeEnded ? this.members : [member]);
+    if (this.#isAwaited && !this.#isSpared(member)) this.#hurry(hasWakeEnded ? this.members : [member]);
+  }
+
+  /** A command that is stuck at a hung leader is not held, but it too moves as soon as another one leads. */
+  get #isAwaited(): boolean {
+    if (this.#waiters.size > 0) return true;
+    const isLeaderHung =
+      this.routing.primary === null && this.#observations.values().some(each => each === 'hung');
+    return isLeaderHung && this.sessions.values().some(({ isBusy }) => isBusy);
   }
 
   #isSpared({ key }: Member): boolean {

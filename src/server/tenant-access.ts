@@ -16,7 +16,7 @@ import type { SysTenant } from '../replica/sys-tenant.ts';
 import { logInfo, tenantInfo } from '../replica/status/replica-state.ts';
 import type { TenantReplica } from '../replica/tenant-replica.ts';
 import { intactSince } from '../role/intact-since.ts';
-import type { RoleRow } from '../role/row.ts';
+import { isUnfinished, type RoleRow } from '../role/row.ts';
 import type { TenantAccess, TenantDirectory, TenantInterest } from '../sql/directory.ts';
 import { verifierFor } from '../sql/users.ts';
 import type { PeerDirectory } from '../standby/network/peer-tenant.ts';
@@ -77,6 +77,11 @@ export function sqlDirectory(parts: Parts): TenantDirectory {
     noteVisit: name => registry.find(name)?.noteVisit(),
     awaitsTenants: () => awaitsTenants(parts.control.node.topology),
     failoverMs: () => host.siteLease.failoverMs,
+    isChangingRole(name) {
+      const view = registry.find(name)?.leadership?.role.view();
+      const isRunning = view !== undefined && view.running !== null && isUnfinished(view.row);
+      return isRunning || demand?.mayBeQueued(name) === true;
+    },
     waking(name) {
       const replica = registry.replica(name);
       if (replica?.wake?.isUnderWay !== true) return undefined;

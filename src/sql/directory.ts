@@ -71,4 +71,6 @@ export interface TenantDirectory {
   awaitsTenants?(): boolean;
   /** The time from the loss of a site until its automatic failover begins, if this site is enrolled. */
   failoverMs?(): number | undefined;
+  /** Whether a role change of the tenant is running here, or waits its turn in a failover of the site. */
+  isChangingRole?(tenantName: string): boolean;
 }

@@ -47,7 +47,14 @@ export async function serveProbes(
     }
   };
   const reportOf: Reporter = (name, interest) => {
-    const report = { ...stateOf(name, interest), failoverMs: directory.failoverMs?.() };
+    const state = stateOf(name, interest);
+    const isChangingRole =
+      state.identity !== null && !state.writable && directory.isChangingRole?.(name) === true;
+    const report = {
+      ...state,
+      failoverMs: directory.failoverMs?.(),
+      ...(isChangingRole && { isChangingRole }),
+    };
     const waking = directory.waking?.(name);
     const isShown = waking !== undefined && isKeyFor(waking.identity);
     return isShown ? { ...report, isWaking: true } : report;

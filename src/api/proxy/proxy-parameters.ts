@@ -19,7 +19,7 @@ export const proxyParametersSchema = z.object({
     0,
     holdMsMax,
     10_000,
-    'How long a statement or a login waits for a leader. Unless this is below the default, it waits longer while the tenant wakes or recovers from a restart, and until an automatic failover would have begun.',
+    'How long a statement or a login waits for a leader. Unless this is below the default, it waits longer while the tenant wakes or recovers from a restart, until an automatic failover would have begun, and while a failover or a switchover runs.',
   ),
   holdMax: whole(
     0,

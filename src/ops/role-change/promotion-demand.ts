@@ -26,12 +26,12 @@ export class PromotionDemand {
 
   /** A login or a proxy's probe has named the tenant. */
   ask(name: string): void {
-    if (this.#mayBeQueued(name)) this.#asked.add(name);
+    if (this.mayBeQueued(name)) this.#asked.add(name);
   }
 
   /** Resolves when the tenant's promotion ends, or after a bounded wait. Undefined if none is expected. */
   wait(name: string): Promise<void> | undefined {
-    if (!this.#mayBeQueued(name)) return undefined;
+    if (!this.mayBeQueued(name)) return undefined;
     const known = this.#waits.get(name);
     if (known !== undefined) return known.over;
     const { promise: over, resolve } = Promise.withResolvers<void>();
@@ -58,7 +58,8 @@ export class PromotionDemand {
     return names;
   }
 
-  #mayBeQueued(name: string): boolean {
+  /** A failover is running at this site, and has not reported the end of the tenant's promotion. */
+  mayBeQueued(name: string): boolean {
     return (
       this.#batch !== null && this.#clock.now() - this.#polledAt < demandValidMs && !this.#ended.has(name)
     );

@@ -3,7 +3,12 @@ import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
 import { expect, onTestFinished, test } from 'vitest';
 import { nodeClock } from '../../../src/platform/clock.ts';
-import { lagAfterReadMs, probedUnopenedMax, probeGapMsPerTenant } from '../../../src/proxy/limits.ts';
+import {
+  lagAfterReadMs,
+  probedUnopenedMax,
+  probeGapMsPerTenant,
+  roleChangeWaitMsMax,
+} from '../../../src/proxy/limits.ts';
 import { relayTo } from '../../support/client-rig.ts';
 import { serverOf, startServer } from '../../support/leader-and-replica.ts';
 import { rootPassword } from '../../support/front-end.ts';
@@ -97,8 +102,15 @@ async function idleSession() {
     { cluster: 'b', addresses: [`127.0.0.1:${relay.address.port}`], tenants },
   );
   let skippedMs = 0;
-  const clock = { ...nodeClock, now: () => nodeClock.now() + skippedMs };
-  const settings = { probeIntervalMs: 10, readLagMsMax: 3_600_000 };
+  const timers = new Map();
+  const after = (ms, callback) => {
+    const real = nodeClock.after(ms, () => timer.cancel() && callback());
+    const timer = { cancel() { real.cancel(); return timers.delete(timer); } };
+    timers.set(timer, { at: clock.now() + ms, callback });
+    return timer;
+  };
+  const clock = { ...nodeClock, now: () => nodeClock.now() + skippedMs, after };
+  const settings = { probeIntervalMs: 10, readLagMsMax: 3_600_000, holdMs: 10_000, probeTimeoutMs: 600_000 };
   const proxy = await startTestProxy(table, { a: 'the key', b: 'the key' }, settings, { clock });
   onTestFinished(() => proxy.stop());
   const client = await proxy.connect('root@acme', rootPassword);
@@ -111,9 +123,18 @@ async function idleSession() {
     skippedMs += lagAfterReadMs;
     return moreProbes();
   };
+  /** Lets time pass in steps of 5 s, with probes in between. */
+  const pass = async ms => {
+    for (let leftMs = ms; leftMs > 0; leftMs -= 5_000) {
+      await moreProbes();
+      skippedMs += 5_000;
+      for (const [timer, { at, callback }] of new Map(timers))
+        if (at <= clock.now() && timer.cancel()) callback();
+    }
+  };
   await moreProbes();
   await idle();
-  return { a, b, client, relay, responses, moreProbes, idle };
+  return { a, b, client, relay, responses, moreProbes, idle, pass };
 }
 
 const promote = ({ report }) => Object.assign(report, { primary: true, writable: true, epoch: 2 });
@@ -131,6 +152,24 @@ test('a connected tenant without a primary is named, which puts it in demand', a
   a.report.leads = false;
   await until(async () => expect(await moreProbes()).toContain('"ask":["acme"]'));
 });
+
+test.for([
+  { isChangingRole: true, ms: 30_000, outcome: 'b' },
+  { isChangingRole: true, ms: roleChangeWaitMsMax + 15_000, outcome: 4038 },
+  { isChangingRole: undefined, ms: 15_000, outcome: 4038 },
+])(
+  'a statement is held while a role change runs, up to a limit: %o',
+  async ({ isChangingRole, ms, outcome }) => {
+    const { a, b, client, moreProbes, pass } = await idleSession();
+    a.report.leads = false;
+    b.report.isChangingRole = isChangingRole;
+    await until(async () => expect(await moreProbes()).toContain('"ask":["acme"]'));
+    const held = serverOf(client).catch(({ errno }) => errno);
+    await pass(ms);
+    promote(b);
+    expect(await held).toBe(outcome);
+  },
+);
 
 test('a new connection to a server watches the idle tenants again', async () => {
   const { b, client, relay, moreProbes } = await idleSession();
