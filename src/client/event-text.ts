@@ -102,6 +102,11 @@ function autoFailoverText(event: string, field: (key: string) => string): [strin
       return [`No automatic failover from ${site}: ${field('why')}`, note(silence)];
     case 'AUTO_FAILOVER_PROMOTED':
       return [`Automatic promotion of the standbys of ${site}`, outcome];
+    case 'AUTO_FAILOVER_HANDED_OVER':
+      return [
+        `${site} was stopped, and handed its primaries over to this site`,
+        note({ switched: count => `${count} switched over`, failed: count => `${count} did not` }),
+      ];
     case 'AUTO_FAILOVER_LEASE_REVOKED':
       return [`The lease of ${site} was revoked for a manual failover`, note(silence)];
     case 'AUTO_FAILOVER_READMITTED':

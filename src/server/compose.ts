@@ -205,6 +205,7 @@ async function start(
   api.serve(backend);
   parts.host.pool.budget?.watch(api.server);
   context.listeners.http = api;
+  shutdown.handOver = isHurried => parts.handover.leave(isHurried);
   // A server that has just joined must have the site's keys on disk before it reports success.
   if (joined?.http) await parts.site.keys.refresh();
   await directory.announce({ ...addresses, ...connectionHints(config, httpAddress) });

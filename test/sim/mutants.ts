@@ -5,6 +5,7 @@ import { clusterMutants, plannedMutants, survivorMutants } from './clusters/muta
 import { siteRoleMutants } from './clusters/site-role-mutants.ts';
 import { twoOfThreeMutants } from './clusters/two-of-three-mutants.ts';
 import { protectedMutants } from './clusters/protected-mutants.ts';
+import { stopMutants } from './clusters/stop-mutants.ts';
 import { equalSitesMutants } from './clusters/equal-sites-runs.ts';
 import { movedRootMutants } from './clusters/moved-root-runs.ts';
 import { overviewMutants } from './clusters/overview-runs.ts';
@@ -74,6 +75,7 @@ export const allMutants = [
   ...inSwarm('survivor', survivorMutants),
   ...inSwarm('archive-ids', archiveIdMutants),
   ...inSwarm('protected', protectedMutants),
+  ...inSwarm('stops', stopMutants),
   ...inSwarm('planned', plannedMutants),
   ...inSwarm('site-roles', siteRoleMutants),
   ...inSwarm('two-of-three', twoOfThreeMutants),

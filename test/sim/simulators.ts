@@ -108,6 +108,7 @@ const withRealIo = {
     return new ColdWorld(seed, trace).reversed(isReversed).run();
   },
   protected: twoSites(async (...run) => (await import('./clusters/protected-runs.ts')).runProtected(...run)),
+  stops: twoSites(async (...run) => (await import('./clusters/stop-runs.ts')).runStops(...run)),
   'two-of-three': twoSites(async (...run) =>
     (await import('./clusters/two-of-three.ts')).runTwoOfThree(...run),
   ),

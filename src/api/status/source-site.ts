@@ -16,7 +16,10 @@ export const sourceArchive = ({ source }: Source): string | undefined =>
  * The id of the source's site. A server learns it at a login, so a warm standby lacks it if its server has
  * restarted while that site was down. The pairing, which is stored, then identifies the site by an address.
  */
-export function sourceSiteOf(standby: Source, pairings: SiteInfo['pairings'] = []): string | undefined {
+export function sourceSiteOf(
+  standby: Source,
+  pairings: readonly { readonly id?: string | undefined; readonly from: string | null }[] = [],
+): string | undefined {
   if (standby.sourceSite !== undefined) return standby.sourceSite;
   const addresses = sourceAddresses(standby)?.split(';') ?? [];
   return pairings.find(({ from }) => from?.split(';').some(address => addresses.includes(address)))?.id;

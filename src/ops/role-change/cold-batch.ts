@@ -19,8 +19,20 @@ import type { ColdRoles, SiteVerdict } from './cold-roles.ts';
 import { type ColdStandby, idsOf } from './cold-standby.ts';
 import type { Result, Turns } from './site-change.ts';
 
+export interface BatchCommand extends SiteRoleChange {
+  /**
+   * Marks the switchover for a server that is stopping (`stop-handover.ts`). It has no journal, because what
+   * it leaves is for the automatic failover, and no operator reads its outcomes.
+   */
+  readonly forStop?: {
+    readonly covers: (tenant: TenantInfo) => boolean;
+    /** No further tenant may start. */
+    readonly isOver: () => boolean;
+  };
+}
+
 /** A command, and the time as of which its failovers are judged. */
-export type Order = SiteRoleChange & { readonly decidedAt: WallMicros };
+export type Order = BatchCommand & { readonly decidedAt: WallMicros };
 
 export interface ColdBatchOptions {
   readonly cold: ColdRoles;
@@ -91,7 +103,7 @@ export class ColdBatch {
   async #switchOver(standbys: readonly ColdStandby[]): Promise<[string, Result][]> {
     const { cold, order } = this.#options;
     const { site } = must(standbys[0], 'a standby').request.from;
-    const rows = await cold.switchOver(site, standbys, order.planOnly);
+    const rows = await cold.switchOver(site, standbys, order.planOnly, order.forStop?.isOver);
     if (order.planOnly)
       return rows.map(({ tenant }) => [
         tenant,

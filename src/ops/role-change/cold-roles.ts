@@ -303,8 +303,13 @@ export class ColdRoles {
     return refusals;
   }
 
-  /** Returns the rows of the standbys that have become primary, or would. */
-  switchOver(peer: string, standbys: readonly ColdStandby[], planOnly: boolean): Promise<RoleRow[]> {
+  /** Returns the rows of the standbys that have become primary, or would. No page begins once `isOver`. */
+  switchOver(
+    peer: string,
+    standbys: readonly ColdStandby[],
+    planOnly: boolean,
+    isOver: () => boolean = () => false,
+  ): Promise<RoleRow[]> {
     const { archives, clock } = this.#options;
     return this.#during(planOnly ? [] : idsOf(standbys), true, async () => {
       if (!(await this.#options.hasLease()) || !(await this.#responds(peer))) return [];
@@ -313,6 +318,7 @@ export class ColdRoles {
       if (planOnly) return fit.map(({ row, request }) => taken(row, request));
       const rows: RoleRow[] = [];
       for (const page of pagesOf(fit)) {
+        if (isOver()) break;
         await this.#rewrite(page, (row, { request, row: judged }) =>
           row.revision === judged.revision ? { ...row, handover: row.handover ?? request } : null,
         );

@@ -18,7 +18,7 @@ import { isRetried, ObError } from '../../base/errors.ts';
 import type { NodeId, WallMicros } from '../../base/scalars.ts';
 import type { ChangeGroup } from '../group/group-change.ts';
 import { checkOutcomes } from '../site/checked-outcomes.ts';
-import type { Order } from './cold-batch.ts';
+import type { BatchCommand, Order } from './cold-batch.ts';
 import type { ColdStandby } from './cold-standby.ts';
 import { withLease } from './lapsed-lease.ts';
 import type { PromotionQueue } from './promotion-queue.ts';
@@ -90,7 +90,7 @@ export class RoleBatch {
 
   /** Throws OBS_SITE_BUSY, OBS_SITE_NO_MATCH. */
   async run(
-    command: SiteRoleChange,
+    command: BatchCommand,
     progress: Progress,
     decidedAt: WallMicros = this.#options.clock.wall(),
     selects: (name: string) => boolean = () => true,
@@ -124,6 +124,14 @@ export class RoleBatch {
       pattern,
     );
     const stored = await withLease(clock, () => store.roles());
+    if (request.forStop !== undefined) {
+      const { covers } = request.forStop;
+      // A dormant standby shows its source only when it has woken.
+      const covered = tenants.filter(info =>
+        knowsRole(info) ? covers(info) : stored.get(info.tenantId)?.role === 'STANDBY',
+      );
+      return this.#change(request, covered, candidatesOf(covered, all, stored), progress);
+    }
     if (isJournaled(request)) await this.#begin(request, tenants, stored);
     const { journal } = store.state;
     const results = await this.#change(request, tenants, candidatesOf(tenants, all, stored), progress);
@@ -156,7 +164,7 @@ export class RoleBatch {
     const { store, promotions, clock, changeGroup } = this.#options;
     const { journal } = store.state;
     const kind = request.kind === 'resume' ? journal?.request.kind : request.kind;
-    const isStopped = (): boolean => this.#yields(request);
+    const isStopped = (): boolean => this.#yields(request) || request.forStop?.isOver() === true;
     const command = new SiteCommand(this.#options, request, journal, tenants, isStopped);
     const change = new SiteChange(
       {
@@ -193,7 +201,9 @@ export class RoleBatch {
       planSiteChange(candidates.filter(isLeft), [...last.values()], 'command'),
     );
     this.#mustNotYield(request);
-    return tenants.map(({ name }) => must(outcomes.get(name), "a tenant's outcome"));
+    const late = (tenant: string): RoleChangeOutcome | undefined =>
+      request.forStop && { tenant, state: 'failed', detail: 'the time ran out before its turn', ms: 0 };
+    return tenants.map(({ name }) => must(outcomes.get(name) ?? late(name), "a tenant's outcome"));
   }
 
   /** A tenant that is no longer listed as cold keeps its old status, which can only overstate its lag. */

@@ -289,6 +289,7 @@ export class SiteCommand implements Authority {
     const { kind, planOnly } = request;
     const why = whyNotPromoted(info);
     if (why !== null) return skipped(why);
+    if (request.forStop?.covers(info) === false) return skipped('it does not follow the stopping site');
     const silent = await this.#silentSource(info);
     if (kind === 'switchover') {
       // On a slow link the probe can fail although the standby still receives log. So a failed probe refuses

@@ -7,7 +7,7 @@
 import { failureOf, isFatal, isObError } from '../../base/errors.ts';
 import type { LogAccess } from '../../base/log-access.ts';
 import { scnUnlimited } from '../../base/scalars.ts';
-import { sleep, type Timer } from '../../platform/clock.ts';
+import { sleep, type Timer, within } from '../../platform/clock.ts';
 import type { RoleDriver } from '../../role/driver.ts';
 import { isSameGroup } from '../../role/group/membership.ts';
 import { copyOfReply, type ProtectionLevel, protectionOf, settingOf } from '../../role/protection/record.ts';
@@ -30,6 +30,14 @@ export interface StandbyProtectionOptions {
   readonly delayMs: () => number;
 }
 
+const leaveMs = 2_000;
+
+/** Whether commits wait for this standby, and need not once the source has degraded. */
+const mayDegrade = ({ mode, level, isChosen, lease, promise }: ProtectionReply): boolean =>
+  isChosen &&
+  mode === 'maximum-availability' &&
+  (level !== 'resynchronization' || (lease ?? promise ?? null) !== null);
+
 export class StandbyProtection {
   readonly #options: StandbyProtectionOptions;
   #connection: PeerConnection | null = null;
@@ -38,7 +46,8 @@ export class StandbyProtection {
   #lease: HeldLease | null = null;
   #asked: Moment | null = null;
   #watch: Timer | null = null;
-  #isLeaving = false;
+  /** Set by `leave`. It resolves when the source has done what it will do about that. */
+  #leaving: PromiseWithResolvers<void> | null = null;
 
   constructor(options: StandbyProtectionOptions) {
     this.#options = options;
@@ -61,14 +70,17 @@ export class StandbyProtection {
   }
 
   /**
-   * Tells the source that this standby is about to stop. The extra poll makes it answer the one that it
-   * holds. If this fails, the source notices the silence instead.
+   * Tells the source that this standby is about to stop, and waits a moment until it has degraded, for which
+   * it needs this site. If that fails, the source notices the silence instead.
    */
   async leave(): Promise<void> {
-    this.#isLeaving = true;
+    const { clock, onFatal } = this.#options.host;
+    this.#leaving = Promise.withResolvers();
+    if (this.#connection?.open !== true || (this.#reply !== null && !mayDegrade(this.#reply))) return;
+    // This extra poll makes the source answer the one that it holds.
     const request: ProtectionRequest = { taken: null, obstacle: null, isLeaving: true };
-    if (this.#connection?.open === true)
-      await failureOf(this.#connection.control(protectionOp, request, protectionRenewMs));
+    failureOf(this.#connection.control(protectionOp, request)).catch(onFatal);
+    await within(clock, leaveMs, this.#leaving.promise);
   }
 
   /** `knownEpoch` is the newest that the pull has heard of. */
@@ -98,7 +110,7 @@ export class StandbyProtection {
         const request: ProtectionRequest = {
           taken,
           obstacle: this.#obstacle(role),
-          ...(this.#isLeaving && { isLeaving: true }),
+          ...(this.#leaving && { isLeaving: true }),
         };
         // The source holds the poll until it has news. The subscription notices if the source is gone.
         const parsed = protectionReply.safeParse(
@@ -107,6 +119,7 @@ export class StandbyProtection {
         if (!isCurrent() || !parsed.success) return;
         const reply = parsed.data;
         this.#reply = reply;
+        if (!mayDegrade(reply)) this.#leaving?.resolve();
         this.takeLease(
           reply.lease && { ...reply.lease, mode: reply.mode, epoch: reply.epoch, ageMs: 0 },
           asked,

@@ -17,7 +17,8 @@ export const siteOps = {
   failover: 'auto-failover',
   cold: 'cold-tenants',
   news: 'news',
-  /** The request keeps this name on its way to the root service. */
+  /** These requests keep their names on their way to the root service. */
+  stop: 'site.stopping',
   catalogue: 'catalogue.exchange',
 } as const;
 

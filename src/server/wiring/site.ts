@@ -431,7 +431,7 @@ export class SiteComponents implements Service {
             this.#toRoot(listingCallMs)('site.listing', { user, site, request }),
           );
         if (op === siteOps.cold) return this.#options.serveCold(request, peer);
-        if (op === siteOps.catalogue) return this.#toRoot()(op, { user, request });
+        if (op === siteOps.catalogue || op === siteOps.stop) return this.#toRoot()(op, { user, request });
         if (op === siteOps.news) return this.#toRoot()('site.news', { user, request });
         if (op === siteOps.failover && isSiteUser(user))
           return this.#toRoot(peerCommandMs)(failoverRootOp, { user, request });

@@ -56,6 +56,7 @@ import { planNewestUsers } from './live-users.ts';
 import { createHost } from './tenant-host.ts';
 import { createTransfers } from './transfers.ts';
 import { SiteComponents } from './site.ts';
+import { StopComponents } from './stop-handover.ts';
 import { composeRejoin } from './rejoin.ts';
 import type { ServerConfig } from '../config/schema.ts';
 import { firstSysPassword } from '../config/server-config.ts';
@@ -91,6 +92,7 @@ export class TenantComponents {
   readonly site: SiteComponents;
   readonly settings: ServerSettings;
   readonly failover: FailoverComponents;
+  readonly handover: StopComponents;
   readonly groups: GroupComponents;
   readonly cold: ColdComponents;
   /** The operations and reports of this server's own replicas. */
@@ -220,6 +222,7 @@ export class TenantComponents {
       policy: config.tenant,
       table: () => replicaCalls.sysTables().cold,
     });
+    this.handover = new StopComponents({ ...shared, site: this.site });
     this.#rejoin = composeRejoin(this);
     this.#services = new Services([
       this.groups,
@@ -231,6 +234,7 @@ export class TenantComponents {
       this.cold,
       // `control` leads after the services above, because operations can reach them as soon as it does.
       this.control,
+      this.handover,
       this.#rejoin,
       replicaCalls,
     ]);

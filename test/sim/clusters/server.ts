@@ -211,7 +211,8 @@ export class Server {
   }
 
   /** Shuts down a serving server in the order that SIGTERM does. Clients are disconnected first. */
-  async stop(): Promise<void> {
+  async stop(isHurried = () => false): Promise<void> {
+    await this.serving?.parts.handover.leave(isHurried);
     this.serving = null;
     await must(this.#close, 'a server that has started')();
     this.kill();

@@ -105,7 +105,12 @@ async function idleSession() {
   const timers = new Map();
   const after = (ms, callback) => {
     const real = nodeClock.after(ms, () => timer.cancel() && callback());
-    const timer = { cancel() { real.cancel(); return timers.delete(timer); } };
+    const timer = {
+      cancel() {
+        real.cancel();
+        return timers.delete(timer);
+      },
+    };
     timers.set(timer, { at: clock.now() + ms, callback });
     return timer;
   };

@@ -1,0 +1,181 @@
+/**
+ * Clean stops of two single servers with automatic failover, and switchovers that lose a site. Two tenants
+ * are busy and two are cold. A seed chooses one script and the moments of its events.
+ */
+import type { TenantInfo } from '../../../src/api/tenant-types.ts';
+import { SimRandom } from '../../support/sim/random.ts';
+import { Violation } from './history.ts';
+import { SimObserver } from './observer.ts';
+import { enable, protect, untilArmed } from './protected-runs.ts';
+import type { Site } from './server.ts';
+import { SiteRoles } from './site-roles.ts';
+
+type Script = (pair: Pair, random: SimRandom) => Promise<void>;
+
+const busy = ['t0', 't1'];
+/** This is below every timeout, so waiting out any of them fails. */
+const pauseMsMax = 500;
+
+function check(holds: boolean, what: string): void {
+  if (!holds) throw new Violation(what);
+}
+
+class Pair {
+  readonly world: SiteRoles;
+  readonly #writtenAt = new Map<string, number>();
+  #longestPauseMs = 0;
+  #isWriting = true;
+
+  constructor(world: SiteRoles) {
+    this.world = world;
+  }
+
+  async setUp(): Promise<void> {
+    const { world } = this;
+    await protect(world, 'maximum-availability');
+    await enable(world);
+    await untilArmed(world, world.b);
+    await world.untilCold();
+    for (const name of busy) this.#write(name).catch(error => world.scheduler.fail(error));
+    await this.pauseMs();
+    await world.scheduler.sleep(2_000);
+    await this.pauseMs();
+  }
+
+  async #write(name: string): Promise<void> {
+    const { sites, scheduler } = this.world;
+    for (; this.#isWriting; await scheduler.sleep(100))
+      for (const site of sites) {
+        if (!(await this.world.write(site, name))) continue;
+        const pauseMs = scheduler.now - (this.#writtenAt.get(name) ?? scheduler.now);
+        this.#longestPauseMs = Math.max(this.#longestPauseMs, pauseMs);
+        this.#writtenAt.set(name, scheduler.now);
+        break;
+      }
+  }
+
+  /** Waits until the busy tenants are written to, and returns the longest pause since the last call. */
+  async pauseMs(invariant = 'W43'): Promise<number> {
+    const { now } = this.world.scheduler;
+    await this.world.eventually(`${invariant}: the busy tenants are written to`, async () =>
+      busy.every(name => (this.#writtenAt.get(name) ?? 0) > now + 300),
+    );
+    const ms = this.#longestPauseMs;
+    this.#longestPauseMs = 0;
+    this.world.tell(`the longest pause was ${ms} ms`);
+    return ms;
+  }
+
+  async stop(site: Site, isHurried?: () => boolean): Promise<number> {
+    const { scheduler } = this.world;
+    const { now } = scheduler;
+    this.world.tell(`${site.name} stops`);
+    await site.servers[0].stop(isHurried);
+    this.world.tell(`${site.name} has stopped after ${scheduler.now - now} ms`);
+    return scheduler.now - now;
+  }
+
+  async tenants(site: Site): Promise<TenantInfo[]> {
+    return (await this.world.call<TenantInfo[]>(site, 'tenant-list')).filter(({ name }) => name !== 'sys');
+  }
+
+  async mustServeAll(site: Site, invariant: string): Promise<void> {
+    const { world } = this;
+    for (const name of world.names) {
+      await world.eventually(`${invariant}: ${site.name} serves ${name}`, () => world.write(site, name));
+      const missing = await world.missing(site, name);
+      check(missing.length === 0, `X2: ${name} lacks row ${missing.join()} at ${site.name}`);
+    }
+  }
+
+  async mustNotHaveFailedOver(site: Site): Promise<void> {
+    const { autoFailover } = await this.world.call(site, 'site-status');
+    check(autoFailover.failedOverAt === null, 'W43: a clean stop has caused a failover');
+  }
+
+  end(): void {
+    this.#isWriting = false;
+  }
+}
+
+/** Each machine reboots, first as the primary and then as the standby. */
+const reboots: Script = async pair => {
+  const { world } = pair;
+  const { a, b } = world;
+  for (const [stopping, other] of [
+    [a, b],
+    [b, a],
+    [b, a],
+  ]) {
+    await pair.stop(stopping);
+    const left = (await pair.tenants(other)).find(({ role }) => role !== 'PRIMARY');
+    check(left === undefined, `W43: ${left?.name} was not handed over`);
+    const ms = await pair.pauseMs();
+    check(ms <= pauseMsMax, `W43: a clean stop paused writes for ${ms} ms`);
+    await world.scheduler.sleep(12_000);
+    await pair.mustNotHaveFailedOver(other);
+    await world.start(stopping);
+    await untilArmed(world, stopping);
+    await pair.pauseMs();
+  }
+  const awake = (await pair.tenants(a)).find(({ name, cold }) => !busy.includes(name) && cold !== true);
+  check(awake === undefined, `W43: ${awake?.name} did not stay cold`);
+  await pair.mustServeAll(a, 'W43');
+};
+
+/** The standby's machine is told to stop just before the primary's, or during its handover. */
+const together: Script = async (pair, random) => {
+  const { world } = pair;
+  const { a, b, scheduler } = world;
+  const first = pair.stop(a);
+  if (random.chance(1, 2)) await scheduler.sleep(random.between(0, 150));
+  await Promise.all([first, pair.stop(b)]);
+  await Promise.all([world.start(a), world.start(b)]);
+  for (const name of world.names)
+    await world.eventually(`W43: ${name} has a primary again`, async () => {
+      for (const site of world.sites)
+        if (await world.write(site, name)) return (await world.missing(site, name)).length === 0;
+      return false;
+    });
+};
+
+/** A second signal comes during the handover. The rest fails over. */
+const hurried: Script = async (pair, random) => {
+  const { a, b, scheduler } = pair.world;
+  const at = scheduler.now + random.between(0, 100);
+  await pair.stop(a, () => scheduler.now >= at);
+  await pair.mustServeAll(b, 'W43');
+};
+
+/** The standby is dead or cut off. The primary stops all the same, and serves again after its start. */
+const alone: Script = async (pair, random) => {
+  const { world } = pair;
+  const { a, b, network } = world;
+  if (random.chance(1, 2)) network.partition(a.hosts, b.hosts);
+  world.kill(b);
+  await pair.pauseMs();
+  const ms = await pair.stop(a);
+  check(ms < 10_000, `W43: a stop waited ${ms} ms for a site that is away`);
+  network.heal();
+  await world.start(a);
+  await pair.mustServeAll(a, 'W43');
+};
+
+const scripts = [reboots, together, hurried, alone];
+
+/** The first seeds run each script once. */
+export function runStops(
+  seed: number,
+  trace?: (line: string) => void,
+  isReversed = false,
+): Promise<Record<string, number>> {
+  const random = new SimRandom(seed);
+  return new SiteRoles({ tenants: 4, cools: true, seed, trace }, async world => {
+    void new SimObserver(world.scheduler);
+    const pair = new Pair(world);
+    await pair.setUp();
+    await scripts[(seed - 1) % scripts.length](pair, random).finally(() => pair.end());
+  })
+    .reversed(isReversed)
+    .run();
+}

@@ -1,0 +1,10 @@
+/** Clean stops of a pair with automatic failover, and switchovers that lose a site. */
+import { expect, test } from 'vitest';
+import { runSeeds } from '../simulators.ts';
+import { testMutants } from '../swarm-tests.ts';
+
+test('no stop and no lost switchover leaves a tenant without a primary', async () => {
+  expect(await runSeeds('stops', [1, 2, 3, 4])).toHaveLength(4);
+});
+
+testMutants('stops');
