@@ -101,8 +101,10 @@ export async function partsStoredBy({ sites, archive }: ColdSites): Promise<Reco
 }
 
 /** Both sites and the simulator share this process. The heap is that of its main thread. */
-export function heldByProcess(): Record<string, number> {
+export function heapBytes(): number {
   setFlagsFromString('--expose-gc');
   (runInNewContext('gc') as () => void)();
-  return { heapBytes: process.memoryUsage().heapUsed, descriptors: readdirSync('/dev/fd').length };
+  return process.memoryUsage().heapUsed;
 }
+
+export const openDescriptors = (): number => readdirSync('/dev/fd').length;

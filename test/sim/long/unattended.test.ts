@@ -13,7 +13,7 @@ import { AgeingSites, keepDays } from '../clusters/ageing.ts';
 import { runCommand } from '../clusters/cli.ts';
 import { executeAt } from '../clusters/clients.ts';
 import { servingAt } from '../clusters/cold-sites.ts';
-import { filesIn, heldByProcess, partsStoredBy, storedBy } from '../clusters/footprint.ts';
+import { filesIn, heapBytes, openDescriptors, partsStoredBy, storedBy } from '../clusters/footprint.ts';
 import type { Site } from '../clusters/server.ts';
 
 /** Switchovers, sign-ups and drops end on `calmDay`. The figures of `levelDay` and `lastDay` are compared. */
@@ -117,6 +117,7 @@ class Year {
         ...stored,
         requests: keys.length,
         putsAndLists: billed.length,
+        descriptors: openDescriptors(),
       });
       if (this.#day % monthDays === 0)
         console.log(this.#day, JSON.stringify([this.#figures(), this.dailyRequests]));
@@ -128,7 +129,9 @@ class Year {
     const days = this.#days.slice(-meanDays / stride);
     // A log has a second block for a short time when it passes the end of one. That alone moves a mean by 1 %.
     const sizes = days.map(day => day['allowedBytes']).toSorted((one, other) => one - other);
-    return { ...meanOf(days), allowedBytes: sizes[sizes.length >> 1], ...heldByProcess() };
+    // A database is open on some days and closed on others. A leak would raise the lowest count.
+    const descriptors = Math.min(...days.map(day => day['descriptors']));
+    return { ...meanOf(days), allowedBytes: sizes[sizes.length >> 1], descriptors, heapBytes: heapBytes() };
   }
 
   async #step(): Promise<void> {
