@@ -74,7 +74,8 @@ export class PendingAnswer<Name extends OperationName>
       return;
     }
     const error = outdated ?? settled.error;
-    this.#taker.reject(settled.transactionEnded ? new EndedTransaction(error) : error);
+    const hasEnded = settled.transactionEnded && this.#kind === 'step';
+    this.#taker.reject(hasEnded ? new EndedTransaction(error) : error);
   }
 
   undone(error: ObError): void {

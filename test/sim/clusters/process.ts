@@ -5,10 +5,12 @@
  */
 import { execFileSync } from 'node:child_process';
 import { existsSync, renameSync, rmSync, statSync } from 'node:fs';
-import { basename, relative } from 'node:path';
+import { basename, dirname, relative } from 'node:path';
 import { must } from '../../../src/base/assert.ts';
 import type { Clock } from '../../../src/platform/clock.ts';
 import { type Disk, type DiskFile, nodeDisk } from '../../../src/platform/disk.ts';
+import { databasePath } from '../../../src/tenant/database-path.ts';
+import type { ChannelRequest } from '../../../src/tenant/main/lost-requests.ts';
 import type { WorkerChannel, WorkerPool } from '../../../src/tenant/main/worker-pool.ts';
 import { driftingClock } from '../../support/sim/clock.ts';
 import type { CostKind } from './costs.ts';
@@ -42,6 +44,16 @@ function needsRoom(name: string, path: string, [position, second]: readonly unkn
   return Number(position) + bytes > Math.ceil(size / 4_096) * 4_096;
 }
 
+/** Closing a database changes its files, so they are copied first and put back afterwards. */
+async function keepingFiles(directory: string, close: () => Promise<void>): Promise<void> {
+  const copy = `${directory}.killed`;
+  // Node's own copy rounds the modification times, which cold replicas compare.
+  execFileSync('cp', ['-a', directory, copy]);
+  await close();
+  rmSync(directory, { recursive: true });
+  renameSync(copy, directory);
+}
+
 /** Decides when a process gets to its events. `../recovery/work-costs.ts` has the kinds. */
 export interface Processor {
   run(kind: string, task: () => void): void;
@@ -64,6 +76,8 @@ export class SimProcess {
   readonly pool: WorkerPool;
   readonly processor: Processor;
   isAlive = true;
+  /** Called when a tenant other than `sys` sends a request to its worker. */
+  onRequest: (() => void) | undefined;
   readonly #scheduler: Scheduler;
   readonly #directory: string;
   readonly #ioMs: () => number;
@@ -71,6 +85,8 @@ export class SimProcess {
   /** What the kernel would close. */
   readonly #handles = new Set<{ close(): unknown }>();
   readonly #onKill = new Set<() => void>();
+  /** Each takes the worker from one open database. */
+  readonly #losses = new Set<() => ChannelRequest[]>();
 
   /** `workers` is shared by all processes: starting a thread costs more than most seeds. */
   constructor(
@@ -159,15 +175,16 @@ export class SimProcess {
     this.#scheduler.block(this.#release());
   }
 
-  /** Closing a database changes its files, so they are copied first and put back afterwards. */
+  /** Ends the worker of all tenants but `sys`. Returns the requests that it had not answered. */
+  loseWorker(): ChannelRequest[] {
+    return this.isAlive ? [...this.#losses].flatMap(lose => lose()) : [];
+  }
+
   async #release(): Promise<void> {
     await Promise.allSettled(this.#running);
-    const copy = `${this.#directory}.killed`;
-    // Node's own copy rounds the modification times, which cold replicas compare.
-    execFileSync('cp', ['-a', this.#directory, copy]);
-    for (const handle of this.#handles) await handle.close();
-    rmSync(this.#directory, { recursive: true });
-    renameSync(copy, this.#directory);
+    await keepingFiles(this.#directory, async () => {
+      for (const handle of this.#handles) await handle.close();
+    });
   }
 
   async #open(...parameters: Parameters<Disk['open']>): Promise<DiskFile> {
@@ -207,17 +224,22 @@ export class SimProcess {
   /** Messages from the worker wait in an inbox, and are delivered in their order when a response is due. */
   #attach(
     workers: WorkerPool,
-    ...[onCaptured, onDamage, , onEvent]: Parameters<WorkerPool['attach']>
+    ...[onCaptured, onDamage, , onEvent, onLost]: Parameters<WorkerPool['attach']>
   ): WorkerChannel {
     const inbox: (() => void)[] = [];
-    let tenant = '';
+    const commits = new WeakSet<() => void>();
+    const unanswered = new Set<ChannelRequest>();
+    let [tenant, directory, isLost] = ['', '', false];
     let endRewindIo: ((last: () => void) => void) | undefined;
     const channel = workers.attach(
-      captured =>
-        inbox.push(() => {
+      captured => {
+        const deliver = () => {
           if (tenant === 'sys') this.count('sysCommit', tenant);
           onCaptured(captured);
-        }),
+        };
+        commits.add(deliver);
+        inbox.push(deliver);
+      },
       error => inbox.push(() => onDamage?.(error)),
       undefined,
       event => {
@@ -229,25 +251,52 @@ export class SimProcess {
     );
     const handle = { close: () => channel.ask('close', {}).finally(() => channel.release()) };
     this.#handles.add(handle);
-    const send: WorkerChannel['send'] = (kind, request, settler) => {
-      if (kind === 'recover' || kind === 'reopen') {
-        tenant = /"tenantName":"(.*?)"/.exec(JSON.stringify(request, ['database', 'tenantName']))?.[1] ?? '';
-        if (tenant !== 'sys') this.count('open', tenant);
+    const lose = (): ChannelRequest[] => {
+      this.#losses.delete(lose);
+      isLost = true;
+      // A commit and its answers are one message, so the rest of it arrives if a part has.
+      for (const deliver of inbox.splice(0)) {
+        if (commits.has(deliver)) break;
+        deliver();
       }
+      const ended = Promise.allSettled(this.#running).then(async () => {
+        this.#handles.delete(handle);
+        await keepingFiles(dirname(databasePath(directory)), async () => void (await handle.close()));
+      });
+      this.#scheduler.block(ended);
+      void this.io(() => ended).then(() => onLost?.([...unanswered]));
+      return [...unanswered];
+    };
+    const send: WorkerChannel['send'] = (kind, request, settler) => {
+      const sent: ChannelRequest = { kind, request, settler };
+      unanswered.add(sent);
+      if (isLost) return;
+      if (kind === 'recover' || kind === 'reopen') {
+        ({ tenantName: tenant, directory } = request.database ?? request);
+        if (tenant !== 'sys') {
+          this.count('open', tenant);
+          this.#losses.add(lose);
+        }
+      }
+      if (tenant !== 'sys') this.onRequest?.();
+      if (kind === 'close') this.#losses.delete(lose);
       if (kind === 'makeDurable' && tenant !== 'sys') this.count('flush', `checkpoint ${tenant}`);
       const response = () =>
         new Promise<() => void>(resolve => {
           if (kind === 'writePast') endRewindIo = resolve;
           channel.send(kind, request, {
             settle(settled) {
-              const deliver = () => settler.settle(settled);
+              const deliver = () => {
+                unanswered.delete(sent);
+                settler.settle(settled);
+              };
               inbox.push(deliver);
               resolve(deliver);
             },
           });
         });
       void this.io(response, `sqlite ${kind}`, tenant).then(last => {
-        for (const deliver of inbox.splice(0, inbox.indexOf(last) + 1)) deliver();
+        if (!isLost) for (const deliver of inbox.splice(0, inbox.indexOf(last) + 1)) deliver();
       });
     };
     return {
