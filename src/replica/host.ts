@@ -30,6 +30,7 @@ import type { SysStore } from '../sys/sys-store.ts';
 import type { TenantEngine } from '../tenant/engine.ts';
 import type { EngineLimits } from '../tenant/engine-limits.ts';
 import type { WorkerPool } from '../tenant/main/worker-pool.ts';
+import type { SpaceLedger } from '../tenant/space/ledger.ts';
 import type { ArchiveIds } from './sites/archive-ids.ts';
 import type { FailedStores } from './sites/failed-stores.ts';
 import type { ArchiveProbes } from './sites/archive-probes.ts';
@@ -125,6 +126,8 @@ export interface ReplicaHost {
   readonly durableEnds: DurableEnds | undefined;
   readonly observer: ReplicaObserver;
   readonly pool: WorkerPool;
+  /** The disk space that large commits have reserved. */
+  readonly space: SpaceLedger;
   /** Limits on the work done when a server fails or returns and thousands of leaders move. */
   readonly takeovers: TaskLimiter;
   readonly returns: TaskLimiter;

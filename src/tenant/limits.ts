@@ -145,13 +145,6 @@ export const busyWindowCommits = 1_024;
 export const busyTenantsMax = 8;
 /** Undo marks of captured commits kept in a worker; older commits are undone by recovery. */
 export const undoMarksMax = 4_096;
-/** A transaction may grow its database by this share of the free disk space, rounded up to a step. */
-export const growthDiskShare = 0.25;
-export const growthStepBytes = 268_435_456;
-/** How long a measurement of the free space is used. */
-export const freeDiskKeepMs = 5_000;
-/** A `-wal` file with more unused space than this is truncated. */
-export const walSpareBytesMax = 134_217_728;
 /** With less free space than this, SQLITE_FULL means a full disk instead of a size limit. */
 export const fullDiskBytes = 1_048_576;
 /** The expiring tokens in a tenant's status. */

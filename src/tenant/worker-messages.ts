@@ -27,6 +27,7 @@ import type {
   WholeStatement,
 } from './engine.ts';
 import type { RewindRecord } from './rewind-record.ts';
+import type { SpaceNeeds } from './space/decisions.ts';
 import type { WorkerLoad } from './isolation/load-meter.ts';
 
 /** A tenant inside the pool; a closed engine's handle is not used again. */
@@ -240,8 +241,10 @@ export interface WorkerOperations {
    * commit fails with `cause`.
    */
   undo: { request: { sequence: number; cause: ErrorMessage }; answer: null };
-  /** Runs one step of the staged commit, if there is one. */
-  continueStaged: { request: Record<never, never>; answer: null };
+  /** Runs one step of the staged commit, if there is one. It writes nothing before it has told its needs. */
+  continueStaged: { request: Record<never, never>; answer: SpaceNeeds | null };
+  /** Frees the temporary file of the staged commit, whose next step fails with `cause`. */
+  discardStaged: { request: { cause: ErrorMessage }; answer: null };
   /** Ends the staged commit. It fails with `cause`, unless it has taken effect. */
   abandonStaged: { request: { cause: ErrorMessage }; answer: null };
   /** Before `copy`, with the same `end`: makes the checksums of the WAL durable. Answers with their LSN. */
@@ -382,7 +385,8 @@ export type WorkerNotice =
   | { readonly kind: 'started' }
   /** This request has been running for a while, and can be interrupted. */
   | { readonly kind: 'long'; readonly id: number; readonly tenant: TenantHandle }
-  | { readonly kind: CommitEvent; readonly tenant: TenantHandle }
+  /** `ids` are the requests that a staged commit answers. */
+  | { readonly kind: CommitEvent; readonly tenant: TenantHandle; readonly ids?: readonly number[] }
   /** Requests are left over for the next message, which must come even if it is empty. */
   | { readonly kind: 'backlog' }
   | { readonly kind: 'load'; readonly load: WorkerLoad };

@@ -137,6 +137,7 @@ export class ReplicaEngine {
         pool: host.pool,
         // Every role change and command needs the sys tenant, so it never waits.
         budget: tenant.id === sysTenantId ? undefined : host.pool.budget,
+        space: host.space,
         directory: tenantPaths(host.dataDirectory, tenant.id).directory,
         tenant: tenant.name,
         incarnation: tenant.incarnation,

@@ -23,6 +23,7 @@ type WiredLater =
   | 'siteLease'
   | 'siteMoves'
   | 'sourceContacts'
+  | 'space'
   | 'store'
   | 'takeovers';
 

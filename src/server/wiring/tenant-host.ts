@@ -25,6 +25,7 @@ import type { NodeLinks } from '../../rpc/node-links.ts';
 import { LoginLimiter } from '../../standby/network/login-limiter.ts';
 import { SiteMoves } from '../../standby/site-moves.ts';
 import { sysClient } from '../../sys/sys-client.ts';
+import { SpaceLedger } from '../../tenant/space/ledger.ts';
 import { catalogueCalls } from './catalogue.ts';
 import { toLeader } from './encrypted-calls.ts';
 import type { TenantComponents, TenantComponentsOptions } from './tenants.ts';
@@ -70,6 +71,7 @@ export function createHost(
     groups: () => parts.groups,
     cold: () => parts.cold.local,
     dataDirectory: config.dataDirectory,
+    space: new SpaceLedger(options.host.clock, () => options.host.disk.freeBytes(config.dataDirectory)),
     takeovers: new TaskLimiter(takeoversAtOnceMax),
     returns: new TaskLimiter(returnsAtOnceMax),
     forkCopies: new TaskLimiter(1),

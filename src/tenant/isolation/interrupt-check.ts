@@ -74,6 +74,7 @@ let firstCheckMs: number | undefined;
 let isAnnounced = false;
 let readsDueMs = 0;
 let deadlineMs: number | undefined;
+let watch: ((nowMs: number) => void) | undefined;
 
 /** Without a supervisor, statements of this thread are never interrupted. */
 export function superviseStatements(given: Supervisor | undefined): void {
@@ -104,6 +105,12 @@ export function beginStatement(id: number | undefined, inTransaction: boolean): 
   leaveAfterMs = sharedWorkerMsMax(inTransaction);
   firstCheckMs = undefined;
   isAnnounced = false;
+  watch = undefined;
+}
+
+/** The checks of the statement that has begun also call `given`, which may throw to end it. */
+export function watchStatement(given: (nowMs: number) => void): void {
+  watch = given;
 }
 
 /** The statement that began last was reported to the main thread as a long one. */
@@ -137,6 +144,7 @@ function check(): 1 {
   if (deadlineMs !== undefined && performance.now() > deadlineMs) throw new ObError('OBS_SQL_INTERRUPTED');
   if (supervisor === undefined || request === undefined) return 1;
   const now = performance.now();
+  watch?.(now);
   firstCheckMs ??= now;
   if (now - firstCheckMs < longStatementMs) return 1;
   if (!isAnnounced) supervisor.onLong(request, tenant);

@@ -49,6 +49,7 @@ export interface CheckpointScheduleOptions {
   /** Returns the LSN that the database has reached. */
   readonly end: () => Lsn;
   readonly isLogFull: () => boolean;
+  readonly isStaging: () => boolean;
   readonly quiesce: (lockWaitMs: number) => Promise<Quiet>;
   /** The file may receive pages up to `to` once this resolves. */
   readonly beforeCopy: (to: Lsn) => Promise<void>;
@@ -100,19 +101,22 @@ export class CheckpointSchedule {
   /** The WAL has grown to `walBytes`: starts a checkpoint, or a copy, if one is due. */
   grown(walBytes: number): void {
     this.#dirty = true;
-    const { clock, end, limits } = this.#options;
+    const { clock, end, isStaging, limits } = this.#options;
     // Copies keep the WAL small, but only a checkpoint releases log.
     const bytes = Math.max(walBytes, end() - this.#checkpointEnd);
     const now = clock.now();
     const spaced = now - this.#checkpointMs >= limits.checkpointSpacingMs;
     const sinceCopyMs = now - this.#copiedMs;
     const mayTry = !this.#heldBack || sinceCopyMs >= Math.min(heldBackRetryMs, limits.checkpointSpacingMs);
+    // A staged commit has reserved only this much disk space for its WAL.
+    const isCopyDue =
+      sinceCopyMs >= limits.copySpacingMs || (walBytes >= limits.stagedFromBytes && isStaging());
     if (bytes >= limits.walBytesMax) {
       if (mayTry)
         this.#background({ waitsForReaders: spaced || this.#heldBack, flushes: true, verifiesWal: spaced });
     } else if (this.#deferrals > 0) return;
     else if (bytes >= limits.checkpointWalBytes && spaced) this.#background(checkpoint);
-    else if (walBytes >= limits.copyWalBytes && sinceCopyMs >= limits.copySpacingMs && mayTry)
+    else if (walBytes >= limits.copyWalBytes && isCopyDue && mayTry)
       this.#background({ waitsForReaders: false, flushes: false, verifiesWal: false });
   }
 

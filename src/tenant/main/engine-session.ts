@@ -230,7 +230,10 @@ export class TenantSession implements EngineSession {
   }
 
   commit(outcome?: CommitOutcome): Promise<void> {
-    return this.#inOrder(() => this.#transaction.commit(outcome));
+    return this.#inOrder(() => {
+      this.#limit.begin('COMMIT', undefined);
+      return this.#transaction.commit(this.#limit, outcome);
+    });
   }
 
   rollback(): Promise<void> {

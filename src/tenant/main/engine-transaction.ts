@@ -399,7 +399,8 @@ export class EngineTransaction {
     });
   }
 
-  async commit(outcome?: CommitOutcome): Promise<void> {
+  /** An interruption through `limit` ends the wait of a large commit for disk space. */
+  async commit(limit: StatementLimit, outcome?: CommitOutcome): Promise<void> {
     const open = this.#open;
     if (open?.kind === 'optimistic') return this.#commitOptimistic(open, outcome);
     // Each read has waited for what it saw, so there is nothing left to confirm.
@@ -423,7 +424,11 @@ export class EngineTransaction {
         };
         pipeline.settle(settled.sequence, { release, undone: reject }, true);
       };
-      channel.send('commit', { session: this.#session, isFinal, outcome }, { settle, holdsWriter: true });
+      channel.send(
+        'commit',
+        { session: this.#session, isFinal, outcome },
+        { settle, limit, holdsWriter: true },
+      );
       if (isFinal) open.turn.release();
     });
   }

@@ -54,7 +54,7 @@ export function replyAfterLoss(tenant: string, sent: ChannelRequest): Settled<ne
   const { kind, request, settler } = sent;
   if (settler instanceof PinnedAnswer || kind === 'preparePast') return failure(engineLost(tenant));
   // Their work is done by the recovery.
-  if (kind === 'undo' || kind === 'continueStaged' || kind === 'abandonStaged')
+  if (kind === 'undo' || kind === 'continueStaged' || kind === 'discardStaged' || kind === 'abandonStaged')
     return { kind: 'answer', sequence: 0, value: null as never };
   if (needsTransaction(sent)) return failure(transactionLost());
   const mayRepeat = kind === 'close' || (losses.get(request) ?? 0) < workerLossesMax;

@@ -9,6 +9,7 @@ import { isObError, ObError } from '../../base/errors.ts';
 import type { LogAppender, LogChunk, LogPosition, LogReader } from '../../base/log-access.ts';
 import { type Lsn, type Scn } from '../../base/scalars.ts';
 import type { Clock } from '../../platform/clock.ts';
+import { nodeDisk } from '../../platform/disk.ts';
 import type { ResourceBudget } from '../../platform/resource-budget.ts';
 import { ApplyGate } from './apply-gate.ts';
 import { BusyTime } from '../busy-time.ts';
@@ -34,6 +35,7 @@ import { HotSnapshot } from './hot-snapshot.ts';
 import { IdleTicker } from './idle-ticker.ts';
 import { drainStatementMsMin, moveLockWaitMs } from '../isolation/limits.ts';
 import type { Movable } from '../isolation/placement.ts';
+import type { StatementLimit } from '../isolation/statement-limit.ts';
 import { engineSessionsMax, gatherWritersMin, sharedRewindBytesMax, workerLossesMax } from '../limits.ts';
 import { feedLog } from './log-feed.ts';
 import type { LongRead, LongReadOrder, SeenWal } from './long-reads.ts';
@@ -41,6 +43,7 @@ import { pauseAfter, transactionLost } from './lost-requests.ts';
 import { OutcomeExpiry } from './outcome-expiry.ts';
 import { PageScrub } from './page-scrub.ts';
 import { writePastState } from './rewind.ts';
+import { SpaceLedger } from '../space/ledger.ts';
 import { Staging } from './staging.ts';
 import { SuspendableChannel } from './suspendable-channel.ts';
 import {
@@ -57,6 +60,8 @@ export interface TenantEngineOptions extends RecoveryOptions {
   readonly pool: WorkerPool;
   /** With a budget, the database may have to wait to open, and is closed early to make room for others. */
   readonly budget?: ResourceBudget | undefined;
+  /** Shared by the engines on one disk. Without it, the engine reserves space as if it were alone. */
+  readonly space?: SpaceLedger | undefined;
   readonly log: LogAppender & LogReader;
   readonly mode: 'leader' | 'follower';
   /** The page size for a new database. An existing one keeps its own. */
@@ -117,7 +122,7 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
   readonly #outcomes: OutcomeExpiry;
   readonly #gate = new ApplyGate();
   readonly #busy = new BusyTime();
-  readonly #staging = new Staging(this);
+  readonly #staging: Staging;
   readonly #unsubscribe: () => void;
   #mode: EngineMode = 'closed';
   #nextSession = 1;
@@ -143,13 +148,17 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
     this.clock = clock;
     this.limits = { ...engineLimitsDefault, ...options.limits };
     this.#log = log;
+    this.#staging = new Staging(this, {
+      ledger: options.space ?? new SpaceLedger(clock, () => nodeDisk.freeBytes(options.directory)),
+      giveBack: () => this.#giveSpaceBack().catch(error => this.#backgroundFailure(error, 'checkpoint')),
+    });
     this.channel = new SuspendableChannel({
       tenant,
       pool: options.pool,
       clock,
       onCaptured: captured => this.#captured(captured),
       onCorrupt: error => this.#corrupt(error),
-      onEvent: event => this.#noteEvent(event),
+      onEvent: (event, owners) => this.#noteEvent(event, owners),
       movable: this,
       busyMemory: this.#busy.memory,
       budget: options.budget,
@@ -208,6 +217,7 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
       limits: this.limits,
       // This runs at every commit. Reading the log state is expensive, and the schedule may lag by a commit.
       end: () => (this.#mode === 'leader' ? this.pipeline.resume : this.#applied).lsn,
+      isStaging: () => this.#staging.ended !== undefined,
       isLogFull: () => log.state().noRoom !== null,
       quiesce: lockWaitMs => this.#quiesce(lockWaitMs),
       onStorage: storage => {
@@ -721,9 +731,21 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
     }
   }
 
-  #noteEvent(event: CommitEvent): void {
+  /** The beginning of a write drops the pages of an aborted commit, which the checkpoint then spares. */
+  async #giveSpaceBack(): Promise<void> {
+    if (!this.leads || this.#refusal !== undefined) return;
+    const session = this.openSession({ internal: true });
+    try {
+      await session.begin('write');
+    } finally {
+      await session.close();
+    }
+    await this.checkpoint();
+  }
+
+  #noteEvent(event: CommitEvent, owners: readonly StatementLimit[] = []): void {
     if (event === 'rewound') this.#rewound();
-    else if (event === 'staging') this.#staging.begin();
+    else if (event === 'staging') this.#staging.begin(owners);
     else {
       this.#staging.end();
       this.writers.pump();

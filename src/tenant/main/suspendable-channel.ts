@@ -27,14 +27,13 @@ import {
   replyAfterLoss,
 } from './lost-requests.ts';
 import type {
-  CommitEvent,
   OperationName,
   StorageState,
   SuspendedDatabase,
   SuspendRefusal,
   WorkerOperations,
 } from '../worker-messages.ts';
-import type { Captured, Settled, Settler, WorkerChannel, WorkerPool } from './worker-pool.ts';
+import type { Captured, OnCommitEvent, Settled, Settler, WorkerChannel, WorkerPool } from './worker-pool.ts';
 
 export interface SuspendableChannelOptions {
   readonly tenant: string;
@@ -44,7 +43,7 @@ export interface SuspendableChannelOptions {
   readonly onSuspended?: (storage: StorageState) => void;
   readonly onCaptured: (captured: Captured) => void;
   readonly onCorrupt: (error: ObError) => void;
-  readonly onEvent: (event: CommitEvent) => void;
+  readonly onEvent: OnCommitEvent;
   readonly movable: Movable;
   readonly busyMemory?: SharedArrayBuffer;
   readonly onReopened: () => void;
@@ -382,6 +381,7 @@ export class SuspendableChannel implements WorkerChannel {
         break;
       case 'undo':
       case 'continueStaged':
+      case 'discardStaged':
       case 'abandonStaged':
       case 'rollback':
       case 'closeCursor':

@@ -80,6 +80,9 @@ export interface Settler<Value> {
   readonly holdsWriter?: boolean;
 }
 
+/** `owners` are the limits of the statements that a staged commit answers. */
+export type OnCommitEvent = (event: CommitEvent, owners?: readonly StatementLimit[]) => void;
+
 export interface Captured {
   readonly sequence: number;
   readonly body: readonly Uint8Array<ArrayBuffer>[];
@@ -145,7 +148,7 @@ export class WorkerPool {
   readonly #pending = new AwaitedReplies<Settler<never>>();
   readonly #captured = new Map<TenantHandle, (captured: Captured) => void>();
   readonly #corrupt = new Map<TenantHandle, (error: ObError) => void>();
-  readonly #events = new Map<TenantHandle, (event: CommitEvent) => void>();
+  readonly #events = new Map<TenantHandle, OnCommitEvent>();
   readonly #onFatal: (error: Error) => void;
   #nextTenant: TenantHandle = 1;
   #failed = false;
@@ -181,7 +184,7 @@ export class WorkerPool {
     onCaptured: (captured: Captured) => void,
     onCorrupt: (error: ObError) => void = () => {},
     movable?: Movable,
-    onEvent: (event: CommitEvent) => void = () => {},
+    onEvent: OnCommitEvent = () => {},
     _onLost?: (unanswered: readonly ChannelRequest[]) => void,
   ): WorkerChannel {
     assert(!this.#failed && !this.#closed, 'a pool that has ended takes no tenants');
@@ -415,8 +418,10 @@ export class WorkerPool {
     if (notice.kind === 'started') line.onStarted();
     else if (notice.kind === 'backlog') line.hasBacklog = true;
     else if (notice.kind === 'load') this.#placement.loaded(line, notice.load);
-    else if (notice.kind !== 'long') this.#events.get(notice.tenant)?.(notice.kind);
-    else {
+    else if (notice.kind !== 'long') {
+      const owners = notice.ids?.flatMap(id => this.#pending.peek(id).limit ?? []);
+      this.#events.get(notice.tenant)?.(notice.kind, owners);
+    } else {
       line.longRequest = notice.id;
       line.longTenant = notice.tenant;
       line.progressMs = this.#clock.now();

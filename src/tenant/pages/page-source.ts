@@ -12,6 +12,8 @@ export interface PageSource {
 export interface TargetState extends PageSource {
   /** The root pages of its tables and indexes. */
   readonly roots: readonly number[];
+  /** The disk space that `close` gives back. */
+  readonly temporaryBytes?: number;
   /** Call before the database overwrites a page for which `mayDiffer` is false. */
   keep(pgno: number): void;
   close(): void;

@@ -57,6 +57,10 @@ export class SetAsideFrames implements TargetState {
     }
   };
 
+  get temporaryBytes(): number {
+    return this.#frames * this.#files.frameBytes;
+  }
+
   mayDiffer(pgno: number): boolean {
     return this.#frameOf.get(pgno) > 0;
   }

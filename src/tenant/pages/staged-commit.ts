@@ -14,7 +14,6 @@
  */
 import { ObError } from '../../base/errors.ts';
 import { entryBodyBytesMax } from '../../base/limits.ts';
-import { bytesText } from '../../base/quantities.ts';
 import { DeltaRanges } from '../../codec/page-delta.ts';
 import { varintBytesMax } from '../../codec/varint.ts';
 import { stagedSliceShare, switchPageBytesMax } from '../limits.ts';
@@ -38,7 +37,17 @@ export interface StagedDatabase {
   readonly pageBytes: number;
   /** A larger switch is avoided by relocation. */
   readonly stagedFromBytes: number;
-  readonly freeDiskBytes: () => number;
+  /** Called once, at the end of the last step that writes nothing. */
+  readonly onPlanned: (plan: StagedPlan) => void;
+}
+
+/** Upper bounds on what a staged commit writes. */
+export interface StagedPlan {
+  readonly logBytes: number;
+  /** The size of the WAL, provided that no reader keeps it from restarting. */
+  readonly walBytes: number;
+  /** The largest size of the database file. */
+  readonly fileBytes: number;
 }
 
 const slicePagesOf = ({ stagedFromBytes, pageBytes }: StagedDatabase): number =>
@@ -54,24 +63,33 @@ interface Difference {
   readonly switchBytes: number;
 }
 
-/** Throws OBS_TENANT_NO_ROOM and OBS_TENANT_PAGE_DAMAGED. */
+/** Throws OBS_TENANT_PAGE_DAMAGED, and what `target` throws. */
 export function* stageCommit(database: StagedDatabase, target: TargetState, transactions: number): Steps {
   const { current, pageBytes, stagedFromBytes } = database;
   const direct = yield* compare(database, target);
-  const { inUse, unused } = direct;
+  const { inUse } = direct;
   const isDirect = direct.switchBytes <= stagedFromBytes && inUse.length * pageBytes <= switchPageBytesMax;
-  // Each write of a page may take space in the log, and in the WAL or the database file.
-  const needed = 2 * (unused.length + (isDirect ? 1 : 2) * inUse.length) * pageBytes;
-  const free = database.freeDiskBytes();
-  if (needed > free) {
-    const why = `it needs ${bytesText(needed)}, and ${bytesText(free)} are free`;
-    throw new ObError('OBS_TENANT_NO_ROOM', { why });
-  }
+  database.onPlanned(planOf(database, direct, isDirect));
+  yield;
   if (isDirect) return yield* write(database, direct, transactions);
   const relocated = new Relocation(target, pageBytes, current.databasePages);
   yield* relocated.move(inUse, slicePagesOf(database));
   yield* write(database, yield* compare(database, relocated), transactions);
   yield* write(database, yield* compare(database, target), 0);
+}
+
+function planOf(database: StagedDatabase, direct: Difference, isDirect: boolean): StagedPlan {
+  const { current, pageBytes, stagedFromBytes } = database;
+  const inUseBytes = direct.inUse.length * pageBytes;
+  const slicedBytes = direct.unused.length * pageBytes + (isDirect ? 0 : 2 * inUseBytes);
+  // A WAL of `stagedFromBytes` is copied and restarts, while two more slices may be under way.
+  const slicedWalBytes = Math.min(slicedBytes, stagedFromBytes * (1 + 2 * stagedSliceShare));
+  return {
+    logBytes: slicedBytes + (isDirect ? direct.switchBytes : 0),
+    walBytes: slicedWalBytes + (isDirect ? inUseBytes : 0),
+    fileBytes:
+      Math.max(current.databasePages, direct.databasePages) * pageBytes + (isDirect ? 0 : inUseBytes),
+  };
 }
 
 function* compare(database: StagedDatabase, source: PageSource): Steps<Difference> {

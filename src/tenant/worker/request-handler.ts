@@ -324,6 +324,9 @@ export class TenantRequestHandler {
       }
       case 'continueStaged':
         if (core.staged.isActive) this.#continueStaged(core);
+        return core.staged.needs;
+      case 'discardStaged':
+        core.staged.discard(reviveError(request.cause));
         return null;
       case 'abandonStaged':
         this.#abandonStaged(core, request.cause);
@@ -399,7 +402,7 @@ export class TenantRequestHandler {
         isSqliteError(error) || (isObError(error) && !isObError(error, 'OBS_TENANT_CAPTURE_LOST'));
       if (!isExpected) throw error;
     }
-    if (core.staged.isActive) this.#reply({ kind: 'staging', tenant: this.#tenant });
+    if (core.staged.isActive) this.#reply({ kind: 'staging', tenant: this.#tenant, ids: [] });
   }
 
   #committer({ id, kind }: SingleRequest): Committers {
@@ -422,7 +425,7 @@ export class TenantRequestHandler {
 
   #beginStaged(core: TenantCore, committers: Committers): void {
     this.#unanswered = { ...committers, sequence: core.visibleSequence };
-    this.#reply({ kind: 'staging', tenant: this.#tenant });
+    this.#reply({ kind: 'staging', tenant: this.#tenant, ids: committers.ids });
   }
 
   #continueStaged(core: TenantCore): void {

@@ -53,6 +53,7 @@ export class SizeLimit {
   /** Call before each statement on the writer. */
   enforce({ sql, internal }: Statement): void {
     if (internal && sql.includes('__obs_user')) this.#credentials = undefined;
+    this.transactionLimit?.watch();
     this.#limit ??= this.#readLimit();
     const limitBytes = internal ? 0 : this.#limit.limitBytes;
     const [wasDeleting, isDeleting] = [this.#wasDeleting, limitBytes > 0 && removesData(sql)];

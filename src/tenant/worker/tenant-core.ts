@@ -19,12 +19,7 @@ import { mayHaveFamilyTable } from '../column-families.ts';
 import { checksumsPath, databasePath } from '../database-path.ts';
 import type { EngineMode } from '../engine.ts';
 import { HeldReadMarks } from './held-read-marks.ts';
-import {
-  failedOpenCheckBytesMax,
-  readerCacheKibibytes,
-  walSpareBytesMax,
-  writerCacheKibibytesMin,
-} from '../limits.ts';
+import { failedOpenCheckBytesMax, readerCacheKibibytes, writerCacheKibibytesMin } from '../limits.ts';
 import { OpenSnapshots } from './open-snapshots.ts';
 import { CheckpointMeta } from '../pages/checkpoint-meta.ts';
 import { Checkpointer } from '../pages/checkpointer.ts';
@@ -48,7 +43,7 @@ import { isSqliteError } from '../sqlite-errors.ts';
 import { hasOutcomeRows } from '../stored-outcomes.ts';
 import { StagedWriter } from './staged-writer.ts';
 import { StatementRunner } from './statement-runner.ts';
-import { TransactionLimit } from './transaction-limit.ts';
+import { isWorthShrinking, TransactionLimit } from './transaction-limit.ts';
 import { UndoMarks } from './undo-marks.ts';
 import type {
   AppliedState,
@@ -366,7 +361,7 @@ export class TenantCore {
     if (this.#serving === undefined || this.#serving.runner.inWriteTransaction) return;
     const { capture, files, injector, writer } = this.#serving;
     const usedBytes = must(capture ?? injector, 'an open database is captured or injected').walBytes;
-    if (files.walFileFrames() * files.frameBytes - usedBytes <= walSpareBytesMax) return;
+    if (!isWorthShrinking(files.path, files.walFileFrames() * files.frameBytes - usedBytes)) return;
     try {
       shrinkWal(files, writer.connection);
     } catch (error) {

@@ -5,14 +5,16 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { databasePath } from '../../../../src/tenant/database-path.ts';
+import { superviseStatements } from '../../../../src/tenant/isolation/interrupt-check.ts';
 import type { WorkerReply, WorkerRequest } from '../../../../src/tenant/worker-messages.ts';
 import { TenantRequestHandler } from '../../../../src/tenant/worker/request-handler.ts';
 import { SqlConnection } from '../../../../src/tenant/worker/sql-connection.ts';
+import { StagedWriter } from '../../../../src/tenant/worker/staged-writer.ts';
 
 const statementOf = (sql: string) => ({ sql, parameters: [], rowsMax: 10, internal: false });
-const insert = (rows: number): string =>
+const insert = (rows: number, bytes = 1_000_000): string =>
   `WITH RECURSIVE s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s WHERE i < ${rows})
-    INSERT INTO item SELECT zeroblob(1000000) FROM s`;
+    INSERT INTO item SELECT zeroblob(${bytes}) FROM s`;
 
 function open(freeBytes: number) {
   vi.spyOn(fs, 'statfsSync').mockReturnValue({ bavail: freeBytes, bsize: 1 } as never);
@@ -59,10 +61,25 @@ test('a statement that never ends is stopped before it fills the disk, and gives
   expectOnlyNextWrite();
 });
 
-test('a large commit is refused before its first entry if its entries would fill the disk', () => {
-  const { write, expectOnlyNextWrite } = open(15_000_000);
+test('a large commit is refused if its temporary file would nearly fill the disk', () => {
+  const { write, expectOnlyNextWrite } = open(140_000_000);
   expect(write(insert(10))).toBe('OBS_TENANT_NO_ROOM');
   expectOnlyNextWrite();
+});
+
+test('a statement that overwrites data is stopped when the disk runs short', () => {
+  const { write } = open(1e12);
+  expect(write(insert(10_000, 4_000))).toBe('done');
+  vi.mocked(fs.statfsSync).mockReturnValue({ bavail: 100_000_000, bsize: 1 } as never);
+  const signals = { isInterrupted: () => false, allowsLong: true };
+  superviseStatements({
+    signals: new Proxy(signals, { get: (own, name) => own[name] ?? (() => {}) }) as never,
+    onLong() {},
+  });
+  onTestFinished(() => superviseStatements(undefined));
+  const takeLarge = vi.spyOn(StagedWriter.prototype, 'takeLarge');
+  expect(write('UPDATE item SET body = randomblob(4000)')).toBe('OBS_TENANT_NO_ROOM');
+  expect(takeLarge).not.toHaveBeenCalled();
 });
 
 test('a large commit whose temporary file cannot be written changes nothing', () => {
