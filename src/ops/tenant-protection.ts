@@ -46,7 +46,7 @@ export async function setProtection(
       if (userTenant.leadership !== leader) return true;
       if (!choosesStandby) return protection.level !== 'pre-maximum-performance';
       const poll = protection.polls.find(each => isSameStandby(each.standby, standby));
-      const isLeased = !isSynchronous(mode) || protectionOf(role.view().row).lease !== null;
+      const isLeased = !isSynchronous(mode) || protection.isLeaseSettled;
       return protection.level === mode && isLeased && poll !== undefined && protection.isUpToDate(poll);
     },
     admitPollMs,

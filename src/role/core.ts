@@ -72,6 +72,7 @@ export type RoleInput =
   /** An operator confirms that no other primary exists. */
   | { readonly kind: 'open-anyway' }
   | { readonly kind: 'source-awake' }
+  | { readonly kind: 'batch-ended' }
   | { readonly kind: 'standby-seen'; readonly standby: Follower }
   | { readonly kind: 'done'; readonly effectId: number; readonly outcome: Outcome<unknown> };
 
@@ -230,6 +231,9 @@ export class RoleCore {
         break;
       case 'source-awake':
         if (this.#isSearchDeferred) this.#startErrands();
+        break;
+      case 'batch-ended':
+        this.#startErrands();
         break;
       case 'standby-seen':
         this.#siblings.standbySeen(input.standby);
@@ -639,9 +643,10 @@ export class RoleCore {
 
   #startErrands(): void {
     const row = this.#row;
-    if (owesNotice(row) && !isUnfinished(row)) this.#startErrand('notify-old-primary', this.#notify());
-    if (archiveToFence(row) !== null && !isUnfinished(row))
-      this.#startErrand('fence-archive', this.#fenceArchive());
+    if (!isUnfinished(row) && this.#context.settings.awaitsBatch !== true) {
+      if (owesNotice(row)) this.#startErrand('notify-old-primary', this.#notify());
+      if (archiveToFence(row) !== null) this.#startErrand('fence-archive', this.#fenceArchive());
+    }
     if (this.#booting) return;
     if (this.#canCountSuffix()) this.#startErrand('complete-fence', this.#retryFence());
     if (isOwed(row)) this.#startErrand('finish-deferred', this.#finishDeferred());

@@ -11,6 +11,7 @@ import { type RoleEpoch, roleEpoch, scnUnlimited, type WallMicros } from '../bas
 import { possibleTargets } from './switchover/target-notice.ts';
 import { unwrittenEpochsMax } from './limits.ts';
 import type { AutomaticOrder } from './observer/eligibility.ts';
+import { byKeptPromise } from './observer/kept-promise.ts';
 import { judgeAutomatic } from './observer/promotion.ts';
 import { hasPendingWork } from './pending-work.ts';
 import { afterFailover, protectionOf, withoutPromise } from './protection/record.ts';
@@ -95,6 +96,15 @@ export function ordered(
     ? judgeAutomatic(row, automatic, local, time).protection
     : judgeProtection(row, local, time);
   return { ...row, order: { ...order, protection, isDecided: false } };
+}
+
+export function decided(order: FailoverOrder, isPromiseKept: boolean): FailoverOrder {
+  const { protection } = order;
+  return {
+    ...order,
+    isDecided: true,
+    ...(isPromiseKept && protection && { protection: byKeptPromise(protection) }),
+  };
 }
 
 /** Only the taker can hold the lease or the promise. The site poll makes those of the new epoch. */

@@ -97,6 +97,11 @@ export class RoleDriver {
     this.#step({ kind: 'source-awake' });
   }
 
+  /** `RoleSettings.awaitsBatch` has become false. */
+  batchEnded(): void {
+    this.#step({ kind: 'batch-ended' });
+  }
+
   /** A site has logged in, and is stored as a standby. */
   standbySeen(standby: Follower): void {
     this.#step({ kind: 'standby-seen', standby });

@@ -33,6 +33,20 @@ export const archiveWatchPollMs = 500;
 export const lateFencePauses = 2;
 /** Default length of a synchronous standby's lease. */
 export const protectionTimeoutDefaultMs = 10_000;
+/**
+ * With automatic failover, a shorter timeout applies only to a standby that has stalled while commits wait.
+ * One that is idle, still connecting, or slow gets this long.
+ */
+export const standbyGraceMs = 5_000;
+/** A leader that has not looked at its waiting replies for this long was stalled itself. */
+export const ownStallMs = 500;
+/**
+ * After an automatic failover, claims, archivers and notices wait until no promotion on their server has made
+ * a step for `lullMs`, but at most for `msMax`.
+ */
+export const promotionBatch = { lullMs: 400, msMax: 5_000 } as const;
+/** A failover that begins this much later than it was due may have been overtaken, and reads the archive. */
+export const promptFailoverSlackMs = 10_000;
 /** A pending mode is raised when its standby is at most this far behind. */
 export const armingLagMs = 1_000;
 /** A gap of this length between two polls by a paired site does not count as silence. */

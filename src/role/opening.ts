@@ -44,8 +44,8 @@ export function* decide(
     readonly event: OpeningRecord['event'];
     readonly epoch: RoleEpoch;
     readonly cut: OpeningRecord['cut'];
-    /** The ids of the decision step and of the following step, for this kind of operation. */
-    readonly decided: StepId;
+    /** The ids of the steps that the decision itself makes, and of the following step. */
+    readonly decided: StepId | readonly StepId[];
     readonly next: StepId;
     readonly detail: string;
     readonly also?: (row: RoleRow) => Partial<RoleRow>;
@@ -80,7 +80,8 @@ export function* decide(
       ...decision.also?.(each),
     };
   };
-  const { event, next, detail, decided } = decision;
+  const { event, next, detail } = decision;
+  const decided = [decision.decided].flat();
   // A member may reopen by itself: from then on, no other site can have the proposals of all.
   if (event === 'opened' && context.row().group !== undefined)
     throw new GroupWait(propose(context, row, next, build, detail, decided));

@@ -15,6 +15,7 @@ import type { ControlReply, ControlRequest } from './protocol/control-ops.ts';
 import type { GroupMember } from './group/membership.ts';
 import type { PeerLease, RevokeRequest } from './observer/protocol.ts';
 import type { Revocation } from './observer/site-core.ts';
+import type { HeldPromise } from './observer/kept-promise.ts';
 import type { HeldLease } from './protection/verdict.ts';
 import type { EpochStart, LogSuffix, RoleRow, SealRecord, SourceContact } from './row.ts';
 import type { Evidence } from './failover/signs-of-life.ts';
@@ -280,6 +281,8 @@ export interface SiteLeasePort {
   waiveEpoch(epoch: RoleEpoch): Promise<void>;
   /** Whether promotions under this revocation may still begin. */
   confirm(revocation: Revocation): Promise<boolean>;
+  /** For each promise, whether the other site's lease is revoked and has left no waiver of it. */
+  areKept(promises: readonly HeldPromise[]): Promise<readonly boolean[]>;
   /** Reports a manual failover that the row records, or plans one. Resolves with the lease to wait for. */
   revoke(request: RevokeRequest): Promise<PeerLease | null>;
 }

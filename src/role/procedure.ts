@@ -95,7 +95,9 @@ export interface RoleSettings {
   /** The site is enrolled for automatic failover. */
   readonly isEnrolled?: boolean;
   /** The site's lease, while this server holds it. */
-  readonly heldLease?: Pick<ServerGrant, 'peer' | 'isAssured'> | null;
+  readonly heldLease?: Pick<ServerGrant, 'peer' | 'isAssured' | 'failoverMs'> | null;
+  /** Other tenants of this one's automatic failover are still being promoted. `batch-ended` ends this. */
+  readonly awaitsBatch?: boolean;
 }
 
 /** The state that a site's procedures share and can read besides their arguments. The core owns it. */

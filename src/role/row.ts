@@ -12,6 +12,7 @@ import type { FailoverOrder, Handover } from './deferred.ts';
 import type { GroupCut, Reach } from './group/cut.ts';
 import type { Membership } from './group/membership.ts';
 import { roleCancelledMax, roleOpeningsMax } from './limits.ts';
+import type { HeldPromise } from './observer/kept-promise.ts';
 import type { Revocation } from './observer/site-core.ts';
 import type { ProtectionRecord } from './protection/record.ts';
 import type { ProtectionVerdict } from './protection/verdict.ts';
@@ -251,6 +252,8 @@ export interface RoleOperation {
   readonly contact: SourceContact | null;
   /** What a failover's checks could prove in a synchronous mode. */
   readonly protection?: ProtectionVerdict;
+  /** The promise that certifies an operator's failover, if F2 finds it kept. */
+  readonly promise?: HeldPromise;
   /** In a group failover, the log this member had received and, once stored, the group's truncation point. */
   readonly reach?: Reach;
   readonly groupCut?: GroupCut;

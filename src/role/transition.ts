@@ -59,7 +59,7 @@ const stillAt =
   };
 
 /**
- * Ends the current step and begins `next` in one compare-and-set, which may itself be a step (`passed`). A
+ * Ends the current step and begins `next` in one compare-and-set, which may itself make steps (`passed`). A
  * step that ends as `failed` leaves work for another site, described in `detail`, and the command ends as
  * incomplete.
  */
@@ -69,7 +69,7 @@ export function* advance(
   next: StepId,
   build: Change,
   detail = '',
-  passed: StepId | null = null,
+  passed: readonly StepId[] = [],
   end: 'done' | 'failed' = 'done',
 ): Procedure<RoleRow> {
   const { operation, step } = current(row);
@@ -91,7 +91,7 @@ export function propose(
   next: StepId,
   build: Change,
   detail: string,
-  passed: StepId,
+  passed: readonly StepId[],
 ): RowChange {
   const { operation, step } = current(row);
   const expected = context.row();
@@ -108,13 +108,13 @@ function stepEntries(
   row: RoleRow,
   next: StepId,
   detail: string,
-  passed: StepId | null,
+  passed: readonly StepId[],
   end: 'done' | 'failed',
 ): JournalEntry[] {
   const { operation, step } = current(row);
   return [
     journalEntry(context, operation, row.site, step, end, detail),
-    ...(passed === null ? [] : [journalEntry(context, operation, row.site, passed, 'done', '')]),
+    ...passed.map(each => journalEntry(context, operation, row.site, each, 'done', '')),
     journalEntry(context, operation, row.site, next, 'running', ''),
   ];
 }

@@ -32,6 +32,7 @@ import {
   type RevokeRequest,
   type Waiver,
 } from '../../role/observer/protocol.ts';
+import { type HeldPromise, isKept } from '../../role/observer/kept-promise.ts';
 import type { ServerGrant } from '../../role/observer/lease-share.ts';
 import { type Grantor, needsLease, type Revocation, SiteCore } from '../../role/observer/site-core.ts';
 import { parseBody } from '../../rpc/node-body.ts';
@@ -156,6 +157,10 @@ export class EnrolledSite {
 
   confirms(revocation: Revocation): Promise<boolean> {
     return this.#settled(this.core.confirms(revocation));
+  }
+
+  areKept(promises: readonly HeldPromise[]): Promise<boolean[]> {
+    return this.#settled(promises.map(promise => isKept(this.core, promise)));
   }
 
   /**

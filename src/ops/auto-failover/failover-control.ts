@@ -28,6 +28,7 @@ import {
   type RevokeRequest,
   type Waiver,
 } from '../../role/observer/protocol.ts';
+import type { HeldPromise } from '../../role/observer/kept-promise.ts';
 import type { ServerGrant } from '../../role/observer/lease-share.ts';
 import { mayEnrol, needsLease, newSiteState, type Revocation } from '../../role/observer/site-core.ts';
 import { decryptJson, encryptJson } from '../../rpc/encrypted-json.ts';
@@ -148,6 +149,10 @@ export class FailoverControl implements AutoFailoverOperations {
 
   async confirms(revocation: Revocation): Promise<boolean> {
     return (await this.#site?.confirms(revocation)) ?? false;
+  }
+
+  async areKept(promises: readonly HeldPromise[]): Promise<boolean[]> {
+    return (await this.#site?.areKept(promises)) ?? [];
   }
 
   async revoke(request: RevokeRequest): Promise<PeerLease | null> {

@@ -40,7 +40,7 @@ export const assuranceReviewMs = 5_000;
  * tenants. Commands for single tenants run at their leaders, so the root service cannot tell when they end.
  */
 export const manualQuietMs = 3_000;
-export const promotionsParallel = 32;
+export const promotionsParallel = 64;
 export const reinstatementsParallel = 8;
 /** How long the role rows are reused for `status` and for planning: a minimum, and an amount per tenant. */
 export const rowsValidMs = 1_000;

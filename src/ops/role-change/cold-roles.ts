@@ -26,6 +26,7 @@ import type { ColdView } from '../../replica/cold/view.ts';
 import {
   asCaughtUp,
   asPromoted,
+  decided,
   type FailoverOrder,
   given,
   type Handover,
@@ -37,6 +38,8 @@ import {
 } from '../../role/deferred.ts';
 import { leaseAtDecision } from '../../role/failover/failover-loss.ts';
 import { handoverEpochsMax } from '../../role/limits.ts';
+import { heldPromiseOf } from '../../role/observer/kept-promise.ts';
+import type { SiteLeasePort } from '../../role/ports.ts';
 import { type Inheritance, inherited } from '../../role/protection/policy.ts';
 import { isPrimaryAtRest, protectionOf, withChange } from '../../role/protection/record.ts';
 import { decidedOrder, type RoleRow } from '../../role/row.ts';
@@ -101,6 +104,7 @@ export interface ColdRolesOptions {
   /** Resolves when the servers that respond report the new roles. */
   readonly publish: () => Promise<unknown>;
   readonly advertise: () => string | null;
+  readonly areKept: SiteLeasePort['areKept'];
   readonly hasLease: () => Promise<boolean>;
   readonly clock: Clock;
   readonly random: Random;
@@ -211,20 +215,36 @@ export class ColdRoles {
     isLast: boolean = true,
   ): Promise<{ readonly rows: RoleRow[]; readonly verdict: SiteVerdict }> {
     return this.#during(idsOf(standbys), isLast, async () => {
-      await this.#rewrite(standbys, (row, standby) =>
+      const undecided = await this.#rewrite(standbys, (row, standby) =>
         row.revision === standby.row.revision && row.handover === undefined
           ? this.withOrder(standby, termsOf(row))
           : null,
       );
       const verdict = await check();
       const isDecided = verdict === true;
+      const kept = await this.#withKeptPromise(isDecided ? undecided : []);
       const rows = await this.#rewrite(standbys, (row, { request }) =>
         row.order?.id === request.id
-          ? { ...row, order: isDecided ? { ...row.order, isDecided } : undefined }
+          ? { ...row, order: isDecided ? decided(row.order, kept.has(row.tenant)) : undefined }
           : null,
       );
       return { rows: isDecided ? rows.map(asPromoted) : [], verdict };
     });
+  }
+
+  /** The tenants whose order is not certified yet, and whose primary has kept its promise. */
+  async #withKeptPromise(rows: readonly RoleRow[]): Promise<ReadonlySet<string>> {
+    const unsure = rows.filter(({ order }) => order?.protection?.verdict !== 'certified');
+    const kept = new Set<string>();
+    const held = unsure.flatMap(row => {
+      const promise = heldPromiseOf(row);
+      return promise === undefined ? [] : { tenant: row.tenant, promise };
+    });
+    for (const page of pagesOf(held)) {
+      const answers = await this.#options.areKept(page.map(({ promise }) => promise));
+      for (const [at, { tenant }] of page.entries()) if (answers[at] === true) kept.add(tenant);
+    }
+    return kept;
   }
 
   /** As `failOver`, for a caller that promotes the tenants one by one if this fails. It then returns none. */

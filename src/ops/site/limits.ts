@@ -97,7 +97,7 @@ export const servingPollMs = 1_000;
 /** The unpaired sites that a site remembers as accepted. Another one replaces the oldest. */
 export const acceptedSitesMax = 256;
 /**
- * How long commits wait for a lost standby of a site that was invited with automatic failover. With the
- * waiver that follows, writes pause for less than a proxy holds them.
+ * How long commits wait for a lost standby of a site that was invited with automatic failover. Only the
+ * write of a waiver follows.
  */
-export const invitedStandbyTimeoutMs = 5_000;
+export const invitedStandbyTimeoutMs = 1_000;

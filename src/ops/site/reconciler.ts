@@ -7,7 +7,7 @@ import type { ServerOperations } from '../../api/operations.ts';
 import { unlistedProblem } from '../../api/status/problem.ts';
 import type { UnreadyTenant } from '../../api/status/readiness.ts';
 import type { SiteFinding } from '../../api/site/site-types.ts';
-import { isObError, isSurvivable } from '../../base/errors.ts';
+import { isObError, isSurvivable, unlessFailed } from '../../base/errors.ts';
 import { wallMicros } from '../../base/scalars.ts';
 import { isSilence } from '../../base/silence.ts';
 import { type Timer, within } from '../../platform/clock.ts';
@@ -119,6 +119,16 @@ export class Reconciler {
     if (this.#skipped === null) return;
     if (this.#timer !== null) this.#schedule(0);
     await within(this.#options.clock, reconcileRefreshMs, this.#skipped.promise);
+  }
+
+  /** Continues the archives after a failover. A comparison would first wait for the lost site. */
+  async archivePromoted(): Promise<void> {
+    const { store, catalogue, handovers } = this.#options;
+    const local = await unlessFailed(this.#options.local());
+    if (local === undefined || this.#isStopped) return;
+    const hasOwnArchive = (incarnation: string): boolean => catalogue.destinations.hasOwn(incarnation);
+    const alone = { state: store.state, local, remote: new Map(), handovers: handovers(), hasOwnArchive };
+    this.#queue.plan(planOf(alone).tasks.filter(({ kind }) => kind === 'archive'));
   }
 
   stop(): void {

@@ -202,6 +202,10 @@ export class SiteControl extends Invitations implements Omit<SiteOperations, 'si
     return cancelInvitedEnrolment(this.#options.store);
   }
 
+  archivePromoted(): Promise<void> {
+    return this.#reconciler.archivePromoted();
+  }
+
   get promotions(): SitePorts['promotions'] {
     return this.#options.ports.promotions;
   }

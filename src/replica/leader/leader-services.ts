@@ -5,6 +5,7 @@ import { samePosition } from '../../codec/clog.ts';
 import type { RoleView } from '../../role/core.ts';
 import { RoleDriver } from '../../role/driver.ts';
 import type { GroupMember } from '../../role/group/membership.ts';
+import { isMidFailover } from '../../role/observer/eligibility.ts';
 import { wholeEpoch } from '../../role/observer/waivers.ts';
 import type { Members, RoleStore, SiteLeasePort } from '../../role/ports.ts';
 import type { RoleSettings } from '../../role/procedure.ts';
@@ -27,6 +28,7 @@ import { SiteArchives } from './known-archives.ts';
 import { LoginDeadlines } from './login-deadlines.ts';
 import { PeerLink, routesTo } from './peer-link.ts';
 import { PrimarySigns } from './primary-signs.ts';
+import { promotionBatchOf } from './promotion-batch.ts';
 import { RetryTimer } from './retry-queue.ts';
 import { RolePeers } from './role-peers.ts';
 import { RoleTarget } from './role-target.ts';
@@ -67,6 +69,7 @@ export abstract class LeaderServices {
   readonly #started = Promise.withResolvers<RoleDriver>();
   #role: RoleDriver | null = null;
   #row: RoleRow | null = null;
+  #batch: Promise<void> | null = null;
 
   constructor(options: TenantLeaderOptions, stored: TenantStartState) {
     const { host, record, replica, term } = options;
@@ -148,6 +151,11 @@ export abstract class LeaderServices {
       : null;
   }
 
+  /** Resolves when the automatic promotions beside this tenant's have ended. Null if they have. */
+  get batch(): Promise<void> | null {
+    return this.#batch;
+  }
+
   get role(): RoleDriver {
     return must(this.#role, 'a role manager that has started');
   }
@@ -177,6 +185,7 @@ export abstract class LeaderServices {
     const { siteLease, sightings: sites } = host;
     const lease: SiteLeasePort = {
       waiveEpoch: epoch => term.race(siteLease.waive({ incarnation, epoch, version: wholeEpoch })),
+      areKept: promises => term.race(siteLease.areKept(promises)),
       revoke: request => term.race(siteLease.revoke(request)),
       confirm: revocation => term.race(siteLease.confirm(revocation)),
     };
@@ -194,6 +203,7 @@ export abstract class LeaderServices {
       settings: roleSettings(host, replica, this),
       clock: host.clock,
       onChange: view => {
+        if (view.row !== this.#row && isMidFailover(view.row)) this.#joinBatch();
         this.#row = view.row;
         this.#peers.setSwitching(view.running?.startsWith('switchover') === true);
         onChange(view);
@@ -202,6 +212,20 @@ export abstract class LeaderServices {
       onFatal: host.onFatal,
     });
     this.#started.resolve(this.#role);
+  }
+
+  #joinBatch(): void {
+    const { host } = this.#options;
+    const batch = promotionBatchOf(host).noteStep();
+    if (batch === this.#batch) return;
+    this.#batch = batch;
+    batch
+      .then(() => {
+        if (this.#batch !== batch) return;
+        this.#batch = null;
+        this.#role?.batchEnded();
+      })
+      .catch(host.onFatal);
   }
 
   #createPull(): StandbyPull {
@@ -321,6 +345,9 @@ const roleSettings = (host: TenantHost, replica: TenantReplica, services: Leader
   },
   get isStopping() {
     return services.isStopping;
+  },
+  get awaitsBatch() {
+    return services.batch !== null;
   },
   get isEnrolled() {
     return host.siteLease.isRequired;

@@ -84,6 +84,10 @@ export class PrimaryProtection implements ReplyHold {
     return this.#core.level;
   }
 
+  get isLeaseSettled(): boolean {
+    return this.#core.isLeaseSettled;
+  }
+
   get polls(): readonly OpenPoll[] {
     return [...this.#polls.values()];
   }
@@ -177,7 +181,7 @@ export class PrimaryProtection implements ReplyHold {
 
   #pollMs(standby: StandbyId, { obstacle }: ProtectionRequest): number {
     const { record } = this.#core;
-    if (isSynchronous(record.mode)) return Math.min(protectionRenewMs, record.timeoutMs / 8);
+    if (isSynchronous(record.mode)) return Math.min(protectionRenewMs, this.#core.graceMs / 8);
     if (record.pending && obstacle === null && isSameStandby(standby, record.standby))
       return protectionRenewMs;
     return wantsStandby(record) ? protectionPollMs : protectionIdlePollMs;
@@ -212,20 +216,23 @@ export class PrimaryProtection implements ReplyHold {
    * maximum availability.
    */
   #tickMs(): number {
-    if (this.#held.length > 0) return protectionTickMs;
-    const { mode, lease, standby, timeoutMs } = this.#core.record;
+    if (this.#held.length > 0) {
+      const leftMs = this.#core.stallLeftMs(this.waitedMs, this.#options.host.clock.now());
+      return leftMs > 0 ? Math.min(protectionTickMs, Math.ceil(leftMs)) : protectionTickMs;
+    }
+    const { mode, lease } = this.#core.record;
     if (!holdsWrites(this.#row)) return Number.POSITIVE_INFINITY;
     if (!this.#core.isPromiseSettled) return protectionTickMs;
     if (lease === null && !isSynchronous(mode)) return Number.POSITIVE_INFINITY;
-    if (this.level !== mode || standby === null || !this.#core.grantsTo(standby)) return protectionTickMs;
-    return mode === 'maximum-availability' ? timeoutMs / 5 : Number.POSITIVE_INFINITY;
+    if (this.level !== mode || !this.#core.isLeaseSettled) return protectionTickMs;
+    return mode === 'maximum-availability' ? this.#core.graceMs / 5 : Number.POSITIVE_INFINITY;
   }
 
   #release(): void {
     const { clock } = this.#options.host;
     const now = clock.now();
-    const { timeoutMs, standby, mode } = this.#core.record;
-    const waitMs = 2 * timeoutMs + standbyWaitSlackMs;
+    const { standby, mode } = this.#core.record;
+    const waitMs = 2 * this.#core.graceMs + standbyWaitSlackMs;
     for (let next = this.#held[0]; next !== undefined; next = this.#held[0]) {
       const isReleased = this.#core.release(next, now - next.since);
       if (!isReleased && now - next.since < waitMs) {

@@ -207,6 +207,15 @@ export class TenantArchive implements ArchiveFence {
     this.#holdLog();
   }
 
+  /** Makes the next `serve` wait for `ready`, which must resolve soon. The log is retained meanwhile. */
+  startAfter(ready: Promise<void>): void {
+    if (this.#opening !== null) return;
+    void this.#turns.run(() => {
+      this.awaitServe();
+      return ready;
+    });
+  }
+
   /** Sets the promotion under which the tenant serves as primary, or null if it does not serve. */
   serve(opening: ArchiverOpening | null): Promise<void> {
     return this.#turns.run(async () => {

@@ -266,6 +266,7 @@ export class TenantLeader extends LeaderServices implements Leadership {
         }
       : null;
     if (writes) this.#removePlainDest(row);
+    if (writes && this.batch !== null) this.archive.startAfter(this.batch);
     this.archive.serve(archived).catch(this.#options.host.onFatal);
   }
 

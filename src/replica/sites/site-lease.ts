@@ -5,7 +5,7 @@
  */
 import { z } from 'zod';
 import { coalesced } from '../../base/coalesced.ts';
-import { isSurvivable } from '../../base/errors.ts';
+import { isSurvivable, unlessFailed } from '../../base/errors.ts';
 import type { MonoMs } from '../../base/scalars.ts';
 import { type Clock, sleep } from '../../platform/clock.ts';
 import { standbyWaitSlackMs, waiversPerRenewalMax } from '../../role/limits.ts';
@@ -21,6 +21,7 @@ import {
   ServerLease,
   serverGrantSchema,
 } from '../../role/observer/lease-share.ts';
+import type { HeldPromise } from '../../role/observer/kept-promise.ts';
 import type { Revocation } from '../../role/observer/site-core.ts';
 import { parseBody } from '../../rpc/node-body.ts';
 import { momentOf } from '../moment.ts';
@@ -31,6 +32,7 @@ export const siteLeaseOps = {
   renew: 'failover.lease',
   waive: 'failover.waive',
   confirm: 'failover.confirm',
+  areKept: 'failover.kept',
   revoke: 'failover.revoke',
   enforce: 'failover.enforce',
 } as const;
@@ -142,6 +144,13 @@ export class SiteLease {
   async confirm(revocation: Revocation): Promise<boolean> {
     const reply = await this.#options.askRoot(siteLeaseOps.confirm, revocation, siteLeaseCallMs);
     return parseBody(confirmReply, reply).isConfirmed;
+  }
+
+  /** Without an answer, none counts as kept: a failover does not wait for its certificate. */
+  async areKept(promises: readonly HeldPromise[]): Promise<readonly boolean[]> {
+    if (promises.length === 0) return [];
+    const reply = await unlessFailed(this.#options.askRoot(siteLeaseOps.areKept, promises, siteLeaseCallMs));
+    return reply === undefined ? [] : parseBody(z.array(z.boolean()), reply);
   }
 
   async revoke(request: RevokeRequest): Promise<PeerLease | null> {

@@ -19,7 +19,7 @@ import { digestedBytesMax, digestOf } from '../../base/statement-digest.ts';
 import { signInFlightMs } from '../../role/limits.ts';
 import { primarySiteOf } from '../../role/failover/primary-watch.ts';
 import { forGroup } from '../../role/group/membership.ts';
-import { archiveToFence } from '../../role/fencing/late-fence.ts';
+import { archiveToFence, notTriedYet } from '../../role/fencing/late-fence.ts';
 import { isDropped, isUnfinished, type RoleRow } from '../../role/row.ts';
 import { restoreSourceText } from '../../standby/restore-source.ts';
 import { type StandbyLag, unknownLag } from '../../standby/sync-status.ts';
@@ -323,7 +323,9 @@ const stallAdvice = ({ group }: RoleRow, member: string | null): Advice | null =
 
 export function unfencedArchiveInfo(row: RoleRow): Pick<TenantInfo, 'unfencedArchive'> {
   const owed = archiveToFence(row);
-  return owed === null ? {} : { unfencedArchive: { archive: owed.archive, why: owed.why } };
+  return owed === null || owed.why === notTriedYet
+    ? {}
+    : { unfencedArchive: { archive: owed.archive, why: owed.why } };
 }
 
 export function failoverInfo({ opening, certificate, failoverTime }: RoleRow): Pick<TenantInfo, 'failover'> {

@@ -6,14 +6,15 @@
 import type { LogPosition } from '../../base/log-access.ts';
 import { type RoleEpoch, roleEpoch } from '../../base/scalars.ts';
 import { blocksFailover, breaksPromise, isArchiveFailure } from '../archive-failure.ts';
+import { notTriedYet } from '../fencing/late-fence.ts';
 import type { ClaimAnswer, EpochClaim } from '../ports.ts';
 import { briefError, call, type Procedure, type RoleContext } from '../procedure.ts';
-import type { RoleOperation } from '../row.ts';
+import type { RoleOperation, RoleRow } from '../row.ts';
 import { change, rowChanged } from '../transition.ts';
 import { inspectArchive, isArchiveOptional, isLaterClaim } from './archived-log.ts';
 import { skips } from './overrides.ts';
 
-interface FailoverClaim {
+export interface FailoverClaim {
   readonly epoch: RoleEpoch;
   readonly detail: string;
   readonly lostTo: EpochClaim | null;
@@ -44,6 +45,19 @@ export function* claimForFailover(
   }
 }
 
+/** Leaves the claim to `late-fence.ts`. */
+export function* claimLater(context: RoleContext): Procedure<FailoverClaim> {
+  const epoch = nextEpoch(context.row());
+  const known = yield* call('archives', 'list');
+  const archive = known.find(({ isConfigured, isPaired }) => isConfigured || isPaired)?.name;
+  if (archive === undefined)
+    return { epoch, detail: `epoch ${epoch}, no archive`, lostTo: null, unfenced: null };
+  const detail = `epoch ${epoch}, to be claimed in ${archive} after the promotion`;
+  return { epoch, detail, lostTo: null, unfenced: { archive, why: notTriedYet } };
+}
+
+const nextEpoch = ({ epoch, ceded }: RoleRow): RoleEpoch => roleEpoch(Math.max(epoch, ceded) + 1);
+
 /** An interrupted failover may be older than the promise. */
 export function* promisedArchiveOf(
   context: RoleContext,
@@ -57,8 +71,8 @@ export function* promisedArchiveOf(
 }
 
 function* claimOwnArchive(context: RoleContext, operation: RoleOperation): Procedure<FailoverClaim> {
-  const { tenant, epoch: oldEpoch, ceded } = context.row();
-  const next = roleEpoch(Math.max(oldEpoch, ceded) + 1);
+  const { tenant } = context.row();
+  const next = nextEpoch(context.row());
   const archive = yield* call('archive', 'configured');
   if (archive === null)
     return { epoch: next, detail: `epoch ${next}, no archive`, lostTo: null, unfenced: null };

@@ -15,6 +15,7 @@ import { type RoleEpoch, roleEpoch, type Scn, type WallMicros } from '../../base
 import { isLeaderless } from '../../base/silence.ts';
 import { isArchiveFailure } from '../archive-failure.ts';
 import {
+  type ArchiveSurvey,
   epochAboveHandovers,
   hasFollowed,
   mayCatchUp,
@@ -23,7 +24,7 @@ import {
   takeArchivedLog,
 } from './archived-log.ts';
 import { refuseLongSilence } from './early-refusal.ts';
-import { claimForFailover } from './failover-claim.ts';
+import { claimForFailover, claimLater, type FailoverClaim } from './failover-claim.ts';
 import { asOfDecision, judgeLoss, refuseUnapplied, withArchived } from './failover-loss.ts';
 import { giveUpFailover } from './failover-rollback.ts';
 import { afterGroupCut, asIfApplied, type Reach, reachOf } from '../group/cut.ts';
@@ -32,7 +33,8 @@ import { automaticNote } from '../history.ts';
 import { leaderAwaitedMs } from '../limits.ts';
 import { pauseForElection } from '../protocol/site-request.ts';
 import { type AutomaticOrder, revocationOf } from '../observer/eligibility.ts';
-import { awaitRevocation, checkRevocable } from '../observer/manual-failover.ts';
+import { heldPromiseOf } from '../observer/kept-promise.ts';
+import { awaitRevocation, certifiedByPromise, checkRevocable } from '../observer/manual-failover.ts';
 import { judgeAutomatic, notEligible } from '../observer/promotion.ts';
 import { decide } from '../opening.ts';
 import { type Failover, isOverridden, skips } from './overrides.ts';
@@ -48,6 +50,7 @@ import {
 } from './primary-probe.ts';
 import { knownPrimary } from '../fencing/primary-search.ts';
 import { watchArchives } from './primary-watch.ts';
+import { mayPromoteFirst } from './promote-first.ts';
 import { isStopProved, stopUnproven } from './stop-proof.ts';
 import { call, type Procedure, type RoleContext } from '../procedure.ts';
 import { afterFailover, beforeFailover, protectionOf } from '../protection/record.ts';
@@ -65,6 +68,7 @@ import {
   type SourceContact,
   withCancelled,
 } from '../row.ts';
+import type { StepId } from '../steps.ts';
 import { describeSite, describeSource } from '../switchover/seal-search.ts';
 import { advance, begin, change, claimLost, current, load, refuseFenced, rowChanged } from '../transition.ts';
 import { needsPrimaryDown } from '../../base/catalogue/failover.ts';
@@ -201,7 +205,7 @@ function* checkActivation(context: RoleContext, order: ActivateOrder): Procedure
   const row = context.row();
   const { found, addresses, waitedMs = 0, ...probed } = yield* probe(context, order);
   const successor = row.fenced === null ? null : yield* lostSuccessor(context, row.fenced);
-  let survey = yield* surveyArchives(context, order);
+  let survey = yield* surveyUnlessPrompt(context, order);
   // The watch would take the heartbeats of a source that only relays log for the primary's.
   const watchedMs =
     heedsSigns(context, order) && !isRelay(found) ? yield* watchArchives(context, survey.readable) : 0;
@@ -268,6 +272,15 @@ function* checkActivation(context: RoleContext, order: ActivateOrder): Procedure
   };
 }
 
+function* surveyUnlessPrompt(context: RoleContext, order: ActivateOrder): Procedure<ArchiveSurvey> {
+  if (order.automatic !== undefined) {
+    const { contact } = yield* call('local', 'observe');
+    if (yield* mayPromoteFirst(context, contact.time))
+      return { readable: [], notes: [], promised: undefined, reopened: undefined, isFollowed: false };
+  }
+  return yield* surveyArchives(context, order);
+}
+
 /** The log ends at this site's stuck switchover's seal, and the primary cannot have reopened unnoticed. */
 function isSealedHere({ operation }: RoleRow, order: ActivateOrder, { end }: LocalObservation): boolean {
   const seal = operation?.kind === 'switchover' || operation?.kind === 'to-primary' ? operation.seal : null;
@@ -331,11 +344,15 @@ function* checkAndRecord(context: RoleContext, before: RoleRow, order: ActivateO
   const finding = yield* checkActivation(context, order);
   const { local, source } = finding;
   if (finding.lacksProof) throw stopUnproven(before.tenant);
+  const mayCertify =
+    finding.protection?.verdict !== 'certified' && local.applyProblem === null && local.isDelayed !== true;
+  const promise = mayCertify && !isOrdered(context) ? heldPromiseOf(context.row()) : undefined;
   const operation: RoleOperation = {
     ...newOperation(order.operationId, 'activate', context.now()),
     peer: source,
     seal: before.sealed,
     ...(finding.protection === undefined ? {} : { protection: finding.protection }),
+    ...(promise && { promise }),
     ...(finding.reach === undefined ? {} : { reach: finding.reach }),
     contact: { ...local.contact, end: laterOf(local.contact.end, local.end) },
     ...(finding.pairedArchive && { pairedArchive: finding.pairedArchive }),
@@ -459,19 +476,31 @@ function* requireRevocation(context: RoleContext, row: RoleRow): Procedure<void>
   }
 }
 
-/** F2: all replicas stop accepting log. */
+/** F1 and F2 judge this separately, because a failover may be resumed much later. */
+function* promotesFirst(context: RoleContext, operation: RoleOperation): Procedure<boolean> {
+  const { automatic, forced, leastEpoch, pairedArchive, contact } = operation;
+  if (automatic === undefined || forced || (leastEpoch ?? pairedArchive) !== undefined) return false;
+  return yield* mayPromoteFirst(context, contact?.time ?? null);
+}
+
+/** F2: all replicas stop accepting log. With nothing to truncate or to claim first, it is also F3 to F5. */
 export function* stopTakingLog(context: RoleContext, row: RoleRow): Procedure<RoleRow> {
   if (!isOrdered(context)) yield* requireRevocation(context, row);
   yield* call('local', 'stopPulling');
-  const { end, accessMode } = yield* call('local', 'observe');
+  const operation = yield* certifiedByPromise(current(row).operation);
+  const { end, accessMode, appliedLsn, replayableScn } = yield* call('local', 'observe');
+  const isWhole = accessMode === 'RAW_WRITE' && appliedLsn === end.lsn && replayableScn >= end.scn;
+  if (isWhole && (yield* promotesFirst(context, operation)))
+    return yield* activate(context, row, end, yield* claimLater(context), ['F3', 'F4', 'F5']);
   // A former primary may have stopped before it closed its engine, or before its log left APPEND.
-  if (accessMode === 'APPEND' || current(row).operation.seal !== null) yield* call('local', 'demote');
+  if (accessMode === 'APPEND' || operation.seal !== null) yield* call('local', 'demote');
   if (accessMode === 'APPEND') yield* call('local', 'changeMode', 'RAW_WRITE', end.scn);
   yield* call('local', 'changeMode', 'FLASHBACK', end.scn);
   return yield* advance(context, row, 'F3', each => ({
     ...each,
     ...beforeFailover(each),
     switchoverStatus: 'FLASHBACK',
+    operation,
   }));
 }
 
@@ -525,7 +554,18 @@ export function* claimAndActivate(context: RoleContext, row: RoleRow): Procedure
     yield* abandon(context, row);
     throw claimLost(row, claimed.lostTo);
   }
-  const { epoch, detail, unfenced } = claimed;
+  return yield* activate(context, row, cut, claimed, ['F5']);
+}
+
+/** Stores the decision. `decided` lists the steps that end with it, after the row's own. */
+function* activate(
+  context: RoleContext,
+  row: RoleRow,
+  cut: LogPosition,
+  { epoch, detail, unfenced }: FailoverClaim,
+  decided: readonly StepId[],
+): Procedure<RoleRow> {
+  const { operation } = current(row);
   const { mode } = protectionOf(row);
   const certificate: LossCertificate = {
     tenant: row.tenant,
@@ -552,12 +592,13 @@ export function* claimAndActivate(context: RoleContext, row: RoleRow): Procedure
     event: 'opened',
     epoch,
     cut,
-    decided: 'F5',
+    decided,
     next: 'F6',
     detail:
       mode === 'maximum-performance' ? detail : `${detail}; ${mode} returns once a standby has caught up`,
     also: each => ({
-      ...afterFailover(each, context.now()),
+      ...afterFailover({ ...each, ...beforeFailover(each) }, context.now()),
+      operation: { ...operation, cut },
       certificate,
       failoverTime: context.now(),
       unfenced: oldPrimaryOf(operation, row.site),

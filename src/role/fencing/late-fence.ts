@@ -1,7 +1,7 @@
 /**
- * Fences an archive that a forced failover could not use. The role row records the missing claim, and the
- * site retries it in the background, also after a restart. Until then the archive does not stop the old
- * primary.
+ * Fences an archive that a forced failover could not use, or that an automatic one did not wait for. The role
+ * row records the missing claim, and the site retries it in the background, also after a restart. Until then
+ * the archive does not stop the old primary.
  *
  * Must never create a manifest chain: an empty location is a missing mount, and a claim there would fence
  * nothing.
@@ -14,6 +14,9 @@ import { searchLeader } from '../protocol/site-request.ts';
 import { holdsWrites, type RoleRow, supersedes, type UnfencedArchive } from '../row.ts';
 import { probeSite } from '../switchover/seal-search.ts';
 import { change } from '../transition.ts';
+
+/** The reason that a missing claim has until an attempt has failed. */
+export const notTriedYet = 'the claim follows the promotion';
 
 /** The archive that this site still has to fence. A site that is fenced itself has no right to. */
 export const archiveToFence = (row: RoleRow): UnfencedArchive | null =>
@@ -89,9 +92,9 @@ export function withStopped(row: RoleRow, site: string): RoleRow {
 function* tryFence(context: RoleContext, owed: UnfencedArchive): Procedure<EpochSign | null> {
   const { archive, epoch, operationId, cut } = owed;
   const known = yield* call('archives', 'list');
-  if (!known.some(({ name, isConfigured }) => name === archive && isConfigured)) {
-    return yield* record(context, owed, null);
-  }
+  // This site may have only read access to its old primary's archive, so that gets a single attempt.
+  const isOwed = known.some(each => each.name === archive && (each.isConfigured || owed.why === notTriedYet));
+  if (!isOwed) return yield* record(context, owed, null);
   try {
     let head = yield* call('archives', 'inspect', archive);
     // This site's own claim may have been stored without its notices.

@@ -23,7 +23,7 @@ export const serverGrantSchema = z.object({
 export type ServerGrant = z.output<typeof serverGrantSchema>;
 
 /** What a tenant's leader needs in order to make its promise. `unknown`: the server has no answer yet. */
-export type PromiseTerms = Pick<ServerGrant, 'enrolment' | 'peer'> | 'unknown' | null;
+export type PromiseTerms = Pick<ServerGrant, 'enrolment' | 'peer' | 'failoverMs'> | 'unknown' | null;
 
 export interface LeaseRequest {
   readonly serial: number;

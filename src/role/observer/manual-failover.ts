@@ -11,6 +11,7 @@ import { call, type Procedure, type RoleContext } from '../procedure.ts';
 import type { RoleOperation, RoleRow } from '../row.ts';
 import { judgeLife } from '../failover/signs-of-life.ts';
 import { roleSteps } from '../steps.ts';
+import { byKeptPromise } from './kept-promise.ts';
 import type { PeerLease } from './protocol.ts';
 
 const notRevoked = ({ tenant }: RoleRow, why: string): ObError =>
@@ -29,6 +30,14 @@ export function* checkRevocable(context: RoleContext): Procedure<readonly string
   if (lease === null) return null;
   if (lease.obstacle !== null) throw notRevoked(context.row(), lease.obstacle);
   return lease.hasEnded === true ? [] : [waitText(lease)];
+}
+
+/** F2, after the wait: certifies the failover if the primary has kept its promise. */
+export function* certifiedByPromise(operation: RoleOperation): Procedure<RoleOperation> {
+  const { promise, protection } = operation;
+  if (promise === undefined || protection === undefined) return operation;
+  const [isKept] = yield* call('lease', 'areKept', [promise]);
+  return isKept === true ? { ...operation, protection: byKeptPromise(protection) } : operation;
 }
 
 /**

@@ -6,6 +6,7 @@ import { protectionOf } from '../protection/record.ts';
 import type { ProtectionVerdict } from '../protection/verdict.ts';
 import type { RoleRow } from '../row.ts';
 import { type AutomaticOrder, eligibilityOf } from './eligibility.ts';
+import { byKeptPromise } from './kept-promise.ts';
 
 export const notEligible = ({ tenant }: RoleRow, why: string): ObError =>
   new ObError('OBS_FAILOVER_NOT_ELIGIBLE', { tenant, why });
@@ -25,10 +26,9 @@ export function judgeAutomatic(
   if (maxLossMs === null) return { loss: 'the last commits may be missing', protection: undefined };
   if (maxLossMs > 0)
     return { loss: `at most ${maxLossMs} ms of acknowledged commits is missing`, protection: undefined };
-  const why = 'the primary was bound to wait for this standby until it lost its lease';
   const { mode } = protectionOf(row);
   return {
     loss: 'no acknowledged commit is missing',
-    protection: { mode, verdict: 'certified', why, asOf: now, keptScn: local.replayableScn },
+    protection: byKeptPromise({ mode, asOf: now, keptScn: local.replayableScn }),
   };
 }

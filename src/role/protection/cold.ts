@@ -19,6 +19,7 @@ import {
   type ProtectionRecord,
   type ProtectionSetting,
   protectionOf,
+  restsOnPromise,
   type StandbyId,
   settingOf,
   wantedOf,
@@ -48,7 +49,8 @@ export function armedWhileCold(row: RoleRow, standby: StandbyId, terms: PromiseT
   if (!isSameStandby(record.standby, standby) || !isSettledWith(record, standby.site)) return null;
   const goal = wantedOf(record);
   const stamp = { epoch: row.epoch, version: record.version + 1 };
-  const lease = record.lease ?? (isSynchronous(goal.mode) ? { standby, ms: record.timeoutMs } : null);
+  const wantsLease = isSynchronous(goal.mode) && !restsOnPromise({ ...record, ...goal }, false, terms);
+  const lease = record.lease ?? (wantsLease ? { standby, ms: record.timeoutMs } : null);
   const maxLagMs = Math.min(goal.maxLagMs ?? 0, record.promise?.maxLagMs ?? Number.POSITIVE_INFINITY);
   const enrolment = terms !== 'unknown' && terms?.peer === standby.site ? terms.enrolment : null;
   const promises =

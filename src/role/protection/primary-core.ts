@@ -8,10 +8,17 @@
  * docs/internals/automatic-failover.md has the argument.
  *
  * With automatic failover it also makes a promise that does not expire. Must never drop that before its
- * waiver is stored (X2).
+ * waiver is stored (X2). In maximum availability that promise replaces the lease (X12).
  */
 import type { Lsn, MonoMs, RoleEpoch, Scn, WallMicros } from '../../base/scalars.ts';
-import { armingLagMs, sitePollSlackMs, degradedIntervalsMax, slowdownMsMax } from '../limits.ts';
+import {
+  armingLagMs,
+  degradedIntervalsMax,
+  ownStallMs,
+  sitePollSlackMs,
+  slowdownMsMax,
+  standbyGraceMs,
+} from '../limits.ts';
 import type { PromiseTerms } from '../observer/lease-share.ts';
 import type { RoleRow } from '../row.ts';
 import {
@@ -26,6 +33,7 @@ import {
   type ProtectionLevel,
   type ProtectionRecord,
   protectionOf,
+  restsOnPromise,
   type StandbyId,
   withoutPromise,
 } from './record.ts';
@@ -61,9 +69,13 @@ export class PrimaryCore {
   #waivedVersion: number | null = null;
   #record: ProtectionRecord;
   #isAtRest: boolean;
+  #isMember: boolean;
   /** This leader stored the record, so a late write of an earlier leader cannot replace it. */
   #ownVersion: number | null = null;
   #progress: Progress;
+  /** Since when this leader has seen no further log confirmed. Null until the standby has connected. */
+  #stalledSince: MonoMs | null = null;
+  #plannedAt: MonoMs;
   /** The log's end when replies began to wait for this standby. */
   #waitsSince: number;
   /** All replies up to this LSN were released. */
@@ -80,8 +92,10 @@ export class PrimaryCore {
   constructor(row: RoleRow, end: Position, now: MonoMs) {
     this.#record = protectionOf(row);
     this.#isAtRest = isPrimaryAtRest(row);
+    this.#isMember = row.group !== undefined;
     this.#epoch = row.epoch;
     this.#progress = { acked: null, heardAt: now };
+    this.#plannedAt = now;
     this.#waitsSince = end.lsn;
     // The previous leader may have renewed the lease a moment ago.
     this.#leaseEnd = now + (this.#record.lease?.ms ?? 0);
@@ -94,6 +108,18 @@ export class PrimaryCore {
   /** True if replies need not wait. */
   get isOpen(): boolean {
     return !this.#waits && this.#record.mode !== 'bounded-rpo' && this.#record.promise === undefined;
+  }
+
+  /** How long maximum availability waits for a standby that is idle, still connecting, or slow. */
+  get graceMs(): number {
+    const { timeoutMs } = this.#record;
+    return this.#restsOnPromise ? Math.max(timeoutMs, standbyGraceMs) : timeoutMs;
+  }
+
+  /** The stored lease, or the lack of one, is what the setting calls for. */
+  get isLeaseSettled(): boolean {
+    const { lease, standby } = this.#record;
+    return this.#wantsLease ? standby !== null && this.grantsTo(standby) : lease === null;
   }
 
   get level(): ProtectionLevel {
@@ -111,11 +137,15 @@ export class PrimaryCore {
     const waited = this.#waits;
     this.#record = protectionOf(row);
     this.#isAtRest = isPrimaryAtRest(row);
+    this.#isMember = row.group !== undefined;
     this.#epoch = row.epoch;
     const isOtherStandby = !isSameStandby(before.standby, this.#record.standby);
     if (isOtherStandby) this.#progress = { acked: null, heardAt: now };
     else if (before.mode === 'maximum-performance') this.#progress = { ...this.#progress, heardAt: now };
-    if (isOtherStandby) this.#isStandbyLeaving = false;
+    if (isOtherStandby) {
+      this.#isStandbyLeaving = false;
+      this.#stalledSince = null;
+    }
     if (isOtherStandby || !waited) this.#waitsSince = end.lsn;
     if (this.#record.mode !== 'maximum-availability' || isDegraded(this.#record)) this.#isDegrading = false;
     if (!isDegraded(this.#record)) this.#trial = null;
@@ -130,6 +160,7 @@ export class PrimaryCore {
   acked(standby: StandbyId, position: Position, now: MonoMs): void {
     if (!isSameStandby(standby, this.#record.standby)) return;
     const { acked } = this.#progress;
+    if (this.#stalledSince === null || position.lsn > (acked?.lsn ?? -1)) this.#stalledSince = now;
     // While the log is idle, the SCN of one LSN grows: it is the closed SCN.
     const isOlder = acked !== null && (acked.lsn - position.lsn || acked.scn - position.scn) > 0;
     this.#progress = { acked: isOlder ? acked : position, heardAt: now };
@@ -248,23 +279,28 @@ export class PrimaryCore {
     const record = this.#record;
     const { mode, standby, timeoutMs, lease, promise } = record;
     const next = { ...record, version: record.version + 1 };
+    // After a stall of this server, the standby's confirmations may still be waiting to be read.
+    const wasStalled = Math.min(waitedMs, now - this.#plannedAt) > ownStallMs;
+    if (wasStalled && this.#stalledSince !== null) this.#stalledSince = now;
+    this.#plannedAt = now;
     if (mode === 'maximum-availability' && this.#isAtRest) {
       if (this.#isStandbyLeaving && isDegraded(record)) return null;
       if (isDegraded(record))
         return this.#keepsUp(end, now) ? { ...next, degraded: endDegrade(record, wall) } : null;
       // This decision is final, because the record may be stored even if its write seems to fail.
-      if (Math.max(waitedMs, now - this.#progress.heardAt) >= timeoutMs) this.#isDegrading = true;
-      if (this.#isStandbyLeaving) this.#isDegrading = true;
+      const isLate = Math.max(waitedMs, now - this.#progress.heardAt) >= this.graceMs;
+      if (isLate || this.#isStandbyLeaving || this.stallLeftMs(waitedMs, now) <= 0) this.#isDegrading = true;
     }
+    const isLeaseOver = lease === null || now >= this.#leaseEnd;
     // During a role change, a record with a lease cannot be stored, so the lease ends first.
     if (promise !== undefined && this.#endsPromise && (this.#isAtRest || lease === null)) {
       if (promise.isEnding !== true) return { ...next, promise: { ...promise, isEnding: true } };
-      return this.#waivedVersion === promise.version ? withoutPromise(next) : null;
+      if (this.#waivedVersion !== promise.version) return null;
+      if (!this.#isDegrading || !isLeaseOver || !this.#isAtRest) return withoutPromise(next);
     }
-    const isLeaseOver = lease === null || now >= this.#leaseEnd;
     if (this.#isDegrading) {
       const degraded = [...record.degraded, { from: wall, to: null }].slice(-degradedIntervalsMax);
-      return isLeaseOver ? { ...next, lease: null, degraded } : null;
+      return isLeaseOver ? { ...withoutPromise(next), lease: null, degraded } : null;
     }
     if (lease !== null && !this.#keepsLease) {
       if (!isLeaseOver) return null;
@@ -276,6 +312,12 @@ export class PrimaryCore {
     if (!this.#wantsLease || standby === null || this.grantsTo(standby))
       return promised && { ...next, ...promised };
     return { ...next, ...promised, lease: { standby, ms: timeoutMs } };
+  }
+
+  /** The time until a standby that confirms nothing further is given up, if that can precede `graceMs`. */
+  stallLeftMs(waitedMs: number, now: MonoMs): number {
+    if (!this.#restsOnPromise || this.#stalledSince === null) return Number.POSITIVE_INFINITY;
+    return this.#record.timeoutMs - Math.min(waitedMs, now - this.#stalledSince);
   }
 
   /** The stored promise is the one that the setting and the enrolment call for. */
@@ -329,7 +371,12 @@ export class PrimaryCore {
 
   get #wantsLease(): boolean {
     const record = this.#record;
-    return this.#isAtRest && isSynchronous(record.mode) && !isDegraded(record) && !this.#isDegrading;
+    if (!this.#isAtRest || this.#restsOnPromise) return false;
+    return isSynchronous(record.mode) && !isDegraded(record) && !this.#isDegrading;
+  }
+
+  get #restsOnPromise(): boolean {
+    return restsOnPromise(this.#record, this.#isMember, this.terms);
   }
 
   /** The stored lease is the one that the setting calls for. */

@@ -8,6 +8,7 @@
 import { ObError } from '../../base/errors.ts';
 import type { RoleEpoch, WallMicros } from '../../base/scalars.ts';
 import { leaseEndPollMs, leaseEndSlackMs, protectionTimeoutDefaultMs } from '../limits.ts';
+import type { PromiseTerms } from '../observer/lease-share.ts';
 import { call, type Procedure, type RoleContext } from '../procedure.ts';
 import { holdsWrites, isFailingOver, isUnfinished, type RoleRow } from '../row.ts';
 import { change, rowChanged } from '../transition.ts';
@@ -146,6 +147,21 @@ export function isSameSetting(a: ProtectionSetting, b: ProtectionSetting): boole
 
 export const isSynchronous = (mode: ProtectionLevel): boolean =>
   mode === 'maximum-protection' || mode === 'maximum-availability';
+
+/**
+ * With automatic failover, maximum availability grants no lease, so that it can degrade as soon as a waiver
+ * is stored. The cut of a group is computed from its members' leases, so they keep theirs.
+ */
+export function restsOnPromise(
+  { mode, standby, lease }: ProtectionRecord,
+  isMember: boolean,
+  terms: PromiseTerms,
+): boolean {
+  if (mode !== 'maximum-availability' || isMember || terms === null) return false;
+  return terms === 'unknown'
+    ? lease === null
+    : terms.failoverMs !== undefined && terms.peer === standby?.site;
+}
 
 export const isDegraded = ({ degraded }: ProtectionRecord): boolean => degraded.at(-1)?.to === null;
 

@@ -57,6 +57,8 @@ export function judgeProtection(
     return local.appliedLsn < local.end.lsn
       ? judged('uncertified', discarded)
       : judged('conditional', whileAway);
+  if (lease === null && mode === 'maximum-availability' && protectionOf(row).promise !== undefined)
+    return judged('uncertified', 'the primary has degraded, or could still do so when the failover began');
   if (lease === null || lease.epoch !== row.epoch)
     return judged(
       'uncertified',

@@ -409,7 +409,7 @@ export function* unsealPrimary(context: RoleContext, row: RoleRow): Procedure<Ro
   const address = operation.peer?.address ?? null;
   const leave = (why: string): Procedure<RoleRow> => {
     const left = `${stillSealed(operation.peer?.site ?? operation.seal?.site ?? 'of the primary')}: ${why}`;
-    return advance(context, row, 'U4', each => each, left, null, 'failed');
+    return advance(context, row, 'U4', each => each, left, [], 'failed');
   };
   if (address === null) return yield* leave('its address is unknown');
   let epoch: RoleEpoch;

@@ -268,6 +268,7 @@ export class ColdComponents implements Service {
           ?.from?.replaceAll(',', ';') ?? null,
       fence: (id, claim) => this.#encrypted.ask(this.#leaderOf(id), 'cold.fence', [id, claim]),
       publish: () => site.tellServers(send => this.#encrypted.ask(send, 'cold.poll', null)),
+      areKept: promises => host.siteLease.areKept(promises),
       hasLease: () => host.siteLease.isHeldAfterRenewal(),
     });
     return async () => {

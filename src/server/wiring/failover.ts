@@ -11,6 +11,7 @@ import { archiveTiming, controlCallMs } from '../../ops/auto-failover/limits.ts'
 import { cannotEnable } from '../../ops/auto-failover/observer-choice.ts';
 import type { ProcessLink, ProcessRoute } from '../../ops/auto-failover/observer-link.ts';
 import type { FailoverPorts, PeerLink } from '../../ops/auto-failover/ports.ts';
+import { coldRolesPageMax } from '../../ops/site/limits.ts';
 import type { SiteControl } from '../../ops/site/site-control.ts';
 import type { TenantHost } from '../../replica/host.ts';
 import type { ReplicaSet } from '../../replica/lifecycle/replica-set.ts';
@@ -19,6 +20,7 @@ import { siteLeaseOps } from '../../replica/sites/site-lease.ts';
 import { sightingsOp } from '../../replica/sites/site-sightings.ts';
 import type { RootTerm } from '../../replica/sys-tenant.ts';
 import { waiversPerRenewalMax } from '../../role/limits.ts';
+import { heldPromiseSchema } from '../../role/observer/kept-promise.ts';
 import { revokeRequestSchema, waiverSchema } from '../../role/observer/protocol.ts';
 import { parseBody } from '../../rpc/node-body.ts';
 import type { NodeCalls } from '../../rpc/node-calls.ts';
@@ -47,6 +49,7 @@ export interface FailoverComponentsOptions {
 
 const waiversBody = z.object({ waivers: z.array(waiverSchema).max(waiversPerRenewalMax) });
 const revocationBody = z.object({ enrolment: z.string(), generation: z.int() });
+const promisesBody = z.array(heldPromiseSchema).max(coldRolesPageMax);
 const enforceBody = z.object({ reset: z.boolean() });
 const siteBody = z.object({ site: z.string() });
 const relayed = z.object({ user: z.string(), request: z.unknown() });
@@ -70,6 +73,9 @@ export class FailoverComponents implements Service {
     calls.onRequest(siteLeaseOps.confirm, async body => ({
       isConfirmed: await this.control().confirms(parseBody(revocationBody, body)),
     }));
+    calls.onRequest(siteLeaseOps.areKept, async body =>
+      this.control().areKept(parseBody(promisesBody, body)),
+    );
     calls.onRequest(siteLeaseOps.revoke, async body => ({
       lease: await this.control().revoke(parseBody(revokeRequestSchema, body)),
     }));
@@ -95,8 +101,10 @@ export class FailoverComponents implements Service {
       operations,
       changeGroup: this.#options.changeGroup,
       promotions: {
-        run: (...batch) =>
-          site().catalogue.names.holdDuring('failover', () => site().promotions.run(...batch)),
+        run: async (...batch) => {
+          await site().catalogue.names.holdDuring('failover', () => site().promotions.run(...batch));
+          this.#options.startedSite()?.archivePromoted().catch(host.onFatal);
+        },
       },
       coldRoles: () => {
         // In a new term, this service starts before the cold tenants' service. A failover that resumed in
@@ -124,6 +132,7 @@ export class FailoverComponents implements Service {
       connectObserver: route => FailoverComponents.connectObserver(route, this.#options.host),
       connectPeer: user => this.#connectPeer(user),
       listPeer: user => site().incarnationsAt(user),
+      compared: user => this.#options.startedSite()?.comparedWith(user),
       canAssure: async peer => !(await store.hasFollowerBeyond([host.siteId, peer])),
       askServers: reset => this.#askServers(reset),
     }).catch(async (error: unknown) => {

@@ -5,6 +5,7 @@ import { ColdRoles } from '../../../src/ops/role-change/cold-roles.ts';
 import { PrimaryCore } from '../../../src/role/protection/primary-core.ts';
 import type { Mutant } from '../mutation.ts';
 import { wrap } from '../patch.ts';
+import { promptMutants } from './prompt-runs.ts';
 
 export const protectedMutants: readonly Mutant[] = [
   {
@@ -72,4 +73,5 @@ export const protectedMutants: readonly Mutant[] = [
     seed: 4,
     seedsMax: 1,
   },
+  ...promptMutants,
 ];

@@ -19,21 +19,21 @@ type Script = (world: SiteRoles, random: SimRandom, observer: SimObserver) => Pr
 
 const timeoutMs = 20_000;
 
-function check(holds: boolean, what: string): void {
+export function check(holds: boolean, what: string): void {
   if (!holds) throw new Violation(what);
 }
 
-export async function protect(world: SiteRoles, mode: ProtectionMode): Promise<void> {
-  await world.call(world.a, 'protection-policy', { mode, timeoutMs });
+export async function protect(world: SiteRoles, mode: ProtectionMode, ms = timeoutMs): Promise<void> {
+  await world.call(world.a, 'protection-policy', { mode, timeoutMs: ms });
   for (const site of world.sites)
     await world.untilAll(site, `are in ${mode}`, ({ protection }) => protection?.level === mode);
 }
 
-export const enable = (world: SiteRoles): Promise<unknown> =>
+export const enable = (world: SiteRoles, others = 'leave'): Promise<unknown> =>
   world.call(world.a, 'auto-failover-enable', {
     observer: 'observer:2889',
     secret: 'secret'.repeat(8),
-    others: 'leave',
+    others,
     thresholdMs: 5_000,
     intervalMs: 0,
     reinstates: true,
@@ -46,7 +46,7 @@ export const untilArmed = (world: SiteRoles, standby: Site): Promise<void> =>
     return takeover?.synchronous === world.names.length && takeover.obstacles.length === 0;
   });
 
-async function mustKeep(world: SiteRoles, site: Site, name: string, invariant: string): Promise<void> {
+export async function mustKeep(world: SiteRoles, site: Site, name: string, invariant: string): Promise<void> {
   await world.mustWrite(site, name);
   const missing = await world.missing(site, name);
   check(missing.length === 0, `${invariant}: ${name} lacks row ${missing.join()} at ${site.name}`);

@@ -146,17 +146,22 @@ export class SiteRoles extends SimSites {
    * lends its store.
    */
   async claimAsThirdSite(via: Site, name: string, owner = via): Promise<EpochFence> {
-    const { incarnation } = await this.call<TenantInfo>(owner, 'tenant-show', { name });
-    const { host } = must(via.servers[0]?.serving, 'a server').parts;
-    const store = await openHostStore(host, this.archive.location, 'write');
-    const tenant = { name, incarnation, stream: userLogStream };
-    const fence = new EpochFence({ ...host, store, tenant, siteId: 'third' });
+    const fence = await this.fenceOf(via, name, owner);
     const { kind } = await fence.claimEpoch({
       epoch: roleEpoch(this.firstEpoch + 1),
       operationId: 'restore',
     });
     if (kind !== 'claimed') throw new Violation(`the third site has lost its claim of ${name}`);
     return fence;
+  }
+
+  /** A tenant's chain in the archive, as a third site sees it. */
+  async fenceOf(via: Site, name: string, owner = via): Promise<EpochFence> {
+    const { incarnation } = await this.call<TenantInfo>(owner, 'tenant-show', { name });
+    const { host } = must(via.servers[0]?.serving, 'a server').parts;
+    const store = await openHostStore(host, this.archive.location, 'write');
+    const tenant = { name, incarnation, stream: userLogStream };
+    return new EpochFence({ ...host, store, tenant, siteId: 'third' });
   }
 
   /** Tells the costs of these tenants from all others. An election needs a flush. */

@@ -13,6 +13,7 @@ import type { SharedArchive } from '../../../src/ops/site/promise-keeper.ts';
 import type { Logger } from '../../../src/platform/logger.ts';
 import { SiteLease, siteLeaseOps } from '../../../src/replica/sites/site-lease.ts';
 import type { Answer, Renewal, RevokeRequest, Waiver } from '../../../src/role/observer/protocol.ts';
+import type { HeldPromise } from '../../../src/role/observer/kept-promise.ts';
 import type { Revocation } from '../../../src/role/observer/site-core.ts';
 import type { RoleRow } from '../../../src/role/row.ts';
 import { Journal, Machine, notLeader, Process } from './machines.ts';
@@ -132,6 +133,7 @@ export class Site {
         }
         if (op === siteLeaseOps.revoke)
           return control.revoke(body as RevokeRequest).then(lease => ({ lease }));
+        if (op === siteLeaseOps.areKept) return control.areKept(body as HeldPromise[]);
         if (op === siteLeaseOps.confirm)
           return control.confirms(body as Revocation).then(isConfirmed => {
             if (!isConfirmed) sim.count('promotions that were not confirmed');

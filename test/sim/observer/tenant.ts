@@ -255,6 +255,7 @@ export class Tenant {
     };
     if (effect.kind === 'timer.sleep') process.clock.after(effect.parameters[0], succeeded);
     else if (effect.kind === 'lease.confirm') lease.confirm(effect.parameters[0]).then(succeeded, failed);
+    else if (effect.kind === 'lease.areKept') lease.areKept(effect.parameters[0]).then(succeeded, failed);
     else if (effect.kind === 'lease.revoke') lease.revoke(effect.parameters[0]).then(succeeded, failed);
     else if (effect.kind === 'lease.waiveEpoch')
       lease

@@ -585,6 +585,8 @@ export class World {
         return effect.parameters[0].planOnly && this.options.needsProof !== true ? endedLease : null;
       case 'lease.waiveEpoch':
         return undefined;
+      case 'lease.areKept':
+        return [];
       case 'lease.confirm':
         throw new Error('only the observer simulation has automatic failovers');
 

@@ -48,6 +48,61 @@ test.for([false, true])('a late order is rolled back without a command (restart:
   expect(protectionOf(row).promise).toEqual(promise);
 });
 
+/** A primary in maximum availability whose standby has confirmed all of its log at time 0. */
+function enrolledPrimary({ lease = null, terms = { failoverMs: 3_000 } } = {}) {
+  const { row, end } = new World({ sites: 2, transport: 'network' }).site('A');
+  const protection = { ...setting, mode: 'maximum-availability', version: 2, degraded: [], lease, promise };
+  const core = new PrimaryCore({ ...row, protection }, end, 0);
+  core.terms = { enrolment: 'one', peer: 'B', ...terms };
+  core.acked(standby, end, 0);
+  /** Plans at a time at which a reply has waited since time 0, and stores the result. */
+  const step = (now: number) => {
+    const record = core.plan(end, now, now, 0);
+    if (record !== null) core.observe({ ...row, protection: record }, end, now);
+    return record;
+  };
+  return { core, end, step };
+}
+
+test('a stalled standby is given up after the timeout, as soon as the waiver is stored', () => {
+  const { core, step } = enrolledPrimary();
+  expect([400, 800, 999].map(step)).toEqual([null, null, null]);
+  expect(core.reply(standby, true, 999).lease).toBeNull();
+  expect(step(1_000)).toMatchObject({ promise: { isEnding: true }, degraded: [] });
+  expect(step(1_010)).toBeNull();
+  core.waived(core.dueWaiver());
+  expect(step(1_020)).toMatchObject({ degraded: [{ to: null }] });
+  expect(core.isOpen).toBe(true);
+});
+
+test("the primary's own stall does not count against its standby", () => {
+  const { step } = enrolledPrimary();
+  expect([200, 2_000, 2_400, 2_800].map(step)).toEqual([null, null, null, null]);
+  expect(step(3_000)).toMatchObject({ promise: { isEnding: true } });
+});
+
+test('a standby that is slow but confirms log gets five seconds', () => {
+  const { core, end, step } = enrolledPrimary();
+  for (let now = 250; now < 5_000; now += 250) {
+    core.acked(standby, { ...end, lsn: end.lsn + now }, now);
+    expect(step(now)).toBeNull();
+  }
+  expect(step(5_000)).toMatchObject({ promise: { isEnding: true } });
+});
+
+test('a lease that an earlier release has stored is honoured beyond the waiver', () => {
+  const { core, end, step } = enrolledPrimary({ lease: { standby, ms: 5_000 } });
+  for (const now of [400, 800, 1_000]) step(now);
+  core.waived(core.dueWaiver());
+  for (const now of [1_200, 1_400, 4_999]) step(now);
+  expect(core.delayMs({ ...end, lsn: end.lsn + 1 })).toBe(Number.POSITIVE_INFINITY);
+  expect(step(5_000)).toMatchObject({ lease: null, degraded: [{ to: null }] });
+});
+
+test('a primary whose failovers are manual still grants leases', () => {
+  expect(enrolledPrimary({ terms: {} }).step(0)).toMatchObject({ lease: { standby, ms: 1_000 } });
+});
+
 test('during a switchover, the lease ends before a promise does', () => {
   const { row, end } = new World({ sites: 2, transport: 'network' }).site('A');
   const protection = { ...setting, version: 2, degraded: [], lease: { standby, ms: 1_000 }, promise };
