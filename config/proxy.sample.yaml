@@ -18,7 +18,7 @@ sites: [{ id: SITE-ID, urls: ["http://127.0.0.1:2886"], token: TOKEN, key: "0000
 #drainMs: 10000
 # Maximum number of client connections per worker. (1 … 1000000)
 #connectionsMax: 10000
-# How long a statement or a login waits for a leader. Unless this is below the default, it waits longer while the tenant wakes or recovers from a restart, and until an automatic failover would have begun. (0 … 600000)
+# How long a statement or a login waits for a leader. Unless this is below the default, it waits longer while the tenant wakes or recovers from a restart, until an automatic failover would have begun, and while a failover or a switchover runs. (0 … 600000)
 #holdMs: 10000
 # Maximum number of waiting statements and logins, per tenant and worker. (0 … 1000000)
 #holdMax: 5000

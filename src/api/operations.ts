@@ -106,6 +106,7 @@ export const operations = {
       pageBytes: z.int().min(512).max(65_536).optional(),
       autoVacuum: z.boolean().optional(),
       collation: z.enum(tenantCollations).optional(),
+      dialect: z.enum(['mysql', 'sqlite']).optional(),
       rootPassword: z.string().max(256).optional(),
       ...placement,
     }),

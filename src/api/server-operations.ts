@@ -80,6 +80,7 @@ export interface ServerOperations
       pageBytes?: number;
       autoVacuum?: boolean;
       collation?: string;
+      dialect?: 'mysql' | 'sqlite';
       rootPassword?: string;
       /** The tenant's incarnation, set by the router so that a retry recognises the tenant it created. */
       creationId?: string;

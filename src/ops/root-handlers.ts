@@ -106,6 +106,7 @@ export class RootHandlers
       pageBytes,
       autoVacuum: options.autoVacuum === true,
       collation: options.collation ?? this.#options.collation,
+      dialect: options.dialect,
       rootPassword,
       protection: this.#protectionOf(name),
       ...placeOf(options),

@@ -99,6 +99,12 @@ export const rootWith = (credentials: Credentials): StoredUser => ({
   locked: false,
 });
 
+interface InitialSettings {
+  readonly dialect?: DialectName | undefined;
+  readonly isAdopted?: boolean;
+  readonly foreignKeys?: 'on' | 'off' | undefined;
+}
+
 /**
  * Makes the user table and root, who holds everything. Part of creating a tenant; repeating it changes
  * nothing. The session must be internal and outside a transaction.
@@ -107,7 +113,7 @@ export async function createInitialUsers(
   session: EngineSession,
   rootPassword: string,
   random: Random,
-  { isAdopted = false, foreignKeys }: { isAdopted?: boolean; foreignKeys?: 'on' | 'off' | undefined } = {},
+  { dialect, isAdopted = false, foreignKeys }: InitialSettings = {},
 ): Promise<void> {
   const credentials = await credentialsOf(rootPassword, random);
   await inWriteTransaction(session, async () => {
@@ -116,6 +122,7 @@ export async function createInitialUsers(
     // In the same commit, so that no copy of a new tenant can be taken for one that was stored without it.
     await initializeWholeDoubles(session, 'auto');
     if (foreignKeys !== undefined) await run(session, storeForeignKeysSql(foreignKeys), []);
+    if (dialect !== undefined) for (const sql of storeDialectSql(dialect)) await run(session, sql, []);
     // The command stores the dialect before it uploads a file, but other callers of the API do not.
     if (isAdopted && !(await hasTable(session, '__obs_dialect'))) {
       if (foreignKeys === undefined) await refuseActingKeys(session);

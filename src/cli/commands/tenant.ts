@@ -2,9 +2,11 @@
 import { randomUUID } from 'node:crypto';
 import { Option } from 'commander';
 import type { TenantPlacement } from '../../api/cluster/cluster-types.ts';
+import type { OperationInput } from '../../api/operations.ts';
 import { isWildcardHost, parseAddress } from '../../base/address.ts';
 import { must } from '../../base/assert.ts';
 import { tenantCollations } from '../../base/collations.ts';
+import { isObError } from '../../base/errors.ts';
 import { bytesText } from '../../base/quantities.ts';
 import type { ApiClient } from '../../client/api-client.ts';
 import { withSelection } from '../batch/batch.ts';
@@ -66,6 +68,28 @@ async function readyText(api: ApiClient, name: string, hasPassword: boolean): Pr
 
 const exists = async (api: ApiClient, name: string): Promise<boolean> =>
   (await api.call('tenant-list', {})).some(each => each.name === name && each.status === 'NORMAL');
+
+/** An existing tenant keeps its dialect. */
+async function createEmpty(
+  api: ApiClient,
+  dialect: CreateOptions['dialect'],
+  request: OperationInput<'tenant-create'>,
+): Promise<void> {
+  const { name } = request;
+  if (dialect === undefined || (await exists(api, name))) {
+    await api.call('tenant-create', request);
+    return;
+  }
+  // Until 0.10: a server of 0.8.0 refuses the dialect, or ignores it if another server has passed it on.
+  try {
+    await api.call('tenant-create', { ...request, dialect });
+    if ((await api.call('tenant-migrations', { name })).dialect === dialect) return;
+  } catch (error) {
+    if (!isObError(error, 'OBS_API_ARGUMENTS')) throw error;
+    await api.call('tenant-create', request);
+  }
+  await api.call('tenant-sql', { name, sql: `SET GLOBAL ob_sql_dialect = '${dialect}'` });
+}
 
 async function signUp(
   { api, output }: CommandContext,
@@ -173,9 +197,7 @@ export function addTenant(program: CliCommand): void {
       const name = must(given, 'a name');
       if (options.template !== undefined) return signUp({ api, output }, name, options.template, options);
       const rootPassword = passwordFrom(options);
-      // An existing tenant keeps its dialect.
-      const setsDialect = options.dialect !== undefined && !(await exists(api, name));
-      await api.call('tenant-create', {
+      await createEmpty(api, options.dialect, {
         name,
         ifNotExists: options.ifNotExists === true,
         ...(options.pageBytes === undefined ? {} : { pageBytes: Number(options.pageBytes) }),
@@ -184,8 +206,6 @@ export function addTenant(program: CliCommand): void {
         ...(rootPassword === undefined ? {} : { rootPassword }),
         ...placementOf(options),
       });
-      if (setsDialect)
-        await api.call('tenant-sql', { name, sql: `SET GLOBAL ob_sql_dialect = '${options.dialect}'` });
       // An existing tenant keeps its users and passwords.
       const isProtected = options.ifNotExists === true || (rootPassword ?? '') !== '';
       output.result({ ok: true, tenant: name }, await readyText(api, name, isProtected));

@@ -136,8 +136,11 @@ async function adoptFiles(
 }
 
 async function createEmptyTenant(api: ApiClient): Promise<string> {
-  await api.call('tenant-create', { name: emptyTenant, rootPassword: passwordFrom({}) ?? '' });
-  await api.call('tenant-sql', { name: emptyTenant, sql: "SET GLOBAL ob_sql_dialect = 'sqlite'" });
+  await api.call('tenant-create', {
+    name: emptyTenant,
+    rootPassword: passwordFrom({}) ?? '',
+    dialect: 'sqlite',
+  });
   return emptyTenant;
 }
 

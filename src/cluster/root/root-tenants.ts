@@ -87,16 +87,18 @@ export class RootTenants {
       readonly pageBytes: number;
       readonly autoVacuum?: boolean;
       readonly collation?: string | undefined;
+      readonly dialect?: 'mysql' | 'sqlite' | undefined;
       readonly rootPassword: string;
     },
   ): Promise<void> {
-    const { name, incarnation, pageBytes, autoVacuum, collation, rootPassword } = request;
+    const { name, incarnation, pageBytes, autoVacuum, collation, dialect, rootPassword } = request;
     const createTime = this.#context.options.clock.wall();
     const id = await this.#make({ name, incarnation, createTime, pageBytes }, request, (record, place) =>
       createPrimary(this.#context, record, place, {
         rootPassword,
         autoVacuum: autoVacuum === true,
         collation,
+        dialect,
       }),
     );
     await leadFromBest(this.#context, { id, name });

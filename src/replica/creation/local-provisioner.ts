@@ -43,6 +43,7 @@ export interface LocalProvisionerOptions {
 
 export interface TenantDefaults {
   readonly collation?: string | undefined;
+  readonly dialect?: FinishOrder['dialect'];
   readonly isAdopted?: boolean;
   readonly foreignKeys?: FinishOrder['foreignKeys'];
 }
@@ -62,9 +63,12 @@ export class LocalProvisioner implements Provisioner {
   }
 
   async finish(order: FinishOrder): Promise<void> {
-    const { collation, database, foreignKeys } = order;
+    const { collation, dialect, database, foreignKeys } = order;
     this.#options.host.pool.budget?.admitTenant();
-    await this.#initialize(order, database === undefined ? { collation } : { isAdopted: true, foreignKeys });
+    await this.#initialize(
+      order,
+      database === undefined ? { collation, dialect } : { isAdopted: true, foreignKeys },
+    );
   }
 
   async protect({ tenantId, setting }: ProtectOrder): Promise<void> {

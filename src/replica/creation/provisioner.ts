@@ -57,6 +57,7 @@ export const finishOrderSchema = z.object({
   tenantId: tenantShape,
   autoVacuum: z.boolean().default(false),
   collation: z.string().max(64).optional(),
+  dialect: z.enum(['mysql', 'sqlite']).optional(),
   /** The file of a `SmallUpload` that the tenant adopts. */
   database: z.string().optional(),
   foreignKeys,

@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import Database from 'better-sqlite3';
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { ObError } from '../../../src/base/errors.ts';
 import { parseTenantToken } from '../../../src/base/tenant-token.ts';
 import { ClusterNode } from '../../../src/cluster/cluster-node.ts';
 import { RootStore } from '../../../src/cluster/root/root-store.ts';
@@ -20,7 +21,9 @@ import { usersWithPrefix } from '../../../src/sql/users.ts';
 import { createTable } from '../clusters/clients.ts';
 import { SimObserver } from '../clusters/observer.ts';
 import { enable, protect, untilArmed } from '../clusters/protected-runs.ts';
+import { succeed } from '../clusters/site-commands.ts';
 import { SiteRoles } from '../clusters/site-roles.ts';
+import { serveClients } from '../data-model/sites.ts';
 
 const request = { name: 'acme', template: 't0', secret: 'a secret of this sign-up' };
 
@@ -42,6 +45,27 @@ const votersOf = (world, name) =>
   replicasOf(world.a, name)
     .find(({ leadership }) => leadership !== null)
     ?.replica.log.state().config.members.length;
+
+test('an empty tenant has its dialect and its root user as soon as it exists', () =>
+  play({}, async world => {
+    await world.call(world.a, 'tenant-create', { name: 'acme', dialect: 'sqlite' });
+    expect(await readTenantDialect(engineOf(world.a, 'acme'))).toMatchObject({ dialect: 'sqlite' });
+    expect(await usersOf(world.a, 'acme')).toMatchObject([{ name: 'root' }]);
+
+    // Until 0.10: a server of 0.8.0 ignores the dialect or refuses it, and the command sets it afterwards.
+    for (const server of world.a.servers) await serveClients(server, server.serving);
+    const { createTenant } = RootTenants.prototype;
+    const create = vi.spyOn(RootTenants.prototype, 'createTenant');
+    onTestFinished(() => create.mockRestore());
+    create.mockImplementationOnce(function (order) {
+      return createTenant.call(this, { ...order, dialect: undefined });
+    });
+    create.mockRejectedValueOnce(new ObError('OBS_API_ARGUMENTS', { verb: 'tenant-create', problems: '' }));
+    for (const name of ['ignored', 'refused', 'taken']) {
+      await succeed(world.a, `tenant create ${name} --dialect sqlite`);
+      expect(await readTenantDialect(engineOf(world.a, name))).toMatchObject({ dialect: 'sqlite' });
+    }
+  }));
 
 test('a copy of a cold template has its rows, dialect and migrations, and only credentials of its own', () =>
   play({ cools: true }, async world => {
