@@ -49,6 +49,9 @@ export function countLoss({ request }: ChannelRequest): void {
   losses.set(request, (losses.get(request) ?? 0) + 1);
 }
 
+/** A demotion or a shutdown must not fail. These are answered without a worker if there is none. */
+const endings: ReadonlySet<OperationName> = new Set(['barrier', 'catchUp', 'rollback', 'demote', 'close']);
+
 /** Returns the reply that a request gets at a loss, or undefined if it waits for the next worker. */
 export function replyAfterLoss(tenant: string, sent: ChannelRequest): Settled<never> | undefined {
   const { kind, request, settler } = sent;
@@ -57,7 +60,7 @@ export function replyAfterLoss(tenant: string, sent: ChannelRequest): Settled<ne
   if (kind === 'undo' || kind === 'continueStaged' || kind === 'discardStaged' || kind === 'abandonStaged')
     return { kind: 'answer', sequence: 0, value: null as never };
   if (needsTransaction(sent)) return failure(transactionLost());
-  const mayRepeat = kind === 'close' || (losses.get(request) ?? 0) < workerLossesMax;
+  const mayRepeat = endings.has(kind) || (losses.get(request) ?? 0) < workerLossesMax;
   return mayRepeat ? undefined : failure(engineLost(tenant));
 }
 

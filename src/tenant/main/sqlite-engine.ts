@@ -452,7 +452,7 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
   async snapshot(from = 0): Promise<EngineSnapshot> {
     this.refuseAll();
     if (!this.#checkpoints.taken) await this.#checkpoints.run();
-    return HotSnapshot.open(this.channel.pinned(), this.#log, this.#checkpoints.position, from);
+    return HotSnapshot.open(this.channel, this.#log, this.#checkpoints.position, from);
   }
 
   async checkPages(options: PageCheckOptions): Promise<{ readonly pages: number }> {

@@ -43,6 +43,14 @@ test('a write that ends every worker fails, and has no effect', async () => {
   expect(await stored()).toEqual([1]);
 });
 
+test('a demotion behind such a write succeeds', async () => {
+  await open();
+  fatal = times('write');
+  const outcome = outcomeOf(runOnce(site, 'INSERT INTO t VALUES (2)'));
+  await site.engine.demote();
+  expect([await outcome, await stored()]).toEqual(['OBS_TENANT_ENGINE_LOST', [1]]);
+});
+
 test('requests fail while recoveries keep losing their worker, and the next one tries again', async () => {
   await open();
   fatal = ['read', ...times('start').slice(1)];
