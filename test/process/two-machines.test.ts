@@ -44,7 +44,7 @@ test('one invitation protects every tenant, and enrols the sites with their arch
   const { invitation } = await invite();
   await oslo.api.call('standby-follow', { secret: invitation });
   await untilReady(rome.api, 1);
-  expect(await stateOf(oslo.api)).toMatchObject({ usesArchive: true, thresholdMs: 10_000, reinstates: true });
+  expect(await stateOf(oslo.api)).toMatchObject({ usesArchive: true, thresholdMs: 3_000, reinstates: true });
   for (const [operation, dest] of [
     ['archive-accept', archive],
     ['archive-default', `file://${join(directory, 'other')}?create=true`],

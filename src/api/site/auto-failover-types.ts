@@ -3,11 +3,12 @@ import { z } from 'zod';
 import { operation } from '../operation-row.ts';
 import type { SiteFinding } from './site-types.ts';
 
-/** With the archive as the observer, a failover begins only after two thresholds. */
+/** `short` is the default with the archive wherever a needless failover is rare, and costs only a pause. */
 export const autoFailoverThresholdMs = {
   min: 2_000,
   default: 30_000,
   defaultWithArchive: 10_000,
+  short: 3_000,
   max: 3_600_000,
 } as const;
 /** In place of an observer's address. */
@@ -25,7 +26,10 @@ export const enableAutoFailoverInput = z.strictObject({
   /** The content of the observer's `observer.secret`. */
   secret: z.string().min(1).max(256).optional(),
   others: z.enum(['block', 'leave', 'promote']),
-  /** The default is 30 s, or 10 s with the archive. */
+  /**
+   * The default with the archive is 3 s, or 10 s for a cluster, with `manual`, or if `others` is `promote`.
+   * With an observer process it is 30 s.
+   */
   thresholdMs: z.int().min(autoFailoverThresholdMs.min).max(autoFailoverThresholdMs.max).optional(),
   intervalMs: z.int().min(0).default(autoFailoverIntervalDefaultMs),
   reinstates: z.boolean().default(false),

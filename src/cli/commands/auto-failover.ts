@@ -67,9 +67,13 @@ export function addAutoFailover(program: CliCommand): void {
     )
     .option(
       '--threshold <duration>',
-      'silence after which a site is replaced, from 2s to 1h (default: 30s; with the archive 10s, which passes twice)',
+      'silence after which a site is replaced, from 2s to 1h (default: 30s; with the archive 3s, or 10s for a cluster, --manual or --others promote)',
     )
-    .option('--min-interval <duration>', 'least time between two automatic failovers', '10m')
+    .option(
+      '--min-interval <duration>',
+      'time after a failover in which the next one needs three thresholds of silence',
+      '10m',
+    )
     .option('--reinstate', 'make the old primary a standby when it returns, without a command')
     .option('--manual', 'the sites hold their leases, but only an operator begins a failover')
     .option('--observe-only', 'only record what would have happened; no primary stops')

@@ -91,15 +91,14 @@ export function autoFailoverText(info: AutoFailoverInfo, view: 'plan' | 'enabled
   const verdict = failoverVerdict(info);
   // In a plan, the enrolment has not begun.
   const possible = view === 'plan' ? takeovers.filter(isUnobstructed) : verdict.possible;
-  const wait = usesArchive ? ', and as long again for the lease to end' : '';
-  const interval = `; at least ${secondsText(intervalMs / 1_000)} between two failovers`;
+  const interval = `; three times as long for ${secondsText(intervalMs / 1_000)} after a failover`;
   const head = [
     view === 'plan'
       ? `Plan: enable automatic failover with ${site}. Nothing was changed.`
       : `Automatic failover with ${site} is ${headline(info, verdict)}.`,
     ...findings.flatMap(findingLines),
     `  Observer:   ${usesArchive ? 'the archive ' : ''}${observer}`,
-    `  Threshold:  ${secondsText(thresholdMs / 1_000)} of silence${wait}${isManual ? '' : interval}`,
+    `  Threshold:  ${secondsText(thresholdMs / 1_000)} of silence${isManual ? '' : interval}`,
     ...(isManual ? [] : [`  Others:     ${others}: ${othersMeanings[others]}`]),
     `  Afterwards: the old primary is fenced when it returns, and ${reinstates ? 'becomes a standby by itself' : 'waits for obstandby reinstate if its log has diverged'}`,
     ...(view === 'plan' ? [] : stateLines(info)),

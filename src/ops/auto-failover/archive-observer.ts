@@ -8,6 +8,7 @@
  */
 import { LeaseLayout } from '../../archive/layout.ts';
 import { unlessCold } from '../../archive/store/cold-storage.ts';
+import type { StoreTiming } from '../../archive/store/deadline.ts';
 import { publicLocation } from '../../archive/store/location.ts';
 import { sameBytes } from '../../archive/store/object-key.ts';
 import { failureOf, isSurvivable, ObError } from '../../base/errors.ts';
@@ -22,14 +23,18 @@ import {
   leaseEntrySchema,
 } from '../../role/observer/archive-core.ts';
 import { type Answer, type Enrolment, otherSite, type Renewal } from '../../role/observer/protocol.ts';
-import { archiveRestMs, archiveRetestMs, leaseEntriesAtOnce, signOfLifeMs } from './limits.ts';
+import { archiveRestMs, archiveRetestMs, archiveTiming, leaseEntriesAtOnce, signOfLifeMs } from './limits.ts';
 import type { ObserverLink } from './observer-link.ts';
 
 export interface ArchiveObserverPorts extends Pick<ServicePorts, 'clock' | 'onFatal'> {
   readonly site: { readonly id: string };
   readonly random: Random;
   /** With `write`, it also tests the store's conditional writes. */
-  readonly openArchive: (location: string, access: 'existing' | 'write') => Promise<ObjectStore>;
+  readonly openArchive: (
+    location: string,
+    access: 'existing' | 'write',
+    timing: StoreTiming,
+  ) => Promise<ObjectStore>;
 }
 
 const encode = (entry: LeaseEntry): Uint8Array => Buffer.from(JSON.stringify(entry));
@@ -206,7 +211,7 @@ export class ArchiveObserver implements ObserverLink {
   /** After a failure the store is opened again, as its keys may have been replaced. */
   async #use<Result>(timeoutMs: number, work: (store: ObjectStore) => Promise<Result>): Promise<Result> {
     const { clock, openArchive } = this.#ports;
-    this.#store ??= openArchive(this.#location(), 'existing');
+    this.#store ??= openArchive(this.#location(), 'existing', archiveTiming(this.#enrolment.thresholdMs));
     const opened = this.#store;
     const done = opened.then(work).then(
       result => ({ result }),

@@ -53,6 +53,7 @@ import {
   retryMs,
   retryMsMax,
   retryMsPerUnfenced,
+  waiverSilenceMs,
 } from './limits.ts';
 import { archiveDoubt, linkTo, observerName } from './observer-choice.ts';
 import type { ObserverLink } from './observer-link.ts';
@@ -99,7 +100,7 @@ export class EnrolledSite {
     this.routes = routes;
     this.core = new SiteCore(ports.site.id, state, waivers, clock.now());
     this.peer = ports.connectPeer(routes.user);
-    this.#leases = ports.connectPeer(routes.user);
+    this.#leases = ports.connectPeer(routes.user, 'leases');
     this.#observer = linkTo(ports, routes, state.enrolment);
     this.#owesReinstatement = state.enrolment.reinstates && state.failedOverAt !== null;
     const renewing = (to: Grantor): Periodic => new Periodic(clock, null, () => this.#renew(to), onFatal);
@@ -282,7 +283,8 @@ export class EnrolledSite {
       const renewal = await this.#settled(core.renewal(to));
       if (renewal === null) return null;
       const isApart = this.#isApart;
-      if (to === 'observer' && !isApart && this.#observer.mayRest?.(renewal) === true)
+      const isWaiving = renewal.waivers.length > 0 && core.peerSilentMs(sent.at) >= waiverSilenceMs;
+      if (to === 'observer' && !isApart && !isWaiving && this.#observer.mayRest?.(renewal) === true)
         return siteLeaseRenewMs(thresholdMs);
       const answer = await (to === 'observer' ? this.#askObserver(renewal, isApart) : this.#askPeer(renewal));
       this.#heard[to] = answer;

@@ -38,7 +38,7 @@ import { userOf } from '../site/credential.ts';
 import { type Census, censusOf, withAllPrimaries } from './census.ts';
 import { EnrolledSite } from './enrolled-site.ts';
 import type { Routes } from './failover-store.ts';
-import { controlCallMs, peerCommandMs, reportCallMs, reportValidMs } from './limits.ts';
+import { controlCallMs, peerCommandMs, reportCallMs, reportValidMs, shortPeerLeaseMs } from './limits.ts';
 import { archiveRoute, cannotEnable, linkTo, observerName, probeObserver } from './observer-choice.ts';
 import type { ObserverRoute } from './observer-link.ts';
 import type { FailoverPorts, PeerLink } from './ports.ts';
@@ -64,7 +64,12 @@ const peerRequest = z.discriminatedUnion('kind', [
   }),
 ]);
 const report = z.object({ takeover: takeoverSchema.nullable() });
-const checked = report.extend({ site: siteSchema, last: z.string().nullable() });
+const checked = report.extend({
+  site: siteSchema,
+  last: z.string().nullable(),
+  /** Until 0.10: release 0.8 omits it. */
+  servers: z.int().optional(),
+});
 /** Each site has its own location of the archive. */
 const observerChoice = z.union([
   z.object({ address: z.string(), secret: z.string() }),
@@ -86,6 +91,21 @@ function choiceOf({ observer: address, secret }: EnableAutoFailover): ObserverCh
   if (parseAddress(address) === undefined)
     throw cannotEnable("the observer's address is malformed", 'give it as HOST:PORT, or as archive');
   return { address, secret };
+}
+
+/**
+ * The short timers need sites of one server, because a cluster is silent while it elects a leader. With
+ * `promote`, a needless failover would lose commits.
+ */
+function timersOf(
+  { thresholdMs, observer, others, manual }: EnableAutoFailover,
+  areSingleServers: boolean,
+): Pick<Enrolment, 'thresholdMs' | 'peerLeaseMs'> {
+  if (thresholdMs !== undefined) return { thresholdMs };
+  if (observer !== archiveAsObserver) return { thresholdMs: autoFailoverThresholdMs.default };
+  return areSingleServers && others !== 'promote' && manual !== true
+    ? { thresholdMs: autoFailoverThresholdMs.short, peerLeaseMs: shortPeerLeaseMs }
+    : { thresholdMs: autoFailoverThresholdMs.defaultWithArchive };
 }
 
 function cannotDisable(site: EnrolledSite, note: string): ObError {
@@ -207,7 +227,7 @@ export class FailoverControl implements AutoFailoverOperations {
     const site = this.#enabled;
     if (site === null) return undefined;
     const ask = async (): Promise<Takeover | null> =>
-      parseBody(report, await site.peer.ask({ kind: 'report' }, reportCallMs)).takeover;
+      parseBody(report, await site.peer.ask({ kind: 'report' }, site.reportTimeoutMs)).takeover;
     const isSilent = site.view.heard.peer instanceof ObError;
     const [plan, outgoing] = await Promise.all([
       site.plan(),
@@ -279,15 +299,14 @@ export class FailoverControl implements AutoFailoverOperations {
     const { others, planOnly } = request;
     const observer = encryptJson(this.#boxOf(routes.user), 'observer', choice);
     const usesArchive = choice === archiveAsObserver;
-    await this.#check(routes);
+    const servers = await this.#check(routes);
     const there = parseBody(
       checked,
       await peer.ask({ kind: 'check', from: own, others, observer }, peerCommandMs),
     );
     const enrolment = enrolmentSchema.parse({
       ...request,
-      thresholdMs:
-        request.thresholdMs ?? autoFailoverThresholdMs[usesArchive ? 'defaultWithArchive' : 'default'],
+      ...timersOf(request, servers === 1 && there.servers === 1),
       id: random.uuid(),
       sites: [own, there.site],
     });
@@ -377,9 +396,14 @@ export class FailoverControl implements AutoFailoverOperations {
           isThisRelease: true,
         };
       case 'check': {
-        await this.#check(routesOf(request.observer));
+        const servers = await this.#check(routesOf(request.observer));
         const last = this.#site?.core.state.enrolment.id ?? null;
-        return { site: this.#ports.site, last, takeover: await this.#preview(request.from, request.others) };
+        return {
+          site: this.#ports.site,
+          last,
+          servers,
+          takeover: await this.#preview(request.from, request.others),
+        };
       }
       case 'disable':
         if (site !== null) await this.#disable(false);
@@ -397,15 +421,17 @@ export class FailoverControl implements AutoFailoverOperations {
     return { observer, user };
   }
 
-  async #check({ user, observer }: Routes): Promise<void> {
+  /** Resolves with the number of this site's servers. */
+  async #check({ user, observer }: Routes): Promise<number> {
     const { site, askServers } = this.#ports;
     const enabled = this.#enabled;
     if (enabled !== null && enabled.routes.user !== user) {
       const why = `${site.name} has it enabled with ${enabled.core.peer.name}`;
       throw cannotEnable(why, 'run obstandby auto-failover disable there');
     }
-    await askServers(false);
+    const servers = await askServers(false);
     await probeObserver(this.#ports, observer);
+    return servers;
   }
 
   /**

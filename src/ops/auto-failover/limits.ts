@@ -1,5 +1,8 @@
 /** The limits of automatic failover. Those that decide whether a lease is kept follow from the threshold. */
+import type { StoreTiming } from '../../archive/store/deadline.ts';
 
+/** The lease between two sites that have the short default threshold. */
+export const shortPeerLeaseMs = 2_000;
 /** The time limit of one renewal. A shorter one would drop answers that still extend the lease. */
 export const renewalTimeoutMs = (thresholdMs: number): number => Math.min(15_000, thresholdMs / 2);
 /** One at the archive takes at least two round trips, and is useless after a threshold. */
@@ -20,7 +23,9 @@ export const retryMsMax = 30_000;
 export const retryMsPerUnfenced = 0.5;
 /** The sites are apart when either has not renewed its lease with the other for this long. */
 export const apartAfterMs = (thresholdMs: number): number => thresholdMs / 4;
-/** While they are, each shows in the archive at this interval that it is alive. */
+/** Commits wait for a waiver, so it goes to the archive after this silence, whatever the threshold. */
+export const waiverSilenceMs = 750;
+/** While the sites are apart, each shows in the archive at this interval that it is alive. */
 export const signOfLifeMs = (thresholdMs: number): number => Math.min(5_000, thresholdMs / 4);
 /** Once the other site has been silent for this many thresholds, the archive is read less often. */
 export const longSilenceThresholds = 5;
@@ -32,7 +37,10 @@ export const archiveRetestMs = 5_000;
 /** The entries that a new root service reads from the archive at once. */
 export const leaseEntriesAtOnce = 32;
 /** The time limits of the archive's requests. The next renewal replaces a failed one. */
-export const archiveTiming = { requestMs: 2_500, operationMs: 5_000 } as const;
+export function archiveTiming(thresholdMs: number): StoreTiming {
+  const requestMs = Math.max(2_500, renewalTimeoutMs(thresholdMs));
+  return { requestMs, operationMs: 2 * requestMs };
+}
 /** How often a site checks whether it can give its assurance. */
 export const assuranceReviewMs = 5_000;
 /**

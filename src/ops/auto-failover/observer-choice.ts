@@ -4,7 +4,7 @@ import { ObError } from '../../base/errors.ts';
 import { placeOf } from '../../base/location.ts';
 import type { Enrolment } from '../../role/observer/protocol.ts';
 import { ArchiveObserver } from './archive-observer.ts';
-import { controlCallMs } from './limits.ts';
+import { archiveTiming, controlCallMs } from './limits.ts';
 import type { ArchiveRoute, ObserverLink, ObserverRoute } from './observer-link.ts';
 import type { FailoverPorts } from './ports.ts';
 
@@ -48,7 +48,8 @@ export function archiveRoute(ports: FailoverPorts, user: string): ArchiveRoute {
 }
 
 export async function probeObserver(ports: FailoverPorts, route: ObserverRoute): Promise<void> {
-  if ('archive' in route) return (await ports.openArchive(route.archive, 'write')).close();
+  if ('archive' in route)
+    return (await ports.openArchive(route.archive, 'write', archiveTiming(controlCallMs))).close();
   const link = ports.connectObserver(route);
   await link.probe(controlCallMs).finally(() => link.close());
 }

@@ -39,17 +39,17 @@ export interface FailoverPorts extends ServicePorts, ArchiveObserverPorts {
   readonly connectObserver: (route: ProcessRoute) => ProcessLink;
   /** `user` names the pairing. Null until the whole root service has started. */
   readonly sharedArchive: (user: string) => SharedArchive | null;
-  /** `user` names the pairing. */
-  readonly connectPeer: (user: string) => PeerLink;
+  /** `user` names the pairing. A link for leases keeps a slow connection until another has logged in. */
+  readonly connectPeer: (user: string, purpose?: 'leases') => PeerLink;
   /** The incarnations of the paired site's tenants. */
   readonly listPeer: (user: string) => Promise<readonly string[]>;
   /** What the last comparison with the paired site found. Undefined until the whole root service has started. */
   readonly compared?: (user: string) => Compared | undefined;
   /**
    * Checks that every server honours the lease. With `reset`, each drops its lease and needs a new one.
-   * Throws OBS_FAILOVER_REFUSED.
+   * Resolves with their number. Throws OBS_FAILOVER_REFUSED.
    */
-  readonly askServers: (reset: boolean) => Promise<void>;
+  readonly askServers: (reset: boolean) => Promise<number>;
   readonly sightings?: SiteSightings;
   /** Whether no site except `peer` follows this one. */
   readonly canAssure: (peer: string) => Promise<boolean>;

@@ -7,7 +7,7 @@ import { notRootLeader } from '../../cluster/not-leader.ts';
 import type { NewEvent } from '../../ops/events/event-log.ts';
 import { FailoverControl } from '../../ops/auto-failover/failover-control.ts';
 import { FailoverStore } from '../../ops/auto-failover/failover-store.ts';
-import { archiveTiming, controlCallMs } from '../../ops/auto-failover/limits.ts';
+import { controlCallMs } from '../../ops/auto-failover/limits.ts';
 import { cannotEnable } from '../../ops/auto-failover/observer-choice.ts';
 import type { ProcessLink, ProcessRoute } from '../../ops/auto-failover/observer-link.ts';
 import type { FailoverPorts, PeerLink } from '../../ops/auto-failover/ports.ts';
@@ -127,10 +127,10 @@ export class FailoverComponents implements Service {
       record,
       pairings: () => site().pairings,
       isDiskStuck: this.#options.isDiskStuck,
-      openArchive: (location, access) => openHostStore(host, location, access, archiveTiming),
+      openArchive: (location, access, timing) => openHostStore(host, location, access, timing),
       sharedArchive: user => this.#options.startedSite()?.sharedArchive(user) ?? null,
       connectObserver: route => FailoverComponents.connectObserver(route, this.#options.host),
-      connectPeer: user => this.#connectPeer(user),
+      connectPeer: (user, purpose) => this.#connectPeer(user, purpose === 'leases'),
       listPeer: user => site().incarnationsAt(user),
       compared: user => this.#options.startedSite()?.comparedWith(user),
       canAssure: async peer => !(await store.hasFollowerBeyond([host.siteId, peer])),
@@ -159,10 +159,11 @@ export class FailoverComponents implements Service {
     throw notRootLeader(this.#options.host.self, this.#options.node.leaders);
   }
 
-  async #askServers(reset: boolean): Promise<void> {
+  async #askServers(reset: boolean): Promise<number> {
     const { calls, node, host } = this.#options;
+    const { servers } = node.root().rootState.topology;
     await Promise.all(
-      node.root().rootState.topology.servers.map(async ({ nodeId, address }) => {
+      servers.map(async ({ nodeId, address }) => {
         try {
           await calls.request(nodeId, siteLeaseOps.enforce, { reset }, { timeoutMs: controlCallMs });
         } catch (error) {
@@ -175,15 +176,16 @@ export class FailoverComponents implements Service {
         }
       }),
     );
+    return servers.length;
   }
 
-  /** Leases have a connection of their own, so that no listing of tenants delays a renewal. */
-  #connectPeer(user: string): PeerLink {
+  /** Each link has a connection of its own, so that no other request delays a renewal. */
+  #connectPeer(user: string, isPatient: boolean): PeerLink {
     const { host, site } = this.#options;
     const client = pairedSiteClient(host, () => true);
     return {
       ask: async (body, timeoutMs) =>
-        client.ask(site().routeTo(user), { op: siteOps.failover, body, timeoutMs }),
+        client.ask(site().routeTo(user), { op: siteOps.failover, body, timeoutMs, isPatient }),
       close: () => client.stop(),
     };
   }

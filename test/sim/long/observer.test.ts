@@ -3,6 +3,8 @@
  */
 import { expect, test } from 'vitest';
 import { runWithCrash } from '../observer/crash-run.ts';
+import { Sim, simulate } from '../observer/machines.ts';
+import { ObserverWorld } from '../observer/world.ts';
 import { runSeeds } from '../simulators.ts';
 import { testSwarm } from '../swarm-tests.ts';
 
@@ -25,6 +27,28 @@ test.for(modes)('a failover in %s survives a crash at every step', async mode =>
     }
   expect(crashed).toEqual(new Set(['A', 'B', 'observer']));
 });
+
+test.for([
+  [[1, 1], {}, [3_000, 2_000]],
+  [[1, 2], {}, [10_000, undefined]],
+  [[2, 1], {}, [10_000, undefined]],
+  [[1, 1], { others: 'promote' }, [10_000, undefined]],
+  [[1, 1], { manual: true }, [10_000, undefined]],
+  [[1, 1], { thresholdMs: 3_000 }, [3_000, undefined]],
+])(
+  'with the archive, servers %j and %j have the threshold and the lease %j',
+  async ([servers, given, timers]) => {
+    const { thresholdMs, peerLeaseMs } = await simulate(undefined, () => {
+      const world = new ObserverWorld(new Sim(1, undefined), { servers, tenants: 1, usesArchive: true });
+      world.sim.runFor(1_000);
+      const settings = { others: 'leave', intervalMs: 0, reinstates: true, observeOnly: false };
+      world.enable(world.site('A'), { ...settings, thresholdMs: undefined, ...given });
+      world.sim.runFor(1_000);
+      return world.site('B').stored.state.enrolment;
+    });
+    expect([thresholdMs, peerLeaseMs]).toEqual(timers);
+  },
+);
 
 test('an interrupted enable ends by itself if the observer has lost its journal', async () => {
   expect(await runSeeds('observer', [88_201])).toMatchObject([{ AUTO_FAILOVER_ENABLED: 2 }]);

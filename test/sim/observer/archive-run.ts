@@ -29,14 +29,14 @@ const defaults = { thresholdMs: 3_000, peerLeaseMs: 2_000 };
 /** For the renewals, whose timers are late here, and the promotion. */
 const slackMs = 800;
 
-function mustServe({ sim, world, tenant }: Scene, site: string, why: string): void {
+function mustServe({ sim, world, tenant }: Scene, site: string, why: string, invariant = 'X4'): void {
   const since = sim.now;
   const serves = (): boolean => {
     const last = world.invariants.lastWrite(tenant);
     return last?.site === site && last.beganAt > since;
   };
   if (!sim.runUntil(serves, 5 * thresholdMs))
-    throw new InvariantBroken(`X4: ${site} acknowledges nothing ${why}`);
+    throw new InvariantBroken(`${invariant}: ${site} acknowledges nothing ${why}`);
 }
 
 /** The replaced site reaches the archive again, which has lost the revocation, but not the other site. */
@@ -137,7 +137,7 @@ function whileDegraded(scene: Scene, play: () => (() => void) | void): void {
   sim.runFor(sim.upTo(thresholdMs));
   const end = play();
   sim.runFor(3 * thresholdMs);
-  mustServe(scene, 'A', 'although it and the archive are healthy');
+  mustServe(scene, 'A', 'although it and the archive are healthy', 'X10');
   end?.();
   rejoin();
 }
@@ -268,6 +268,7 @@ const scenes = [
   ...withTwoTenants,
   stalledTogether,
   flapping,
+  ...withDefaults,
 ];
 
 export function runWithArchive(seed: number, trace?: Trace): Promise<Record<string, number>> {

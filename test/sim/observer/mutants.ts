@@ -20,6 +20,15 @@ const noteGrant = (core: object, site: string): void =>
 const ending = new WeakSet<object>();
 const waived = new WeakSet<object>();
 
+/** Watching would hide a mistake in the lease's own times, because it takes a threshold too. */
+export const countsAllSilence = wrap(
+  SiteCore.prototype,
+  it => it.watchedMs,
+  function (_real, now) {
+    return this.peerSilentMs(now);
+  },
+);
+
 export const observerMutants: readonly Mutant[] = [
   {
     mistake: 'a site revokes a lease without waiting for its own grant to end',
@@ -29,6 +38,7 @@ export const observerMutants: readonly Mutant[] = [
         it => it.peerSilentMs,
         (real, now) => real(now) + thresholdMs * 0.7,
       ),
+      countsAllSilence,
     ],
     caughtBy: /^X1/,
     seed: 133,
@@ -41,6 +51,7 @@ export const observerMutants: readonly Mutant[] = [
         it => it.silentMs,
         (real, site, now) => real(site, now) + thresholdMs,
       ),
+      countsAllSilence,
     ],
     caughtBy: /^X1/,
     seed: 25,
@@ -63,6 +74,7 @@ export const observerMutants: readonly Mutant[] = [
           return grantees.has(this) ? real(now) : thresholdMs;
         },
       ),
+      countsAllSilence,
     ],
     caughtBy: /^X1/,
     seed: 3_003,
@@ -85,6 +97,7 @@ export const observerMutants: readonly Mutant[] = [
           return grantees.get(this)?.includes(site) === true ? real(site, now) : thresholdMs;
         },
       ),
+      countsAllSilence,
     ],
     caughtBy: /^X1/,
     script: observerRestarts,

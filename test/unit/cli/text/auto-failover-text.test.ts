@@ -40,7 +40,7 @@ test('a plan has both directions, the tenants that stay, the meaning of --others
   ).toMatchInlineSnapshot(`
     "Plan: enable automatic failover with oslo. Nothing was changed.
       Observer:   obs1:2889
-      Threshold:  30.0 s of silence; at least 10.0 min between two failovers
+      Threshold:  30.0 s of silence; three times as long for 10.0 min after a failover
       Others:     leave: a tenant that cannot be promoted is unavailable until its site returns or you fail it over
       Afterwards: the old primary is fenced when it returns, and waits for obstandby reinstate if its log has diverged
 
