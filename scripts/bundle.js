@@ -30,6 +30,7 @@ export const entries = [
   'sql/views/view-worker',
   'tenant/main/long-read-process',
   'tenant/main/long-read-thread',
+  'tenant/worker/process',
   'tenant/worker/thread',
 ];
 

@@ -105,8 +105,15 @@ export interface TenantInfo {
   readonly lacksLease?: true;
   /** Present while the tenant's SCNs are ahead of the clock of the server that reports it. */
   readonly aheadSeconds?: number;
-  /** Present while one request has kept the tenant's thread for `tenant.stuckMs`. The text has no values. */
+  /** Present while one request has kept the tenant's worker for `tenant.stuckMs`. The text has no values. */
   readonly stuck?: { readonly seconds: number; readonly statement: string | null };
+  /** Present for an hour after the tenant's work has ended a worker process. The text has no values. */
+  readonly endedWorker?: {
+    readonly why: string;
+    readonly statement: string | null;
+    readonly times: number;
+    readonly secondsAgo: number;
+  };
   readonly nextStep: string | null;
   /** Present with a next step, whose wording may change. */
   readonly nextStepCode?: AdviceCode;

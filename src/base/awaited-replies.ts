@@ -45,6 +45,12 @@ export class AwaitedReplies<Asker> {
     return asker;
   }
 
+  /** Oldest first. */
+  takeWhere(isTaken: (asker: Asker) => boolean): Asker[] {
+    const taken = [...this.#askers].filter(([, asker]) => isTaken(asker));
+    return taken.map(([request]) => this.take(request));
+  }
+
   takeAll(): Asker[] {
     const askers = [...this.#askers.values()];
     this.#askers.clear();

@@ -58,6 +58,8 @@ export function eventText({ module, event, tenant, address, detail }: ClusterEve
       return text(`${replica} was degraded`, field('verdict') === 'dead' ? 'its server is down' : '');
     case 'UPGRADE':
       return text(`${replica} votes again`);
+    case 'WORKER_LOST':
+      return text(`A worker process on ${address} ended, because ${field('why')}`, field('statement'));
     case 'START':
       return text('Server started', `version ${field('version')}`);
     default:

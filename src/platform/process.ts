@@ -1,22 +1,32 @@
 /** Child processes. Like a worker thread, each runs a module beside the caller's and ends with its parent. */
-import { type ChildProcess, fork } from 'node:child_process';
+import { type ChildProcess, fork, spawn } from 'node:child_process';
 import { Socket } from 'node:net';
 import { fileURLToPath } from 'node:url';
 import type { Runner, RunnerEvents } from './job-pool.ts';
+import type { WorkCounter } from './memory-cap.ts';
 import { standardError } from './standard-error.ts';
 import { moduleBeside, startThread } from './thread.ts';
 
 /** Children run users' queries, so they get no other variables, which may hold secrets. */
-const variablesPassedOn = ['LD_LIBRARY_PATH', 'NODE_COMPILE_CACHE', 'SQLITE_TMPDIR', 'TMPDIR', 'TZ'];
+const variablesPassedOn = [
+  'LD_LIBRARY_PATH',
+  'NODE_COMPILE_CACHE',
+  'SQLITE_TMPDIR',
+  'TMPDIR',
+  'TZ',
+  'UV_THREADPOOL_SIZE',
+];
+
+const passedVariables = (): NodeJS.ProcessEnv =>
+  Object.fromEntries(Object.entries(process.env).filter(([name]) => variablesPassedOn.includes(name)));
 
 /**
  * `module`: './worker-process', without its extension; `beside`: the caller's `import.meta.url`. The module
  * must exit on 'disconnect', because its parent may be killed. Messages are structured clones.
  */
 export function startProcess(module: string, beside: string, more: NodeJS.ProcessEnv = {}): ChildProcess {
-  const variables = Object.entries(process.env).filter(([name]) => variablesPassedOn.includes(name));
   const child = fork(fileURLToPath(moduleBeside(module, beside)), [], {
-    env: { ...Object.fromEntries(variables), ...more },
+    env: { ...passedVariables(), ...more },
     serialization: 'advanced',
     execArgv: [],
     // A child that inherited standard error would make it blocking for both processes.
@@ -26,6 +36,27 @@ export function startProcess(module: string, beside: string, more: NodeJS.Proces
   child.unref();
   child.channel?.unref();
   if (child.stderr instanceof Socket) child.stderr.unref();
+  return child;
+}
+
+/**
+ * Starts a child that has no message channel, but further descriptors from 3 on. The module must exit when
+ * its standard input ends. Throws the system's error if the process cannot be started.
+ */
+export function spawnProcess(
+  module: string,
+  beside: string,
+  parameters: readonly string[],
+  descriptors: readonly ('pipe' | number)[],
+): ChildProcess {
+  const child = spawn(process.execPath, [fileURLToPath(moduleBeside(module, beside)), ...parameters], {
+    env: passedVariables(),
+    stdio: ['pipe', 'pipe', 'pipe', ...descriptors],
+  });
+  // A failed start is reported below, and a signal can only fail to reach a process that has ended.
+  child.on('error', () => {});
+  if (child.pid === undefined) throw new Error('the system has no process or file descriptor to spare');
+  child.stderr?.on('data', (text: Uint8Array) => standardError.write(text));
   return child;
 }
 
@@ -51,13 +82,23 @@ export function processRunner<Reply>(
  * The body of a child whose work cannot be interrupted, such as a SQLite statement. A thread does the work,
  * so that the child can exit at once when its parent is gone.
  */
-export function workInThread(module: string, beside: string): void {
+export function workInThread(
+  module: string,
+  beside: string,
+  work?: Pick<WorkCounter, 'begin' | 'end'>,
+): void {
   const thread = startThread(module, beside);
-  thread.on('message', answer => process.send?.(answer));
+  thread.on('message', answer => {
+    work?.end();
+    process.send?.(answer);
+  });
   thread.on('error', error => {
     throw error;
   });
-  process.on('message', order => thread.postMessage(order));
+  process.on('message', order => {
+    work?.begin();
+    thread.postMessage(order);
+  });
   // Not `exit`: it would wait for the thread, which may be in the middle of a statement.
   const end = (): void => void process.kill(process.pid, 'SIGKILL');
   process.on('disconnect', end);

@@ -35,6 +35,8 @@ interface Waiter {
 type Gauge = Pick<ResourceGauge, 'descriptors' | 'memory' | 'holdSpares' | 'releaseSpares'>;
 
 export class ResourceBudget {
+  /** The ids of the processes that have the databases open. */
+  readonly processes = new Set<number>();
   readonly #gauge: Gauge;
   readonly #clock: Clock;
   readonly #logger: Logger;
@@ -62,7 +64,7 @@ export class ResourceBudget {
     this.#memory = gauge.memory();
     this.#relief = new Periodic(clock, budgetTiming.reliefMs, () => this.#relieve());
     this.#checks = new Periodic(onTick(clock), budgetTiming.checkMs, () => {
-      this.#memory = gauge.memory();
+      this.#memory = gauge.memory(this.processes);
       if (isTight(this.resources)) this.#relief.start({ runNow: true });
       else gauge.holdSpares();
     }).start({ runNow: true });
@@ -71,7 +73,7 @@ export class ResourceBudget {
   get resources(): Resources {
     const now = this.#clock.now();
     if (now - this.#measuredAt >= budgetTiming.reliefMs) {
-      this.#descriptors = this.#gauge.descriptors();
+      this.#descriptors = this.#gauge.descriptors(this.processes);
       this.#measuredAt = now;
       this.#promised = this.#opening * databaseDescriptors;
       if (this.#descriptors && this.#descriptors.used >= this.#descriptors.limit) this.#gauge.releaseSpares();

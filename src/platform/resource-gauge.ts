@@ -1,4 +1,7 @@
-/** Measures this process's file descriptors and memory against its limits, which may change at any time. */
+/**
+ * Measures this process's file descriptors and memory against its limits, which may change at any time. Those
+ * of its worker processes count as its own, so that one budget covers the databases wherever they are open.
+ */
 import { closeSync, openSync, readdirSync, readFileSync, readSync, statSync } from 'node:fs';
 import { devNull, totalmem } from 'node:os';
 import { dirname, join } from 'node:path';
@@ -43,6 +46,22 @@ export function cgroupMemory(read: (path: string) => string, machineBytes: numbe
   }
 }
 
+/** `children`: the ids of the processes that count too. A cgroup includes them anyway. */
+export function memoryUsage(children: Iterable<number> = []): Usage {
+  const limit = totalmem();
+  const limited = cgroupMemory(textOf, limit);
+  if (limited !== undefined) return limited;
+  let used = attempt(() => process.memoryUsage.rss()) ?? 0;
+  // The rest of a child's resident memory is the program, which this process has counted.
+  for (const pid of children)
+    used += 1_024 * Number(/^RssAnon:\s+(\d+)/m.exec(textOf(`/proc/${pid}/status`))?.[1] ?? 0);
+  return { used, limit };
+}
+
+/** Since Linux 6.2, the size of the directory is the number of its entries. */
+const descriptorsOf = (pid: number | 'self'): number | undefined =>
+  attempt(() => statSync(`/proc/${pid}/fd`).size || readdirSync(`/proc/${pid}/fd`).length);
+
 /** Whether too few descriptors remain for a database. SQLite does not report why it failed to open a file. */
 export function isOutOfDescriptors(): boolean {
   const opened = Array.from({ length: databaseDescriptors }, () => attempt(() => openSync(devNull, 'r')));
@@ -54,23 +73,21 @@ export class ResourceGauge {
   /** This file stays open, because it is needed most when nothing can be opened. */
   readonly #limits = attempt(() => openSync('/proc/self/limits', 'r'));
   readonly #buffer = Buffer.alloc(4_096);
-  readonly #machineBytes = totalmem();
   readonly #spares: number[] = [];
 
-  descriptors(): Usage | null {
+  descriptors(children: Iterable<number> = []): Usage | null {
     const limits = this.#limits;
     if (limits === undefined) return null;
     const length = attempt(() => readSync(limits, this.#buffer, { position: 0 })) ?? 0;
     const limit = Number(/^Max open files +(\d+)/m.exec(this.#buffer.toString('latin1', 0, length))?.[1]);
     if (Number.isNaN(limit)) return null;
-    // Since Linux 6.2, the size of the directory is the number of its entries.
-    const count = attempt(() => statSync('/proc/self/fd').size || readdirSync('/proc/self/fd').length);
-    return { used: count ?? limit, limit };
+    let used = descriptorsOf('self') ?? limit;
+    for (const pid of children) used += descriptorsOf(pid) ?? 0;
+    return { used, limit };
   }
 
-  memory(): Usage {
-    const limit = this.#machineBytes;
-    return cgroupMemory(textOf, limit) ?? { used: attempt(() => process.memoryUsage.rss()) ?? 0, limit };
+  memory(children: Iterable<number> = []): Usage {
+    return memoryUsage(children);
   }
 
   /** A database needs a descriptor to close. Spares are held in case the limit drops below current usage. */

@@ -64,6 +64,13 @@ const leaderChanges: ReadonlySet<ErrorCode> = new Set([
   'OBS_SERVER_OVERLOADED',
 ] as const);
 
+/** A read that fails with one of these must not run again at the leader. */
+const finalAtReplica: ReadonlySet<ErrorCode> = new Set([
+  'OBS_SQL_INTERRUPTED',
+  'OBS_SQL_TIMEOUT',
+  'OBS_SQL_ENGINE_ENDED',
+] as const);
+
 /** After one of these, the tenant's next leader knows whether the statement has committed. */
 const lostLeadership: ReadonlySet<ErrorCode> = new Set([
   'OBS_TENANT_OUTCOME_UNKNOWN',
@@ -208,7 +215,7 @@ export class ProxyConnection implements ResponseChannel {
   #belongsElsewhere({ code }: ObError): boolean {
     const { purpose } = this.#claim;
     // The leader has the last word on a read that fails on a replica, whose schema or users may be old.
-    if (purpose === 'replica') return code !== 'OBS_SQL_INTERRUPTED' && code !== 'OBS_SQL_TIMEOUT';
+    if (purpose === 'replica') return !finalAtReplica.has(code);
     return leaderChanges.has(code) || (code === 'OBS_TENANT_READ_ONLY' && purpose === 'primary');
   }
 

@@ -266,9 +266,21 @@ export type EngineMode =
   | 'follower'
   | 'closed';
 
-/** What a tenant's worker thread is doing for it. */
+/** A tenant's work that has ended a worker process. */
+export interface EndedWork {
+  readonly why: string;
+  /** The statement without its values. Null for the server's own work. */
+  readonly statement: string | null;
+  /** How many processes the tenant has ended, each within a day of the one before. */
+  readonly times: number;
+  readonly agoMs: number;
+}
+
+/** What a tenant's worker is doing for it. */
 export interface RunningWork {
   readonly ms: number;
+  /** The part of that time that the tenant's current turn has taken. */
+  readonly turnMs: number;
   /** It has outlasted the time after which a statement is interrupted. */
   readonly isStuck: boolean;
   /** Undefined unless it is a single statement of a client. */
@@ -340,6 +352,7 @@ export interface TenantEngine {
   /** The time that its work has occupied threads and processes since it opened (`busy-time.ts`). */
   readonly busyMs: number;
   readonly running?: RunningWork | undefined;
+  readonly endedWork?: EndedWork | undefined;
   state(): EngineState;
   /** True while the engine believes that it leads, so that its strong reads are current. */
   readonly leads: boolean;

@@ -1,12 +1,11 @@
 /**
- * The encoding of messages between the main thread and a worker. Structured clone has a cost for each object,
- * property name and buffer, on both sides, and a statement pays it twice. The messages of every statement (a
- * read, a repeated write, small results and redo bodies) are therefore flattened into plain values in one
- * array. Any other message is an unchanged element of that array.
+ * The shape of the messages between the server and a worker. A frame (`frames.ts`) has a cost for each object
+ * and property name, on both sides, and a statement pays it twice. The messages of every statement (a read, a
+ * repeated write, small results and redo bodies) are therefore flattened into plain values in one array. Any
+ * other message is an unchanged element of that array.
  *
- * Preserves the order of requests and of replies. Decoding returns what was encoded, except that a small body
- * arrives in one part, and equal column lists arrive as one object, so that the front-end can cache what it
- * derives from them.
+ * Preserves the order of requests and of replies. Decoding returns what was encoded, except that equal column
+ * lists arrive as one object, so that the front-end can cache what it derives from them.
  */
 import type { Cell, Column } from '../base/cell.ts';
 import type { TenantUsage } from '../base/tenant-usage.ts';
@@ -30,10 +29,7 @@ type Rows = Extract<StatementResult, { kind: 'rows' }>;
 type Whole<Fields> = { [Name in keyof Required<Fields>]: Fields[Name] };
 
 /** A mark precedes the values of each flattened request or reply. Unflattened objects have none. */
-const mark = { writes: 1, captured: 2, written: 3, read: 4, step: 5, rows: 6, done: 7 } as const;
-
-/** Redo bodies from this size on are transferred; a smaller one is cheaper to copy. */
-export const handedOverBytesMin = 16_384;
+const mark = { writes: 1, captured: 2, written: 3, read: 4, step: 5, rows: 6, done: 7, busy: 8 } as const;
 
 export function flattenRequests(requests: readonly WorkerRequest[]): FlatMessage {
   const flat: unknown[] = [];
@@ -62,25 +58,17 @@ export function unflattenRequests(flat: FlatMessage): WorkerRequest[] {
   return requests;
 }
 
-/** `handedOver`: the memory of large bodies, to be transferred with the message. */
-export function flattenReplies({ finished, replies }: WorkerMessage): {
-  readonly flat: FlatMessage;
-  readonly handedOver: ArrayBuffer[];
-} {
+export function flattenReplies({ finished, replies }: WorkerMessage): FlatMessage {
   const flat: unknown[] = [finished];
-  const handedOver: ArrayBuffer[] = [];
   for (const reply of replies) {
     if (reply.kind === 'written') pushWritten(flat, reply);
     else if (reply.kind === 'answer' && isSmallResult(reply.value)) pushRows(flat, reply, reply.value);
     else if (reply.kind === 'answer' && isPlainDone(reply.value)) pushDone(flat, reply, reply.value);
-    else if (reply.kind !== 'captured') flat.push(reply);
-    else if (reply.bytes < handedOverBytesMin) pushCaptured(flat, reply);
-    else {
-      flat.push(reply);
-      for (const part of reply.body) if (ownsItsMemory(part)) handedOver.push(part.buffer);
-    }
+    else if (reply.kind === 'captured') pushCaptured(flat, reply);
+    else if (reply.kind === 'busy') flat.push(mark.busy, reply.tenant, reply.ms);
+    else flat.push(reply);
   }
-  return { flat, handedOver };
+  return flat;
 }
 
 export function unflattenReplies(flat: FlatMessage): WorkerMessage {
@@ -91,14 +79,13 @@ export function unflattenReplies(flat: FlatMessage): WorkerMessage {
     const first = values.next();
     if (first === mark.captured) replies.push(readCaptured(values));
     else if (first === mark.rows) replies.push(readRows(values));
+    else if (first === mark.busy)
+      replies.push({ kind: 'busy', tenant: values.number(), ms: values.number() });
     else if (first === mark.done) replies.push(readDone(values));
     else replies.push(first === mark.written ? readWritten(values) : (first as WorkerReply));
   }
   return { finished, replies };
 }
-
-/** The last part of a large body may be small and share its buffer, in which case it must be copied. */
-const ownsItsMemory = (part: Uint8Array): boolean => part.length === part.buffer.byteLength;
 
 function pushWrites(flat: unknown[], write: RepeatedWrite): void {
   flat.push(mark.writes, write.tenant, write.bytes, write.sql);
@@ -195,7 +182,7 @@ const readDone = (values: Values): Reply<'answer'> => ({
 
 /** The worker's cache. A prepared statement always returns the same column list object. */
 const textsOfColumns = new WeakMap<readonly Column[], string>();
-/** The main thread's cache. */
+/** The server's cache. */
 const columnsOfTexts = new Map<string, readonly Column[]>();
 
 function pushRows(flat: unknown[], { id, tenant, sequence }: Reply<'answer'>, { columns, rows }: Rows): void {
@@ -229,11 +216,8 @@ function columnsOf(text: string): readonly Column[] {
   return columns;
 }
 
-/** Sends the body as Latin-1 text, because a byte array would need its own buffer on both sides. */
 function pushCaptured(flat: unknown[], { tenant, sequence, body, bytes, storage }: Reply<'captured'>): void {
-  let text = '';
-  for (const part of body) text += Buffer.from(part.buffer, part.byteOffset, part.length).toString('latin1');
-  flat.push(mark.captured, tenant, sequence, text, bytes);
+  flat.push(mark.captured, tenant, sequence, body, bytes);
   flat.push(
     storage.pageBytes,
     storage.databasePages,
@@ -248,7 +232,7 @@ const readCaptured = (values: Values): Reply<'captured'> => ({
   kind: 'captured',
   tenant: values.number(),
   sequence: values.number(),
-  body: [Buffer.from(values.next() as string, 'latin1')],
+  body: values.next() as Reply<'captured'>['body'],
   bytes: values.number(),
   storage: {
     pageBytes: values.number(),
@@ -282,7 +266,7 @@ function pushList(flat: unknown[], list: readonly unknown[]): void {
   for (const value of list) flat.push(value);
 }
 
-/** Reads a flat message in order. It validates nothing, since both ends are in one process. */
+/** Reads a flat message in order. It validates nothing, since both ends are the same program. */
 class Values {
   readonly #flat: FlatMessage;
   #at = 0;

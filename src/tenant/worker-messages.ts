@@ -1,12 +1,11 @@
 /**
- * The messages between the main thread and a worker. Both ends run in one process and have the same version.
- * Messages are plain data for structured clone, sent as one array per event-loop turn (`flat-messages.ts`).
+ * The messages between the server and a worker. Both ends are the same program. Messages are plain data, sent
+ * as one array per event-loop turn (`flat-messages.ts`).
  *
  * A *sequence* numbers a tenant's captured commits in its worker, starting at 1, and is never reused. Each
  * reply carries the sequence whose effects its session may have seen, and leaves the process only when that
  * sequence is committed (K4).
  */
-import type { MessagePort } from 'node:worker_threads';
 import type { ErrorCode } from '../base/catalogue.ts';
 import type { Column } from '../base/cell.ts';
 import type { ErrorDetails, ObError } from '../base/errors.ts';
@@ -142,7 +141,7 @@ export interface WorkerOperations {
       stagedFromBytes: number;
       /** The last sequence of the tenant's previous worker. */
       lastSequence?: number;
-    } & Metered;
+    };
     answer: AppliedState;
   };
   /**
@@ -292,13 +291,8 @@ export interface WorkerOperations {
   /** Closes an idle database so that `reopen` can resume it in any worker. Send nothing until it responds. */
   suspend: { request: Record<never, never>; answer: SuspendedDatabase | SuspendRefusal };
   /** In place of `recover` and `start`. */
-  reopen: { request: { database: SuspendedDatabase } & Metered; answer: null };
+  reopen: { request: { database: SuspendedDatabase }; answer: null };
   close: { request: Record<never, never>; answer: null };
-}
-
-interface Metered {
-  /** The memory of the tenant's `BusyTime`, to which the worker adds the following turns. */
-  readonly busyMemory?: SharedArrayBuffer | undefined;
 }
 
 /** All that is kept of a closed database whose file has every commit. */
@@ -368,12 +362,6 @@ export interface OvertakingReads {
   readonly reads: readonly ReadRequest[];
 }
 
-export interface WorkerStart {
-  readonly port: MessagePort;
-  /** The memory of the worker's `WorkerSignals`. */
-  readonly signals: SharedArrayBuffer;
-}
-
 /**
  * `rewound`: the frames of a commit were removed before it got a sequence. The other two enclose a staged
  * commit, during which the tenant's writes wait in the worker.
@@ -389,6 +377,8 @@ export type WorkerNotice =
   | { readonly kind: CommitEvent; readonly tenant: TenantHandle; readonly ids?: readonly number[] }
   /** Requests are left over for the next message, which must come even if it is empty. */
   | { readonly kind: 'backlog' }
+  /** A turn of the tenant has taken this long. */
+  | { readonly kind: 'busy'; readonly tenant: TenantHandle; readonly ms: number }
   | { readonly kind: 'load'; readonly load: WorkerLoad };
 
 export type WorkerReply =

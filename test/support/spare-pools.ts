@@ -1,5 +1,6 @@
 /** Reuses worker threads within a test process, because starting one costs more than most tests do. */
 import { type Clock, nodeClock } from '../../src/platform/clock.ts';
+import { startWorkerThread } from '../../src/tenant/main/worker-link.ts';
 import type { WorkerPool } from '../../src/tenant/main/worker-pool.ts';
 
 interface Spare {
@@ -22,14 +23,14 @@ export function keepSparePools(): void {
 }
 
 /**
- * Returns a pool of one worker for the caller alone. The caller passes the class, so that the setup of other
- * test files does not load the engine.
+ * Returns a pool of one worker for the caller alone. It is a thread, so it shares the limits that a test gives
+ * this process. The caller passes the class, so that the setup of other test files does not load the engine.
  */
 export function borrowPool(Pool: typeof WorkerPool, fatal: Error[], clock: Clock = nodeClock): BorrowedPool {
   // A pool's scrub keeps the clock of its first tenant.
   const isReusable = clock === nodeClock;
   const spare: Spare = (isReusable ? spares?.pop() : undefined) ?? {
-    pool: new Pool({ workers: 1, onFatal: error => spare.fatal.push(error) }),
+    pool: new Pool({ workers: 1, startWorker: startWorkerThread, onFatal: error => spare.fatal.push(error) }),
     fatal,
   };
   spare.fatal = fatal;

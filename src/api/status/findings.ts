@@ -222,6 +222,12 @@ function tenantFinding(
   const unready = remote.find(({ kind }) => kind === 'stopped' || kind === 'refused');
   if (role === 'PRIMARY' && unready !== undefined)
     return found('warning', `its standby could not take over: ${unready.problem}`, seeTenant(unready));
+  if (info.endedWorker !== undefined)
+    return found(
+      'warning',
+      `it ended a worker process, because ${info.endedWorker.why}: ${info.endedWorker.statement ?? 'work of the server'}`,
+      'Have its application change that statement. The tenant now runs in a process of its own.',
+    );
   if (role === 'PRIMARY' && info.protection?.pending !== undefined)
     return found(
       'advice',

@@ -23,6 +23,10 @@ export const serverErrors = {
     message: 'data directory {path} is in use by process {pid}',
     hint: 'Each server needs its own data directory. Stop that process, or configure another dataDirectory.',
   },
+  OBS_SERVER_WORKERS_REMAIN: {
+    message: 'a worker process of the last server in data directory {path} has not ended after {ms} ms',
+    hint: 'It may be stopped, or waiting for the disk. Find the process that has workers.lock open in that directory, end it, and try again.',
+  },
   OBS_SERVER_DIRECTORY_FOREIGN: {
     retry: ['unsettled'],
     message: '{path} is not an obstandby data directory: {why}',

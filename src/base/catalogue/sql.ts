@@ -214,6 +214,10 @@ export const sqlErrors = {
     hint: 'Nothing was changed; try again. If the error recurs, the query may need more memory than is available.',
     mysql: { number: 1317, sqlState: '70100' },
   },
+  OBS_SQL_ENGINE_ENDED: {
+    message: 'the statement was stopped, and its transaction rolled back, because {why}',
+    hint: 'Nothing was changed. Do not repeat the statement as it is: simplify it, or divide its work.',
+  },
   OBS_SQL_FAILED: {
     message: '{message}',
     hint: 'Correct the statement.',

@@ -109,7 +109,7 @@ export const tenantErrors = {
   OBS_SQL_LOGIN_TIMEOUT: {
     kind: 'unavailable',
     message:
-      'the tenant did not open in time for the login: a statement keeps its thread, or the server is busy, or short of file descriptors or memory',
+      'the tenant did not open in time for the login: a statement keeps its worker, or the server is busy, or short of file descriptors or memory',
     hint: 'Try again. If this continues, run obstandby status and obstandby doctor on the server.',
     mysql: { number: 1040, sqlState: '08004' },
   },
@@ -187,18 +187,18 @@ export const tenantErrors = {
   },
   OBS_TENANT_STATEMENT_LONG: {
     kind: 'unavailable',
-    message: 'the statement takes too long for a worker thread that serves other tenants',
-    hint: 'Nothing was changed. The server runs the statement again on a dedicated thread.',
+    message: 'the statement takes too long for a worker that serves other tenants',
+    hint: 'Nothing was changed. The server runs the statement again on a dedicated worker.',
   },
   OBS_TENANT_WORKER_STUCK: {
     kind: 'unavailable',
     message:
-      'a worker thread that serves {tenants} tenants has been stuck on one request for {ms} ms: the server exits so that other replicas can take over',
-    hint: 'Restart the server. Look for a write, or a statement in a transaction, whose query never finishes. The limit is tenant.stuckMs.',
+      'a worker that serves {tenants} tenants has been stuck on one request for {ms} ms, and cannot be ended: the server exits so that other replicas can take over',
+    hint: 'Check the disk of the data directory, and whether a statement at the sys tenant never finishes. Then restart the server. The limit is tenant.stuckMs.',
   },
   OBS_TENANT_WORKER_LOST: {
     kind: 'bug',
-    message: 'a worker thread exited unexpectedly: {why}',
+    message: 'a worker failed: {why}',
     hint: 'The server has stopped. Restart it; it recovers from its log. Report this error with the server log.',
   },
 } as const satisfies Record<string, CatalogueRow>;

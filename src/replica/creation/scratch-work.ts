@@ -107,7 +107,7 @@ export class ScratchWork {
 }
 
 async function openScratchTenant(
-  { clock, logger, onFatal, dataDirectory }: TenantHost,
+  { clock, logger, onFatal, dataDirectory, pool: { launch } }: TenantHost,
   { id, name, incarnation, pageBytes, log }: ScratchFiles,
   mode: 'leader' | 'follower',
   signal: AbortSignal,
@@ -118,7 +118,7 @@ async function openScratchTenant(
     const { modeVersion: expectedModeVersion, end } = log.state();
     await abortable(log.changeMode({ to: 'APPEND', expectedModeVersion, referenceScn: end.scn }), signal);
   }
-  const pool = new WorkerPool({ workers: 1, stuckMs: routedVerbMs, onFatal });
+  const pool = new WorkerPool({ ...launch, workers: 1, stuckMs: routedVerbMs, onFatal });
   cleanups.push(() => pool.close());
   const { directory, databaseFile: path } = tenantPaths(dataDirectory, id);
   const options = { pool, directory, tenant: name, incarnation, log, pageBytes, clock, logger, onFatal };

@@ -16,6 +16,8 @@ import type { LogState } from '../../base/log-access.ts';
 import { momentText } from '../../base/moment.ts';
 import { lsn, type Scn, scn, scnUnlimited } from '../../base/scalars.ts';
 import { digestedBytesMax, digestOf } from '../../base/statement-digest.ts';
+import type { EndedWork } from '../../tenant/engine.ts';
+import { culpritShownMs } from '../../tenant/isolation/limits.ts';
 import { signInFlightMs } from '../../role/limits.ts';
 import { primarySiteOf } from '../../role/failover/primary-watch.ts';
 import { forGroup } from '../../role/group/membership.ts';
@@ -120,6 +122,7 @@ function withLocalFacts<State extends LedState | FollowingState>(
     databaseBytes: storage && storage.databasePages * storage.pageBytes,
     ...(storage?.usage && { usage: storage.usage }),
     ...(replica.log.isDormant && { dormant: 'unelected' }),
+    ...(replica.hasEngine && endedWorkerInfo(replica.engine.endedWork)),
     damagesFound,
   };
   const running = replica.hasEngine ? replica.engine.running : undefined;
@@ -133,6 +136,12 @@ function withLocalFacts<State extends LedState | FollowingState>(
   const writesRefused = report.role === 'PRIMARY' ? damage.message : report.writesRefused;
   const advice: Advice = { code: 'damaged', text: damage.hint };
   return { ...state, report: { ...report, damage, writesRefused, settling: false }, advice };
+}
+
+function endedWorkerInfo(work: EndedWork | undefined): Pick<ReplicaReport, 'endedWorker'> {
+  if (work === undefined || work.agoMs >= culpritShownMs) return {};
+  const { agoMs, ...facts } = work;
+  return { endedWorker: { ...facts, secondsAgo: Math.floor(agoMs / 1_000) } };
 }
 
 const stuckAdvice: Advice = {

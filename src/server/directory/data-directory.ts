@@ -20,8 +20,10 @@ import {
   writeClusterFile,
 } from '../../cluster/cluster-file.ts';
 import { parseJson } from '../../codec/json-bytes.ts';
+import { nodeClock } from '../../platform/clock.ts';
 import type { Disk } from '../../platform/disk.ts';
 import type { Random } from '../../platform/random.ts';
+import { awaitOldWorkers } from '../../tenant/worker-lock.ts';
 import { type DirectoryLock, serverLockName, takeLock } from './directory-lock.ts';
 import { devTokensName, entriesOf, makeDirectory, makePrivate, unwritable } from './private-directory.ts';
 
@@ -106,6 +108,7 @@ export async function openDataDirectory(
   attempt(path, () => makePrivate(path));
   const lock = held ?? lockDirectory(path);
   try {
+    await awaitOldWorkers(path, nodeClock);
     const site = await readOrMakeSite(path, siteFile, disk, random, nowMs);
     const clusterFile = join(path, 'cluster.json');
     let cluster = await readClusterFile(disk, clusterFile);

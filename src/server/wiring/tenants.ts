@@ -21,6 +21,7 @@ import { proxyKeyOf } from '../../mysql/proxy-login.ts';
 import { ApiTokens } from '../../ops/api-tokens.ts';
 import { EventLog, type NewEvent } from '../../ops/events/event-log.ts';
 import { watchLeaderChanges } from '../../ops/events/leader-changes.ts';
+import type { WorkerLoss } from '../../tenant/main/worker-pool.ts';
 import type { GroupRequest } from '../../ops/group/group-control.ts';
 import { TenantHandlers } from '../../ops/tenant-handlers.ts';
 import type { Transfers } from '../../ops/transfer-routes.ts';
@@ -309,6 +310,12 @@ export class TenantComponents {
   audit(event: NewEvent): void {
     this.events.record(event);
     if (isRoleCommand(event.event)) this.site.tellCommand(event);
+  }
+
+  workerLost({ culprit, tenants: reopened, ...loss }: WorkerLoss): void {
+    const detail = { ...loss, reopened };
+    this.host.logger.warn({ tenant: culprit, ...detail }, 'a worker process has ended; its tenants reopen');
+    this.events.record({ module: 'SERVER', event: 'WORKER_LOST', tenant: culprit, detail });
   }
 
   /** Starts to record leader changes and to store events. Returns the function that stops both. */

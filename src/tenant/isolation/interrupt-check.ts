@@ -4,7 +4,7 @@
  * statement wrote. `loop-checks.ts` puts calls of such a function into a statement's loops; this module
  * decides whether it throws.
  *
- * Only statements that may run long get those calls. The function throws when the main thread asks, to end
+ * Only statements that may run long get those calls. The function throws when the server asks, to end
  * the statement or to make it leave a shared worker. `placement.ts` chooses the workers.
  */
 import { ObError } from '../../base/errors.ts';
@@ -12,50 +12,9 @@ import { withOwnWarnings } from '../../builtins/functions/definition.ts';
 import type { Connection } from '../pages/connection.ts';
 import type { TenantHandle } from '../worker-messages.ts';
 import { longStatementMs, longTransactionStatementMs, readPollMs } from './limits.ts';
+import type { WorkerSignals } from './worker-signals.ts';
 
 export const checkFunction = '__obs_check';
-
-/** Words of memory that the main thread and a worker share. They can be read without an event loop. */
-export class WorkerSignals {
-  readonly memory: SharedArrayBuffer;
-  readonly #words: BigInt64Array;
-  /** Written for every statement, and read only about one that has run for long, so without atomics. */
-  readonly #running: Float64Array;
-
-  constructor(memory = new SharedArrayBuffer(32)) {
-    this.memory = memory;
-    this.#words = new BigInt64Array(memory, 0, 2);
-    this.#running = new Float64Array(memory, 16, 2);
-  }
-
-  /** `request` is 0 unless a client's statement is running. */
-  showRunning(tenant: TenantHandle, request: number): void {
-    this.#running[0] = tenant;
-    this.#running[1] = request;
-  }
-
-  get running(): { readonly tenant: TenantHandle; readonly request: number } {
-    const [tenant = 0, request = 0] = this.#running;
-    return { tenant, request };
-  }
-
-  interrupt(request: number): void {
-    Atomics.store(this.#words, 0, BigInt(request));
-  }
-
-  isInterrupted(request: number): boolean {
-    return Atomics.load(this.#words, 0) === BigInt(request);
-  }
-
-  /** Says whether long statements stay on this worker. */
-  allowLong(isAllowed: boolean): void {
-    Atomics.store(this.#words, 1, isAllowed ? 1n : 0n);
-  }
-
-  get allowsLong(): boolean {
-    return Atomics.load(this.#words, 1) === 1n;
-  }
-}
 
 interface Supervisor {
   readonly signals: WorkerSignals;
@@ -73,6 +32,7 @@ let leaveAfterMs = longStatementMs;
 let firstCheckMs: number | undefined;
 let isAnnounced = false;
 let readsDueMs = 0;
+let ordersDueMs = 0;
 let deadlineMs: number | undefined;
 let watch: ((nowMs: number) => void) | undefined;
 
@@ -92,16 +52,21 @@ export function withoutChecks(work: () => void): void {
   }
 }
 
-export function beginTurn(handle: TenantHandle): void {
+/** `first` is the request that the turn begins with. */
+export function beginTurn(handle: TenantHandle, first: number, nowMs: number): void {
   tenant = handle;
   request = undefined;
-  supervisor?.signals.showRunning(tenant, 0);
+  supervisor?.signals.showTurn(tenant, first, nowMs);
+}
+
+/** Names the request that is to blame if the worker ends now. */
+export function showRequest(id: number): void {
+  supervisor?.signals.showRequest(id);
 }
 
 /** `id`: undefined for the server's own statements, which always run to their end. */
 export function beginStatement(id: number | undefined, inTransaction: boolean): void {
   request = id;
-  supervisor?.signals.showRunning(tenant, id ?? 0);
   leaveAfterMs = sharedWorkerMsMax(inTransaction);
   firstCheckMs = undefined;
   isAnnounced = false;
@@ -149,6 +114,10 @@ function check(): 1 {
   if (now - firstCheckMs < longStatementMs) return 1;
   if (!isAnnounced) supervisor.onLong(request, tenant);
   isAnnounced = true;
+  if (now >= ordersDueMs) {
+    supervisor.signals.readOrders();
+    ordersDueMs = now + readPollMs;
+  }
   if (supervisor.signals.isInterrupted(request)) throw new ObError('OBS_SQL_INTERRUPTED');
   leaveIfLong(now - firstCheckMs);
   if (now >= readsDueMs && supervisor.serveReads !== undefined) serveReads(supervisor.serveReads, now);

@@ -11,7 +11,7 @@ export const longStatementMs = 20;
 export const attemptedReadMs = 10;
 /** A statement in a transaction gets this long, because all other tenants must then move instead. */
 export const longTransactionStatementMs = 200;
-/** How often a long statement looks for reads of its tenant, to serve them in between. */
+/** How often a long statement looks for the server's signals, and for reads of its tenant to serve. */
 export const readPollMs = 1;
 /** The average number of rows per interrupt check. It is prime, so that no common step of ids avoids it. */
 export const rowsPerCheck = 61;
@@ -54,3 +54,18 @@ export const evacuationMsMax = 3_000;
 export const strandedWaitMs = 500;
 /** Pause before the load of a tenant causes another attempt to move it. */
 export const moveRetryMs = 5_000;
+
+/** A worker is stuck if this many looks at it in a row, over `stuckMs`, find the same turn. */
+export const stuckLooks = 10;
+/** A worker process that has not loaded its code after this long is ended, and replaced. */
+export const workerStartMsMax = 60_000;
+/** The pause after a worker process could not be started. */
+export const failedStartMs = 250;
+/** A turn is blamed for a kill from outside, by an operator or the kernel, if it had lasted this long. */
+export const blamedKillMs = 2_000;
+/** A tenant that has ended a worker process has one of its own for this long. */
+export const culpritMs = 86_400_000;
+/** `status` names such a tenant for this long. */
+export const culpritShownMs = 3_600_000;
+/** Further culprits share these processes. */
+export const culpritWorkersMax = 8;

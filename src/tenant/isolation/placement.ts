@@ -9,8 +9,8 @@
  */
 import { must } from '../../base/assert.ts';
 import { type Clock, within } from '../../platform/clock.ts';
+import type { BusyTime } from '../busy-time.ts';
 import type { TenantHandle } from '../worker-messages.ts';
-import type { WorkerSignals } from './interrupt-check.ts';
 import {
   blockedMs,
   concurrentMovesMax,
@@ -23,9 +23,13 @@ import {
   strandedWaitMs,
 } from './limits.ts';
 import type { WorkerLoad } from './load-meter.ts';
+import type { WorkerSignals } from './worker-signals.ts';
 
 /** A tenant, across closing and reopening. */
 export interface Movable {
+  /** Its name. */
+  readonly tenant: string;
+  readonly busy?: BusyTime;
   /** True if every other tenant depends on it. */
   readonly isVital?: boolean;
   /** Closes its database, so that its next request is placed again. False if it cannot now. Never rejects. */
@@ -34,7 +38,7 @@ export interface Movable {
 
 export interface PlacedWorker {
   readonly signals: Pick<WorkerSignals, 'allowLong'>;
-  /** Resolves when the thread has loaded its code. */
+  /** Resolves when the worker has loaded its code, or has ended. */
   readonly started: Promise<void>;
   /** When the worker received the message that it is working on. */
   readonly busySinceMs: number | undefined;
@@ -46,7 +50,7 @@ export interface PlacementOptions<Worker> {
   readonly clock: Clock;
   readonly workers: number;
   readonly extraWorkers: number;
-  /** False while the process has no room for another thread. */
+  /** False while the server has no room for another worker. */
   readonly mayStart?: () => boolean;
   readonly start: () => Worker;
   readonly stop: (worker: Worker) => void;
@@ -84,14 +88,18 @@ export class Placement<Worker extends PlacedWorker> {
     for (let count = 0; count < options.workers; count++) this.#start().isStarted = true;
   }
 
-  /** Returns the workers, for the caller to stop. No more are started. */
-  close(): Worker[] {
+  /** No more workers are started. */
+  close(): void {
     this.#isClosed = true;
-    return [...this.#slots.keys()];
   }
 
-  tenantsOf(worker: Worker): number {
-    return this.#slots.get(worker)?.tenants.size ?? 0;
+  /** The worker has ended. Its tenants are placed again, which also starts a worker to replace it. */
+  forget(worker: Worker): void {
+    const slot = this.#slots.get(worker);
+    if (slot === undefined) return;
+    for (const tenant of slot.tenants.values()) if (tenant !== undefined) this.#seats.delete(tenant);
+    slot.tenants.clear();
+    this.#slots.delete(worker);
   }
 
   place(handle: TenantHandle, tenant: Movable | undefined): Worker {
@@ -124,14 +132,6 @@ export class Placement<Worker extends PlacedWorker> {
       running.set(tenant, isolating);
     }
     return isolating;
-  }
-
-  /** Leaves a stuck worker to its only tenant. False if other tenants would wait for it too. */
-  setAside(worker: Worker): boolean {
-    const [tenant, ...others] = this.#slots.get(worker)?.tenants.values() ?? [];
-    if (tenant === undefined || tenant.isVital === true || others.length > 0) return false;
-    void this.isolate(tenant, false);
-    return true;
   }
 
   loaded(worker: Worker, { share, tenants, busiest, heavy }: WorkerLoad): void {
@@ -237,7 +237,7 @@ export class Placement<Worker extends PlacedWorker> {
     const { stranded, worker } = slot;
     if (stranded === undefined) return;
     this.#options.clock.after(afterMs, () => {
-      if (slot.stranded !== stranded || this.#isClosed) return;
+      if (slot.stranded !== stranded || this.#isClosed || !this.#slots.has(worker)) return;
       const isWaiting = worker.outgoing.some(({ tenant }) => stranded.handles.includes(tenant));
       if (isWaiting && this.#isBlocked(slot)) worker.signals.allowLong(false);
       else this.#tidy();
@@ -266,7 +266,7 @@ export class Placement<Worker extends PlacedWorker> {
   /** Returns the least loaded shared worker, after replacing any that became dedicated. */
   #leastLoaded(): Slot<Worker> {
     const { workers } = this.#options;
-    if (this.#shared.length < workers && this.#hasRoom) this.#start();
+    if (this.#shared.length === 0 || (this.#shared.length < workers && this.#hasRoom)) this.#start();
     return must(this.#best(this.#shared.slice(0, workers)), 'a shared worker');
   }
 

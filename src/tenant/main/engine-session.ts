@@ -308,6 +308,9 @@ export class TenantSession implements EngineSession {
       this.#host.beginCall(!this.#internal);
       this.#transaction.throwNotice();
       return await call();
+    } catch (error) {
+      this.#transaction.dropNoticeAfter(error);
+      throw error;
     } finally {
       this.#ran();
     }

@@ -111,6 +111,11 @@ export class EngineTransaction {
     if (notice !== undefined) throw notice;
   }
 
+  /** The statement that ended its worker reports that itself. The notice would have a proxy replay it. */
+  dropNoticeAfter(error: unknown): void {
+    if (isObError(error, 'OBS_SQL_ENGINE_ENDED')) this.#notice = undefined;
+  }
+
   async beginRead(
     { mayWantWriter = false, upgradable = false, optimistic = false, yields = false }: BeginOptions,
     claim: number | undefined,
@@ -274,6 +279,7 @@ export class EngineTransaction {
     } catch (error) {
       if (error instanceof EndedTransaction) {
         this.#ended(open);
+        this.dropNoticeAfter(error.reason);
         // It explains more than the error of a statement that found no transaction.
         this.throwNotice();
         const isExpired = open.kind === 'read' && open.upgradable;
@@ -345,6 +351,8 @@ export class EngineTransaction {
       });
     } catch (error) {
       if (!(error instanceof UndoneAnswer) && mayHaveCommitted) throw error;
+      // One by one, its statements would end another process.
+      if (isObError(error, 'OBS_SQL_ENGINE_ENDED')) throw error;
       if (error instanceof UndoneAnswer && error.reason.code === 'OBS_TENANT_OUTCOME_UNKNOWN')
         throw error.reason;
       return undefined;

@@ -19,6 +19,7 @@ import { databasePath } from '../database-path.ts';
 import { DatabaseRecovery, type RecoveryOptions } from './database-recovery.ts';
 import type {
   AppliedLog,
+  EndedWork,
   EngineMode,
   EngineSession,
   EngineSnapshot,
@@ -112,6 +113,7 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
   readonly limits: EngineLimits;
   modeChanges = 0;
   damage: ObError | null = null;
+  readonly busy = new BusyTime();
   readonly #options: TenantEngineOptions;
   readonly #log: LogAppender & LogReader;
   readonly #sessions = new Set<TenantSession>();
@@ -121,7 +123,6 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
   readonly #scrub: PageScrub;
   readonly #outcomes: OutcomeExpiry;
   readonly #gate = new ApplyGate();
-  readonly #busy = new BusyTime();
   readonly #staging: Staging;
   readonly #unsubscribe: () => void;
   #mode: EngineMode = 'closed';
@@ -160,7 +161,6 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
       onCorrupt: error => this.#corrupt(error),
       onEvent: (event, owners) => this.#noteEvent(event, owners),
       movable: this,
-      busyMemory: this.#busy.memory,
       budget: options.budget,
       onSuspended: ({ usage }) => {
         this.#storage = { ...this.#storage, usage };
@@ -237,7 +237,6 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
         pageBytes: options.pageBytes,
         sizeBytesMax,
         stagedFromBytes,
-        busyMemory: this.#busy.memory,
       },
       follows: () => (this.#mode === 'leader' ? undefined : this.#applied),
       refuseAll: () => this.refuseAll(),
@@ -479,12 +478,7 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
   startLongRead(order: Omit<LongReadOrder, 'path'>, limitMs: number): LongRead {
     const { longReads } = this.#options.pool;
     const isServed = this.#mode === 'leader';
-    return longReads.start(
-      this.tenant,
-      { ...order, isServed, path: this.#databasePath },
-      limitMs,
-      this.#busy,
-    );
+    return longReads.start(this.tenant, { ...order, isServed, path: this.#databasePath }, limitMs, this.busy);
   }
 
   sequenceOf({ walSalt, walBytes, isCopied }: SeenWal): number | undefined {
@@ -507,7 +501,7 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
     } catch (error) {
       if (!isObError(error, 'OBS_TENANT_LOCK_WAIT')) this.#backgroundFailure(error, 'move to another worker');
     }
-    if (hasClosed) this.#options.logger.info({ tenant: this.tenant }, 'moving to another worker thread');
+    if (hasClosed) this.#options.logger.info({ tenant: this.tenant }, 'moving to another worker');
     return hasClosed;
   }
 
@@ -539,11 +533,15 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
   }
 
   get busyMs(): number {
-    return this.#busy.ms;
+    return this.busy.total(this.running?.turnMs);
   }
 
   get running(): RunningWork | undefined {
     return this.channel.running();
+  }
+
+  get endedWork(): EndedWork | undefined {
+    return this.#options.pool.endedWork(this.tenant);
   }
 
   get isVital(): boolean {

@@ -45,7 +45,6 @@ export interface SuspendableChannelOptions {
   readonly onCorrupt: (error: ObError) => void;
   readonly onEvent: OnCommitEvent;
   readonly movable: Movable;
-  readonly busyMemory?: SharedArrayBuffer;
   readonly onReopened: () => void;
   /** The pages could not be verified, or one is damaged. */
   readonly onUnverified: (error: unknown) => void;
@@ -227,7 +226,7 @@ export class SuspendableChannel implements WorkerChannel {
     const [worker, losses] = [this.#attach(), this.#losses];
     this.#isVerified = false;
     try {
-      await this.#pin(worker).ask('reopen', { database, busyMemory: this.#options.busyMemory });
+      await this.#pin(worker).ask('reopen', { database });
     } catch (error) {
       if (losses === this.#losses) await this.#detach(worker);
       if (losses === this.#losses) this.#refuseFirst(error as ObError);

@@ -1,26 +1,26 @@
 /**
- * The main thread's side of the worker threads that run SQLite. A tenant stays on one worker while its
+ * The server's side of the workers that run SQLite (`worker-link.ts`). A tenant stays on one worker while its
  * database is open (`isolation/placement.ts`). The requests of a few event-loop turns are sent as one
  * message, and so are the replies: one message per request would double the cost of a small statement. A
  * worker handles one message at a time. Requests that arrive while it is busy are sent together afterwards,
  * and share one commit and one wake-up. A transaction that holds the writer does not wait for other requests.
  *
- * If a worker exits unexpectedly, all its databases become unusable and the process must exit (`onFatal`).
+ * If a worker process is lost, the statement that it was running fails, and its tenants recover on other
+ * workers. After a failed disk or a broken invariant, the server must exit instead (`onFatal`).
  */
-import { MessageChannel, type MessagePort, type Worker } from 'node:worker_threads';
 import { assert } from '../../base/assert.ts';
 import { AwaitedReplies } from '../../base/awaited-replies.ts';
 import { ObError, reviveError } from '../../base/errors.ts';
 import { lackForDatabase } from '../../base/resource-plan.ts';
 import { type Clock, nodeClock, type Timer } from '../../platform/clock.ts';
 import type { ResourceBudget } from '../../platform/resource-budget.ts';
-import { startThread } from '../../platform/thread.ts';
-import type { RunningWork } from '../engine.ts';
+import type { EndedWork, RunningWork } from '../engine.ts';
 import { type FlatMessage, flattenRequests, unflattenReplies } from '../flat-messages.ts';
-import { WorkerSignals } from '../isolation/interrupt-check.ts';
-import { statementMsMax } from '../isolation/limits.ts';
+import { Culprits } from '../isolation/culprits.ts';
+import { statementMsMax, stuckLooks, workerStartMsMax } from '../isolation/limits.ts';
 import { type Movable, type PlacedWorker, Placement } from '../isolation/placement.ts';
 import type { StatementLimit } from '../isolation/statement-limit.ts';
+import { turnAgeMs } from '../isolation/worker-signals.ts';
 import {
   batchBytesMax,
   batchStatementsMax,
@@ -32,6 +32,8 @@ import {
 } from '../limits.ts';
 import { LongReads } from './long-reads.ts';
 import type { ChannelRequest } from './lost-requests.ts';
+import { type StartWorker, startWorkerProcess, startWorkerThread, type WorkerLink } from './worker-link.ts';
+import { blamesTurn, isMaintenance, runsStatements, shownStatementOf } from './worker-loss.ts';
 import { mayCombineTables } from '../query-plan.ts';
 import type {
   CommitEvent,
@@ -44,21 +46,45 @@ import type {
   WorkerOperations,
   WorkerReply,
   WorkerRequest,
-  WorkerStart,
   RepeatedWrite,
 } from '../worker-messages.ts';
+import type { LossCause, WorkerEnd } from '../worker-start.ts';
 
 export interface WorkerPoolOptions {
   readonly workers: number;
-  /** The extra threads allowed for heavy tenants. By default there are none, and tenants never move. */
+  /** The extra workers allowed for heavy tenants. By default there are none, and tenants never move. */
   readonly extraWorkers?: number;
-  /** A worker that spends longer than this on one message is stuck. By default there is no limit. */
+  /** A worker that spends longer than this on one turn is stuck. By default there is no limit. */
   readonly stuckMs?: number;
   readonly clock?: Clock;
   /** Without it, any number of databases may be open. */
   readonly budget?: ResourceBudget;
-  /** Called once, when a worker exits or fails, or is stuck while more than one tenant needs it. */
+  /** The file of `worker-lock.ts`. */
+  readonly lockPath?: string | undefined;
+  /** Starts the workers of all tenants but the vital one. A simulation runs them in its own process. */
+  readonly startWorker?: StartWorker | undefined;
+  /** Called for each worker process that is lost, after its tenants were told. */
+  readonly onLost?: (loss: WorkerLoss) => void;
+  /** Called once, when a worker meets a failed disk or a broken invariant, or is stuck and cannot be ended. */
   readonly onFatal: (error: Error) => void;
+}
+
+export interface WorkerLoss {
+  readonly cause: LossCause;
+  readonly why: string;
+  /** The number of tenants whose databases it had open. */
+  readonly tenants: number;
+  /** The tenant whose work ended it. */
+  readonly culprit: string | null;
+  /** That tenant's statement, without its values. */
+  readonly statement: string | null;
+}
+
+export interface WorkerProcess {
+  readonly pid: number;
+  readonly tenants: number;
+  /** The culprit that has the process to itself. */
+  readonly owner: string | null;
 }
 
 /** An answer, or a failure, with the commit whose effects it may show. */
@@ -107,12 +133,37 @@ export interface WorkerChannel {
   running?(): RunningWork | undefined;
 }
 
+/** A tenant whose database is open. */
+interface Seat {
+  readonly movable: Movable | undefined;
+  readonly onCaptured: (captured: Captured) => void;
+  readonly onCorrupt: (error: ObError) => void;
+  readonly onEvent: OnCommitEvent;
+  readonly onLost: ((unanswered: readonly ChannelRequest[]) => void) | undefined;
+}
+
+interface Pending extends ChannelRequest {
+  readonly tenant: TenantHandle;
+}
+
+/** What a busy worker is doing. */
+interface Turn {
+  readonly tenant: TenantHandle;
+  readonly pending: Pending | undefined;
+  readonly ms: number;
+}
+
 interface Line extends PlacedWorker {
-  readonly worker: Worker;
-  readonly signals: WorkerSignals;
+  readonly link: WorkerLink;
+  readonly signals: WorkerLink['signals'];
+  readonly seats: Map<TenantHandle, Seat>;
   readonly onStarted: () => void;
-  /** A separate port, because the worker's built-in one looks up the environment for each message. */
-  readonly port: MessagePort;
+  readonly ended: PromiseWithResolvers<void>;
+  /** Nothing is sent before, so a process whose server dies while it starts touches no database. */
+  isStarted: boolean;
+  watching: Timer | undefined;
+  /** Why the pool is ending the worker, although it has tenants. */
+  verdict: WorkerEnd | undefined;
   readonly outgoing: WorkerRequest[];
   /** One of the outgoing requests holds a tenant's writer. */
   holdsWriter: boolean;
@@ -142,14 +193,16 @@ interface Line extends PlacedWorker {
 export class WorkerPool {
   readonly longReads = new LongReads();
   readonly budget: ResourceBudget | undefined;
+  readonly lostProcesses: Record<LossCause, number> = { crash: 0, memory: 0, stuck: 0, killed: 0 };
+  readonly #options: WorkerPoolOptions;
   readonly #placement: Placement<Line>;
+  readonly #culprits: Culprits<Line>;
+  readonly #lines = new Set<Line>();
   readonly #clock: Clock;
   readonly #stuckMs: number | undefined;
-  readonly #pending = new AwaitedReplies<Settler<never>>();
-  readonly #captured = new Map<TenantHandle, (captured: Captured) => void>();
-  readonly #corrupt = new Map<TenantHandle, (error: ObError) => void>();
-  readonly #events = new Map<TenantHandle, OnCommitEvent>();
-  readonly #onFatal: (error: Error) => void;
+  readonly #pending = new AwaitedReplies<Pending>();
+  #vitalLine: Line | undefined;
+  #tenants = 0;
   #nextTenant: TenantHandle = 1;
   #failed = false;
   #closed = false;
@@ -159,40 +212,61 @@ export class WorkerPool {
       Number.isInteger(options.workers) && options.workers >= 1 && options.workers <= workersMax,
       `a pool has 1 to ${workersMax} workers`,
     );
+    this.#options = options;
     this.budget = options.budget;
-    this.#onFatal = options.onFatal;
     this.#clock = options.clock ?? nodeClock;
     this.#stuckMs = options.stuckMs;
-    this.#placement = new Placement({
+    const workers = {
       clock: this.#clock,
-      workers: options.workers,
-      extraWorkers: options.extraWorkers ?? 0,
-      // A thread that cannot load its modules would end the process.
+      // A worker that cannot load its modules would end the server.
       mayStart: () =>
         this.budget === undefined || lackForDatabase(this.budget.resources, this.tenants) === null,
-      start: () => this.#startLine(),
-      stop: line => void this.#stopLine(line),
+      start: () => this.#startLine(options.startWorker ?? startWorkerProcess),
+      stop: (line: Line) => this.#stopLine(line),
+    };
+    this.#culprits = new Culprits(workers);
+    this.#placement = new Placement({
+      ...workers,
+      workers: options.workers,
+      extraWorkers: options.extraWorkers ?? 0,
     });
   }
 
   get tenants(): number {
-    return this.#captured.size;
+    return this.#tenants;
   }
 
-  /** Gives a tenant a worker. `onCorrupt` sees failures of that kind before their requesters do. */
+  /** The options with which another pool of this server starts its workers. */
+  get launch(): Pick<WorkerPoolOptions, 'lockPath' | 'startWorker'> {
+    const { lockPath, startWorker } = this.#options;
+    return { lockPath, startWorker };
+  }
+
+  get processes(): WorkerProcess[] {
+    return [...this.#lines].flatMap(line => {
+      const { pid } = line.link;
+      const [first] = line.seats.values();
+      const owner = this.#culprits.has(line) && line.seats.size === 1 ? first?.movable?.tenant : undefined;
+      return pid === undefined ? [] : { pid, tenants: line.seats.size, owner: owner ?? null };
+    });
+  }
+
+  /**
+   * Gives a tenant a worker. `onCorrupt` sees failures of that kind before their requesters do. `onLost` gets
+   * the requests that a lost worker had not answered, in their order; the channel is released by then.
+   */
   attach(
-    onCaptured: (captured: Captured) => void,
-    onCorrupt: (error: ObError) => void = () => {},
+    onCaptured: Seat['onCaptured'],
+    onCorrupt: Seat['onCorrupt'] = () => {},
     movable?: Movable,
-    onEvent: OnCommitEvent = () => {},
-    _onLost?: (unanswered: readonly ChannelRequest[]) => void,
+    onEvent: Seat['onEvent'] = () => {},
+    onLost?: Seat['onLost'],
   ): WorkerChannel {
     assert(!this.#failed && !this.#closed, 'a pool that has ended takes no tenants');
     const tenant = this.#nextTenant++;
-    const line = this.#placement.place(tenant, movable);
-    this.#captured.set(tenant, onCaptured);
-    this.#corrupt.set(tenant, onCorrupt);
-    this.#events.set(tenant, onEvent);
+    const line = this.#place(tenant, movable);
+    line.seats.set(tenant, { movable, onCaptured, onCorrupt, onEvent, onLost });
+    this.#tenants += 1;
     return {
       send: (kind, request, settler) => this.#send(line, tenant, kind, request, settler),
       ask: (kind, request) =>
@@ -210,38 +284,66 @@ export class WorkerPool {
           : this.#clock.now() - line.busySinceMs,
       running: () => this.#running(line, tenant),
       release: () => {
-        this.#corrupt.delete(tenant);
-        this.#events.delete(tenant);
-        if (this.#captured.delete(tenant)) this.#placement.remove(line, tenant);
+        if (!line.seats.delete(tenant)) return;
+        this.#tenants -= 1;
+        if (this.#culprits.has(line)) this.#culprits.remove(line);
+        else if (line !== this.#vitalLine) this.#placement.remove(line, tenant);
       },
     };
   }
 
   /** Resolves when the tenant's long statements may run. `canMove`: false if it has a transaction open. */
-  isolate(tenant: Movable, canMove: boolean): Promise<void> {
-    return this.#placement.isolate(tenant, canMove);
+  async isolate(tenant: Movable, canMove: boolean): Promise<void> {
+    const isApart = [...this.#lines].some(
+      line => this.#isApart(line) && line.seats.values().some(({ movable }) => movable === tenant),
+    );
+    if (!isApart) await this.#placement.isolate(tenant, canMove);
   }
 
-  /** Stops the threads. Every tenant must have been closed before. */
+  /** The tenant's last work that ended a worker process, while it has a process of its own for that. */
+  endedWork(tenant: string): EndedWork | undefined {
+    return this.#culprits.lastOf(tenant);
+  }
+
+  /** Stops the workers. Every tenant must have been closed before. */
   async close(): Promise<void> {
     if (this.#closed) return;
-    assert(this.#failed || this.#captured.size === 0, 'tenants are closed before their workers');
+    assert(this.#failed || this.#tenants === 0, 'tenants are closed before their workers');
     this.#closed = true;
-    await Promise.all([this.longReads.close(), ...this.#placement.close().map(line => this.#stopLine(line))]);
+    this.#placement.close();
+    const lines = [...this.#lines];
+    for (const line of lines) this.#stopLine(line);
+    await Promise.all([this.longReads.close(), ...lines.map(({ ended }) => ended.promise)]);
   }
 
-  #startLine(): Line {
-    const { port1: port, port2: its } = new MessageChannel();
-    const signals = new WorkerSignals();
-    const workerData: WorkerStart = { port: its, signals: signals.memory };
-    const worker = startThread('../worker/thread', import.meta.url, { workerData, transferList: [its] });
+  #place(tenant: TenantHandle, movable: Movable | undefined): Line {
+    if (movable?.isVital === true) this.#vitalLine ??= this.#startLine(startWorkerThread);
+    const apart =
+      movable?.isVital === true ? this.#vitalLine : movable && this.#culprits.place(movable.tenant);
+    apart?.signals.allowLong(true);
+    return apart ?? this.#placement.place(tenant, movable);
+  }
+
+  #isApart(line: Line): boolean {
+    return line === this.#vitalLine || this.#culprits.has(line);
+  }
+
+  #startLine(start: StartWorker): Line {
+    const link = start(
+      { onMessage: flat => this.#received(line, flat as FlatMessage), onEnd: end => this.#ended(line, end) },
+      this.#options.lockPath,
+    );
     const { promise: started, resolve: onStarted } = Promise.withResolvers<void>();
     const line: Line = {
-      worker,
-      signals,
+      link,
+      signals: link.signals,
+      seats: new Map(),
       started,
       onStarted,
-      port,
+      ended: Promise.withResolvers(),
+      isStarted: false,
+      watching: undefined,
+      verdict: undefined,
       outgoing: [],
       holdsWriter: false,
       hasWrites: false,
@@ -256,62 +358,130 @@ export class WorkerPool {
       progressMs: 0,
       isStopped: false,
     };
-    port.on('message', (flat: FlatMessage) => {
-      const { finished, replies } = unflattenReplies(flat);
-      if (finished) {
-        line.busySinceMs = undefined;
-        line.longTenant = undefined;
-        line.diverting?.cancel();
-        line.diverting = undefined;
-      }
-      this.#receive(line, replies);
-      // The worker continues while the responses are written.
-      this.#postIfUrgent(line, 1);
-      this.#flush(line);
-    });
-    worker.on('error', error => this.#fail(error instanceof Error ? error : new Error(String(error))));
-    worker.on('exit', code => {
-      if (!line.isStopped) this.#fail(new ObError('OBS_TENANT_WORKER_LOST', { why: `exit code ${code}` }));
-    });
-    if (this.#stuckMs !== undefined) this.#watch(line, this.#stuckMs);
+    this.#lines.add(line);
+    if (link.pid !== undefined) {
+      this.budget?.processes.add(link.pid);
+      line.watching = nodeClock.after(workerStartMsMax, () =>
+        this.#endLine(line, { cause: 'killed', why: 'its process did not start in time' }),
+      );
+    }
     return line;
   }
 
-  async #stopLine(line: Line): Promise<void> {
-    line.isStopped = true;
+  #started(line: Line): void {
+    line.isStarted = true;
     line.onStarted();
-    await line.worker.terminate();
+    line.watching?.cancel();
+    if (this.#stuckMs !== undefined) this.#watch(line, this.#stuckMs);
+  }
+
+  #received(line: Line, flat: FlatMessage): void {
+    const { finished, replies } = unflattenReplies(flat);
+    if (finished) {
+      line.busySinceMs = undefined;
+      line.longTenant = undefined;
+      line.diverting?.cancel();
+      line.diverting = undefined;
+    }
+    this.#receive(line, replies);
+    // The worker continues while the responses are written.
+    this.#postIfUrgent(line, 1);
+    this.#flush(line);
+  }
+
+  #stopLine(line: Line): void {
+    line.isStopped = true;
+    line.link.stop();
+  }
+
+  #endLine(line: Line, verdict: WorkerEnd): void {
+    line.verdict = verdict;
+    line.link.stop();
+  }
+
+  #turnOf(line: Line): Turn | undefined {
+    if (line.busySinceMs === undefined) return undefined;
+    const { running } = line.signals;
+    // Until the worker takes up a message, its signals show the last turn of the one before.
+    const ms = Math.min(turnAgeMs(running), this.#clock.now() - line.busySinceMs);
+    return { tenant: running.tenant, pending: this.#pending.find(running.request), ms };
   }
 
   #running(line: Line, tenant: TenantHandle): RunningWork | undefined {
-    if (line.busySinceMs === undefined) return undefined;
-    const { running } = line.signals;
-    if (running.tenant !== tenant) return undefined;
+    const turn = this.#turnOf(line);
+    if (turn?.tenant !== tenant) return undefined;
     const ms = this.#clock.now() - line.progressMs;
     const isStuck = this.#stuckMs !== undefined && ms >= this.#stuckMs;
-    return { ms, isStuck, sql: this.#pending.find(running.request)?.limit?.sql };
+    return { ms, turnMs: turn.ms, isStuck, sql: turn.pending?.settler.limit?.sql };
   }
 
-  /** A thread cannot be ended inside SQLite, so only an exit frees the other tenants of a stuck one. */
-  #watch(line: Line, stuckMs: number): void {
-    const { progressMs, busySinceMs } = line;
-    this.#clock.after(stuckMs, () => {
-      if (line.isStopped || this.#failed) return;
-      const isStuck =
-        busySinceMs !== undefined && line.busySinceMs !== undefined && line.progressMs === progressMs;
-      if (isStuck && !this.#placement.setAside(line)) {
-        const tenants = this.#placement.tenantsOf(line);
-        this.#fail(new ObError('OBS_TENANT_WORKER_STUCK', { tenants, ms: stuckMs }));
-      } else this.#watch(line, stuckMs);
+  /** Counts looks and not time, so that a server that was frozen does not take its workers for stuck. */
+  #watch(line: Line, stuckMs: number, seen?: string, looks = 0): void {
+    line.watching = this.#clock.after(stuckMs / stuckLooks, () => {
+      if (this.#failed) return;
+      const turn =
+        line.busySinceMs === undefined ? undefined : `${line.progressMs} ${line.signals.running.sinceMs}`;
+      const inARow = turn !== undefined && turn === seen ? looks + 1 : 0;
+      if (inARow > 0 && inARow % stuckLooks === 0) this.#stuck(line, stuckMs);
+      this.#watch(line, stuckMs, turn, inARow);
     });
   }
 
-  #fail(cause: Error): void {
+  #stuck(line: Line, stuckMs: number): void {
+    const [first] = line.seats.values();
+    const tenants = line.seats.size;
+    // A process that outlives its kill is waiting for a disk.
+    if (line === this.#vitalLine || line.verdict !== undefined)
+      this.#fail(new ObError('OBS_TENANT_WORKER_STUCK', { tenants, ms: stuckMs }));
+    else if (tenants > 1 || !isMaintenance(this.#turnOf(line)?.pending)) {
+      const why = `it could not be interrupted, and was still running after ${stuckMs} ms`;
+      this.#endLine(line, { cause: 'stuck', why });
+    } else if (first?.movable !== undefined) void this.isolate(first.movable, false);
+  }
+
+  #ended(line: Line, end: WorkerEnd): void {
+    const turn = this.#turnOf(line);
+    line.signals.close();
+    line.watching?.cancel();
+    line.diverting?.cancel();
+    clearImmediate(line.gathering);
+    line.isStarted = false;
+    line.busySinceMs = undefined;
+    this.#lines.delete(line);
+    if (line.link.pid !== undefined) this.budget?.processes.delete(line.link.pid);
+    line.onStarted();
+    line.ended.resolve();
+    if (line.isStopped || this.#failed) return;
+    const { cause, why } = end.cause === 'killed' ? (line.verdict ?? end) : end;
+    if (cause === 'fatal' || line.seats.values().some(({ onLost }) => onLost === undefined))
+      this.#fail(new ObError('OBS_TENANT_WORKER_LOST', { why }));
+    else this.#lose(line, cause, why, turn && blamesTurn(cause, turn.ms) ? turn : undefined);
+  }
+
+  #lose(line: Line, cause: LossCause, why: string, blamed: Turn | undefined): void {
+    const seats = new Map(line.seats);
+    line.seats.clear();
+    this.#tenants -= seats.size;
+    this.#placement.forget(line);
+    this.#culprits.forget(line);
+    this.lostProcesses[cause] += 1;
+    const culprit = (blamed && seats.get(blamed.tenant)?.movable?.tenant) ?? null;
+    const failed = blamed?.pending && runsStatements(blamed.pending) ? blamed.pending : undefined;
+    const statement = shownStatementOf(failed);
+    if (culprit !== null) this.#culprits.blame(culprit, { why, statement });
+    const taken = this.#pending.takeWhere(({ tenant }) => seats.has(tenant));
+    const unanswered = Map.groupBy(taken, pending => (pending === failed ? undefined : pending.tenant));
+    for (const [tenant, { onLost }] of seats) onLost?.(unanswered.get(tenant) ?? []);
+    const error = new ObError('OBS_SQL_ENGINE_ENDED', { why });
+    const transactionEnded = failed?.kind === 'step' || failed?.kind === 'commit';
+    failed?.settler.settle({ kind: 'failure', sequence: 0, error, transactionEnded });
+    this.#options.onLost?.({ cause, why, tenants: seats.size, culprit, statement });
+  }
+
+  #fail(error: ObError): void {
     if (this.#failed || this.#closed) return;
     this.#failed = true;
-    const why = cause.message;
-    const known = cause instanceof ObError ? cause : new ObError('OBS_TENANT_WORKER_LOST', { why }, cause);
-    this.#onFatal(known);
+    this.#options.onFatal(error);
   }
 
   #send<Name extends OperationName>(
@@ -322,7 +492,7 @@ export class WorkerPool {
     settler: Settler<WorkerOperations[Name]['answer']>,
   ): void {
     assert(this.#pending.size < workerRequestsMax, 'requests to workers are bounded by their senders');
-    const id = this.#pending.add(settler as Settler<never>);
+    const id = this.#pending.add({ tenant, kind, request, settler: settler as Settler<never> });
     if (kind === 'write') addWrite(line.outgoing, tenant, id, request as WriteRequest);
     else line.outgoing.push({ ...request, kind, id, tenant } as unknown as WorkerRequest);
     line.hasWrites ||= kind === 'write' || kind === 'transaction';
@@ -346,7 +516,9 @@ export class WorkerPool {
       else line.outgoing.push(request);
     }
     for (const id of diverted)
-      this.#pending.take(id).settle({ kind: 'answer', sequence: 0, value: { kind: 'diverted' } as never });
+      this.#pending
+        .take(id)
+        .settler.settle({ kind: 'answer', sequence: 0, value: { kind: 'diverted' } as never });
   }
 
   /**
@@ -354,7 +526,7 @@ export class WorkerPool {
    * would make the others wait for its commit, so requests are gathered that long, unless they are urgent.
    */
   #flush(line: Line): void {
-    if (line.busySinceMs !== undefined || (line.outgoing.length === 0 && !line.hasBacklog)) return;
+    if (!isFree(line) || (line.outgoing.length === 0 && !line.hasBacklog)) return;
     if (isUrgent(line, readsGatheredMax)) {
       // After all microtasks, so that a COMMIT travels with the first statement of the writer's next holder.
       afterMicrotasks(() => this.#postIfUrgent(line, readsGatheredMax));
@@ -369,7 +541,7 @@ export class WorkerPool {
   }
 
   #postIfUrgent(line: Line, readsMin: number): void {
-    if (line.busySinceMs !== undefined || !isUrgent(line, readsMin)) return;
+    if (!isFree(line) || !isUrgent(line, readsMin)) return;
     line.ungathered += 1;
     this.#post(line);
   }
@@ -383,7 +555,7 @@ export class WorkerPool {
     line.busySinceMs = this.#clock.now();
     line.progressMs = line.busySinceMs;
     line.hasBacklog = false;
-    line.port.postMessage(flattenRequests(line.outgoing));
+    line.link.send(flattenRequests(line.outgoing));
     line.outgoing.length = 0;
   }
 
@@ -391,7 +563,7 @@ export class WorkerPool {
     for (const reply of replies) {
       if (reply.kind === 'captured') {
         const { sequence, body, bytes, storage } = reply;
-        this.#captured.get(reply.tenant)?.({ sequence, body, bytes, storage });
+        line.seats.get(reply.tenant)?.onCaptured({ sequence, body, bytes, storage });
         continue;
       }
       if (reply.kind === 'written') {
@@ -402,31 +574,32 @@ export class WorkerPool {
         this.#notice(line, reply);
         continue;
       }
-      const settler = this.#pending.take(reply.id);
+      const { settler } = this.#pending.take(reply.id);
       if (reply.kind === 'answer') {
         settler.settle({ kind: 'answer', sequence: reply.sequence, value: reply.value as never });
       } else {
         const { sequence, transactionEnded } = reply;
         const error = reviveError(reply.error);
-        if (error.kind === 'corrupt') this.#corrupt.get(reply.tenant)?.(error);
+        if (error.kind === 'corrupt') line.seats.get(reply.tenant)?.onCorrupt(error);
         settler.settle({ kind: 'failure', sequence, error, transactionEnded });
       }
     }
   }
 
   #notice(line: Line, notice: WorkerNotice): void {
-    if (notice.kind === 'started') line.onStarted();
+    if (notice.kind === 'busy') line.seats.get(notice.tenant)?.movable?.busy?.addTurn(notice.ms);
+    else if (notice.kind === 'started') this.#started(line);
     else if (notice.kind === 'backlog') line.hasBacklog = true;
     else if (notice.kind === 'load') this.#placement.loaded(line, notice.load);
     else if (notice.kind !== 'long') {
-      const owners = notice.ids?.flatMap(id => this.#pending.peek(id).limit ?? []);
-      this.#events.get(notice.tenant)?.(notice.kind, owners);
+      const owners = notice.ids?.flatMap(id => this.#pending.peek(id).settler.limit ?? []);
+      line.seats.get(notice.tenant)?.onEvent(notice.kind, owners);
     } else {
       line.longRequest = notice.id;
       line.longTenant = notice.tenant;
       line.progressMs = this.#clock.now();
       sendOvertaking(line, 0);
-      this.#pending.peek(notice.id).limit?.runsLong({
+      this.#pending.peek(notice.id).settler.limit?.runsLong({
         interrupt() {
           // Otherwise it has finished, and the signal belongs to the statement after it.
           if (line.longRequest === notice.id) line.signals.interrupt(notice.id);
@@ -443,12 +616,16 @@ export class WorkerPool {
         changes: changes[index] as number,
         lastInsertRowid: rowids[index] as number | bigint,
       };
-      this.#pending.take(ids[index] as number).settle({ kind: 'answer', sequence, value: value as never });
+      this.#pending
+        .take(ids[index] as number)
+        .settler.settle({ kind: 'answer', sequence, value: value as never });
     }
   }
 }
 
 const afterMicrotasks = (work: () => void): void => queueMicrotask(() => process.nextTick(work));
+
+const isFree = ({ isStarted, busySinceMs }: Line): boolean => isStarted && busySinceMs === undefined;
 
 const isUrgent = ({ holdsWriter, hasWrites, outgoing, ungathered }: Line, readsMin: number): boolean =>
   (holdsWriter || (!hasWrites && outgoing.length >= readsMin)) && ungathered < ungatheredMessagesMax;
@@ -469,7 +646,7 @@ function sendOvertaking(line: Line, from: number): void {
     if (overtakes) reads.push(request);
     else line.outgoing.push(request);
   }
-  if (reads.length > 0) line.port.postMessage({ reads } satisfies OvertakingReads);
+  if (reads.length > 0) line.link.send({ reads } satisfies OvertakingReads);
 }
 
 type WriteRequest = WorkerOperations['write']['request'];

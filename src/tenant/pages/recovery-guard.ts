@@ -38,7 +38,14 @@ export function resetSideFiles(path: string): { readonly wasCheckpointedByAnothe
   return { wasCheckpointedByAnother: !hadWal };
 }
 
-/** Processes other than this one that hold a lock on the database or its `-shm`, ascending. */
+const ownPids = new Set([process.pid]);
+
+/** Called in a worker process. The server's own connections are no other program's. */
+export function excuseParent(): void {
+  ownPids.add(process.ppid);
+}
+
+/** Processes other than this one and its server that hold a lock on the database or its `-shm`, ascending. */
 export function foreignHolders(path: string, listing?: string): number[] {
   let locks = listing;
   const holders = new Set<number>();
@@ -47,7 +54,7 @@ export function foreignHolders(path: string, listing?: string): number[] {
     if (stat === undefined) continue;
     locks ??= readLocks();
     for (const lock of locksOn(stat.ino, locks)) {
-      if (lock.pid === process.pid) continue;
+      if (ownPids.has(lock.pid)) continue;
       if (lock.device === deviceText(stat.dev) || hasOpen(lock.pid, file)) holders.add(lock.pid);
     }
   }

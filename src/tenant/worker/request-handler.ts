@@ -3,14 +3,13 @@
  * a message, and replies. Every reply carries the newest commit that its session may have seen.
  *
  * Catalogued errors and SQLite errors are returned as replies. Any other error is a broken invariant and
- * terminates the thread, and with it the process.
+ * ends the worker, and with it the server.
  */
 import { assert, must, unreachable } from '../../base/assert.ts';
 import { isObError, ObError, reviveError } from '../../base/errors.ts';
-import { TurnTimer } from '../busy-time.ts';
 import type { StatementResult } from '../engine.ts';
 import { isPlainDone } from '../flat-messages.ts';
-import { beginStatement, hasRunLong } from '../isolation/interrupt-check.ts';
+import { beginStatement, hasRunLong, showRequest } from '../isolation/interrupt-check.ts';
 import {
   batchBytesMax,
   batchStatementsMax,
@@ -45,8 +44,6 @@ interface Committers {
 }
 
 export class TenantRequestHandler {
-  /** Set once the database is open. */
-  timer: TurnTimer | undefined;
   readonly #tenant: number;
   readonly #reply: (reply: WorkerReply) => void;
   #core: TenantCore | undefined;
@@ -144,6 +141,7 @@ export class TenantRequestHandler {
       else {
         const isFirst = batch.length === 0;
         const runInBatch = () => {
+          showRequest(item.id);
           core.refuseIfDamaged();
           // A member that is run again alone must see that the rest of its batch has committed meanwhile.
           return core.runner.runInBatch(item, isFirst ? core.visibleSequence : undefined);
@@ -234,6 +232,7 @@ export class TenantRequestHandler {
   #serve(request: SingleRequest): void {
     const { id } = request;
     const isClients = (request.kind === 'read' || request.kind === 'step') && !request.statement.internal;
+    showRequest(id);
     beginStatement(isClients ? id : undefined, request.kind === 'step');
     try {
       const value = this.#run(request);
@@ -271,7 +270,6 @@ export class TenantRequestHandler {
     if (request.kind === 'reopen') {
       assert(this.#core === undefined, 'a database is taken over once');
       this.#core = TenantCore.reopen(request.database, this.#cacheKibibytes);
-      this.timer = request.busyMemory && new TurnTimer(request.busyMemory);
       return null;
     }
     const core = this.#core;
@@ -285,7 +283,6 @@ export class TenantRequestHandler {
       case 'lookAhead':
         return core.lookAhead(request.chunk).then(() => null);
       case 'start':
-        this.timer = request.busyMemory && new TurnTimer(request.busyMemory);
         core.staged.stagedFromBytes = request.stagedFromBytes;
         core.numberFrom(request.lastSequence ?? 0);
         return core.start(request.mode, request.pageBytes, request.sizeBytesMax);

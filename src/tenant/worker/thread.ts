@@ -1,32 +1,32 @@
 /**
- * Entry point of a worker thread. Takes one message of requests at a time, gives each tenant a turn at its
- * request handler, and sends the replies. The last reply message asks for the next requests.
+ * Entry point of the thread that runs a worker's SQLite. Takes one message of requests at a time, gives each
+ * tenant a turn at its request handler, and sends the replies. The last reply message asks for the next
+ * requests.
  */
 import { flushCompileCache } from 'node:module';
-import { receiveMessageOnPort, workerData } from 'node:worker_threads';
+import { workerData } from 'node:worker_threads';
+import { must } from '../../base/assert.ts';
 import { type FlatMessage, flattenReplies, unflattenRequests } from '../flat-messages.ts';
 import { FairQueue } from '../isolation/fair-queue.ts';
-import {
-  beginTurn,
-  superviseStatements,
-  WorkerSignals,
-  withoutChecks,
-} from '../isolation/interrupt-check.ts';
+import { beginTurn, superviseStatements, withoutChecks } from '../isolation/interrupt-check.ts';
 import { replyDelayMsMax, turnMs } from '../isolation/limits.ts';
 import { LoadMeter } from '../isolation/load-meter.ts';
 import { writerCacheKibibytesMax, writerCacheKibibytesMin, writerCachesKibibytes } from '../limits.ts';
 import { TenantRequestHandler } from './request-handler.ts';
+import { linkToServer } from './server-link.ts';
 import type {
   OvertakingReads,
   ReadRequest,
   TenantHandle,
   WorkerReply,
   WorkerRequest,
-  WorkerStart,
 } from '../worker-messages.ts';
+import type { WorkerStart } from '../worker-start.ts';
 
-const { port, signals: memory } = workerData as WorkerStart;
-const signals = new WorkerSignals(memory);
+const link = linkToServer(workerData as WorkerStart, message =>
+  serve(message as FlatMessage | OvertakingReads),
+);
+const { signals } = link;
 const handlers = new Map<TenantHandle, TenantRequestHandler>();
 const queue = new FairQueue<WorkerRequest>();
 const meter = new LoadMeter(performance.now(), cpuMs());
@@ -58,8 +58,7 @@ function reply(message: WorkerReply): void {
 }
 
 function send(finished: boolean): void {
-  const { flat, handedOver } = flattenReplies({ finished, replies });
-  port.postMessage(flat, handedOver);
+  link.send(flattenReplies({ finished, replies }));
   replies = [];
 }
 
@@ -86,14 +85,13 @@ function handlerOf(tenant: TenantHandle): TenantRequestHandler {
 /** Returns how many of the requests it has run. */
 function serveTurn(tenant: TenantHandle, requests: readonly WorkerRequest[]): number {
   const startMs = performance.now();
+  const first = must(requests[0], 'a request');
+  beginTurn(tenant, first.kind === 'writes' ? must(first.ids[0], 'a write') : first.id, startMs);
   if (replies.length > 0 && startMs - repliedMs >= replyDelayMsMax) {
     send(false);
     repliedMs = startMs;
   }
-  beginTurn(tenant);
   const handler = handlerOf(tenant);
-  const { timer } = handler;
-  timer?.begin(startMs);
   let served = 0;
   let isMetered = true;
   for (const request of requests) {
@@ -109,27 +107,34 @@ function serveTurn(tenant: TenantHandle, requests: readonly WorkerRequest[]): nu
   }
   handler.flush();
   const endMs = performance.now();
-  timer?.end(endMs);
-  if (isMetered) meter.count(tenant, endMs - startMs);
-  else meter.countOverhead(endMs - startMs);
+  if (isMetered) {
+    meter.count(tenant, endMs - startMs);
+    replies.push({ kind: 'busy', tenant, ms: endMs - startMs });
+  } else meter.countOverhead(endMs - startMs);
   return served;
 }
 
 /** While it is busy, a worker gets no other messages. */
 function serveNestedReads(tenant: TenantHandle): void {
-  for (let next = receiveMessageOnPort(port); next !== undefined; next = receiveMessageOnPort(port))
-    overtaking.push(...(next.message as OvertakingReads).reads);
-  overtaking = overtaking.filter(read => read.tenant !== tenant || !handlerOf(tenant).readNested(read));
+  for (const message of link.poll()) overtaking.push(...(message as OvertakingReads).reads);
+  overtaking = overtaking.filter(read => {
+    if (read.tenant !== tenant) return true;
+    const long = signals.showRequest(read.id);
+    const isServed = handlerOf(tenant).readNested(read);
+    signals.showRequest(long);
+    return !isServed;
+  });
   if (replies.length > 0) send(false);
 }
 
 /** Runs the reads left after a long statement. Checks are off, as ordinary messages may be arriving again. */
 function serveLateReads(reads: readonly ReadRequest[]): void {
   for (const read of reads) {
-    const handler = handlerOf(read.tenant);
-    handler.timer?.begin(performance.now());
-    withoutChecks(() => handler.handle(read));
-    handler.timer?.end(performance.now());
+    const { tenant, id } = read;
+    const startMs = performance.now();
+    beginTurn(tenant, id, startMs);
+    withoutChecks(() => handlerOf(tenant).handle(read));
+    replies.push({ kind: 'busy', tenant, ms: performance.now() - startMs });
   }
 }
 
@@ -142,12 +147,13 @@ superviseStatements({
   serveReads: serveNestedReads,
 });
 
-port.on('message', (message: FlatMessage | OvertakingReads) => {
+function serve(message: FlatMessage | OvertakingReads): void {
   if ('reads' in message) {
     serveLateReads(message.reads);
     return;
   }
   isServing = true;
+  signals.readOrders();
   repliedMs = performance.now();
   queue.round(unflattenRequests(message), serveTurn);
   serveLateReads(overtaking.splice(0));
@@ -156,7 +162,7 @@ port.on('message', (message: FlatMessage | OvertakingReads) => {
   if (!queue.isEmpty) replies.push({ kind: 'backlog' });
   isServing = false;
   send(true);
-});
+}
 
 // Node would write this thread's cache only at a clean stop, so a restart after a crash would not find it.
 flushCompileCache();

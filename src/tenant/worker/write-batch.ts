@@ -11,7 +11,7 @@ import { assert, must } from '../../base/assert.ts';
 import { autoVacuumSql } from '../auto-vacuum.ts';
 import { bindable } from './cells.ts';
 import { exactMark, type OutcomeId, type RequestId, type StatementResult } from '../engine.ts';
-import { beginStatement } from '../isolation/interrupt-check.ts';
+import { beginStatement, showRequest } from '../isolation/interrupt-check.ts';
 import { runOnce } from '../request-slots.ts';
 import { runAndStore } from '../stored-outcomes.ts';
 import { noteLostCounters, readCounters } from './id-counters.ts';
@@ -117,6 +117,7 @@ function runTransaction(writer: SqlConnection, one: BatchedTransaction, place: '
 function runStatement(writer: SqlConnection, one: BatchMember, place: 'shared' | 'alone'): Outcome {
   if (one.kind === 'transaction') return runTransaction(writer, one, place);
   const { statement, kind } = one;
+  showRequest(one.id ?? 0);
   beginStatement(one.id, false);
   try {
     writer.sizeLimit.enforce(statement);

@@ -7,6 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { OperationName } from '../../../src/api/operations.ts';
 import { must } from '../../../src/base/assert.ts';
+import { startWorkerThread } from '../../../src/tenant/main/worker-link.ts';
 import { WorkerPool } from '../../../src/tenant/main/worker-pool.ts';
 import { SimRandom } from '../../support/sim/random.ts';
 import { SimArchive } from './archive.ts';
@@ -25,7 +26,11 @@ export class SimFleet {
   readonly logLines: string[] = [];
   readonly #directory = mkdtempSync(join(existsSync('/dev/shm') ? '/dev/shm' : tmpdir(), 'obstandby-fleet-'));
   readonly #archive = new SimArchive(join(this.#directory, 'archive'));
-  readonly #workers = new WorkerPool({ workers: 1, onFatal: error => this.scheduler.fail(error) });
+  readonly #workers = new WorkerPool({
+    workers: 1,
+    startWorker: startWorkerThread,
+    onFatal: error => this.scheduler.fail(error),
+  });
 
   constructor() {
     const surroundings = {

@@ -127,7 +127,12 @@ export class SimProcess {
       freeBytes: () => this.io(() => Promise.resolve(fullDisks.has(directory) ? 0 : 2 ** 40)),
     };
     const attach: WorkerPool['attach'] = (...listeners) => this.#attach(workers, ...listeners);
-    this.pool = { attach, longReads: workers.longReads } as WorkerPool;
+    this.pool = {
+      attach,
+      longReads: workers.longReads,
+      launch: workers.launch,
+      endedWork: () => undefined,
+    } as WorkerPool;
   }
 
   count(kind: CostKind, what: string): void {

@@ -2,6 +2,7 @@
  * The worlds of a process use one SQLite thread after each other, because starting and warming one up costs
  * as much as a short run.
  */
+import { startWorkerThread } from '../../../src/tenant/main/worker-link.ts';
 import { WorkerPool } from '../../../src/tenant/main/worker-pool.ts';
 
 /** A spare thread keeps the process alive, so it ends when no world has come for this long. */
@@ -19,7 +20,11 @@ export function borrowWorkers(onFatal: Thread['onFatal']): { pool: WorkerPool; r
   let hasFailed = false;
   const [spare] = spares;
   const thread: Thread = spare ?? {
-    pool: new WorkerPool({ workers: 1, onFatal: error => thread.onFatal(error) }),
+    pool: new WorkerPool({
+      workers: 1,
+      startWorker: startWorkerThread,
+      onFatal: error => thread.onFatal(error),
+    }),
     onFatal,
   };
   spares.delete(thread);

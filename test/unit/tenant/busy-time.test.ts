@@ -1,11 +1,12 @@
 /** A tenant's busy time counts its own work, while that runs and wherever it runs. */
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { ObError } from '../../../src/base/errors.ts';
-import { BusyTime, TurnTimer } from '../../../src/tenant/busy-time.ts';
+import { BusyTime } from '../../../src/tenant/busy-time.ts';
 import { databasePath } from '../../../src/tenant/database-path.ts';
 import { StatementLimit } from '../../../src/tenant/isolation/statement-limit.ts';
 import { longReadProcessesPerTenantMax } from '../../../src/tenant/limits.ts';
 import { LongReads } from '../../../src/tenant/main/long-reads.ts';
+import { startWorkerThread } from '../../../src/tenant/main/worker-link.ts';
 import { WorkerPool } from '../../../src/tenant/main/worker-pool.ts';
 import { outcomeOf, run, runOnce, TenantSite } from '../../support/tenant-site.ts';
 import { until } from '../../support/wait.ts';
@@ -28,23 +29,21 @@ async function grows({ engine }: TenantSite) {
 test('turns and overlapping long reads add up, and the total never decreases', () => {
   let now = 100;
   const busy = new BusyTime(() => now);
-  const timer = new TurnTimer(busy.memory);
-  timer.begin(100);
   now = 130;
-  expect(busy.ms).toBe(30);
-  // The worker read its clock before the main thread did, and stored the result afterwards.
-  timer.end(125);
-  expect(busy.ms).toBe(30);
+  expect(busy.total(30)).toBe(30);
+  // The turn had ended before its report arrived.
+  busy.addTurn(25);
+  expect(busy.total()).toBe(30);
   const ends = [busy.beginLongRead(), busy.beginLongRead()];
   now = 140;
-  expect(busy.ms).toBe(45);
+  expect(busy.total()).toBe(45);
   for (const end of ends) end();
   now = 500;
-  expect(busy.ms).toBe(45);
+  expect(busy.total()).toBe(45);
 });
 
 test('a running statement counts for its tenant, and not for one that waits behind it', async () => {
-  const pool = new WorkerPool({ workers: 1, onFatal: expect.unreachable });
+  const pool = new WorkerPool({ workers: 1, startWorker: startWorkerThread, onFatal: expect.unreachable });
   onTestFinished(() => pool.close());
   const [runaway, neighbour] = [await openSite({ pool }), await openSite({ pool })];
   const runsLong = vi.spyOn(StatementLimit.prototype, 'runsLong');
@@ -92,5 +91,5 @@ test('a read does not count while it waits for a process, or after it was cancel
   now = 10;
   await Promise.all([reads.end(order.path, interrupted), ...outcomes]);
   now = 20;
-  expect(busy.ms).toBe(10 * longReadProcessesPerTenantMax);
+  expect(busy.total()).toBe(10 * longReadProcessesPerTenantMax);
 });

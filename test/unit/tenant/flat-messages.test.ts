@@ -1,12 +1,13 @@
+import assert from 'node:assert';
 import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import {
   flattenReplies,
   flattenRequests,
-  handedOverBytesMin,
   unflattenReplies,
   unflattenRequests,
 } from '../../../src/tenant/flat-messages.ts';
+import { encodeFrame, FrameReader } from '../../../src/tenant/frames.ts';
 import type { WorkerMessage, WorkerReply, WorkerRequest } from '../../../src/tenant/worker-messages.ts';
 
 /** Little ones as well: a value must not be taken for a mark. */
@@ -82,6 +83,7 @@ const captured = (body: Uint8Array<ArrayBuffer>[], tenant = 5, sequence = 6): Wo
 const part = fc.uint8Array({ minLength: 2, size: 'medium' }).map(bytes => bytes.subarray(1, -1));
 
 const reply: fc.Arbitrary<WorkerReply> = fc.oneof(
+  fc.record({ kind: fc.constant('busy' as const), tenant: count, ms: fc.double() }),
   fc.tuple(fc.array(part, { maxLength: 3 }), count, count).map(values => captured(...values)),
   fc.record({
     kind: fc.constant('written' as const),
@@ -100,10 +102,9 @@ const reply: fc.Arbitrary<WorkerReply> = fc.oneof(
   }),
 );
 
-function cross(message: WorkerMessage): WorkerMessage {
-  const { flat, handedOver } = flattenReplies(message);
-  return unflattenReplies(structuredClone(flat, { transfer: handedOver }));
-}
+const carried = (message: unknown) => new FrameReader().read(encodeFrame(message))[0];
+
+const cross = (message: WorkerMessage): WorkerMessage => unflattenReplies(carried(flattenReplies(message)));
 
 const joined = (one: WorkerReply): object =>
   one.kind === 'captured' ? { ...one, body: Buffer.concat(one.body) } : one;
@@ -111,7 +112,7 @@ const joined = (one: WorkerReply): object =>
 test('requests arrive as they were sent, in their order', async () => {
   await fc.assert(
     fc.property(fc.array(request), requests => {
-      expect(unflattenRequests(structuredClone(flattenRequests(requests)))).toEqual(requests);
+      expect(unflattenRequests(carried(flattenRequests(requests)))).toEqual(requests);
     }),
   );
 });
@@ -126,11 +127,34 @@ test('replies arrive as they were sent, in their order, with every byte of a bod
   );
 });
 
-test('a large body is handed over, but not the memory that its last part shares with others', () => {
-  const large = new Uint8Array(handedOverBytesMin).fill(0xa5);
-  const shared = Uint8Array.of(1, 2, 3, 4);
-  const sent = captured([large, shared.subarray(1, 3)]);
-  const wanted = joined(sent);
-  expect(cross({ finished: true, replies: [sent] }).replies.map(joined)).toEqual([wanted]);
-  expect([large.length, shared.length]).toEqual([0, 4]);
+test('frames give what a structured clone does, however their stream is cut', () => {
+  const large = fc
+    .nat(200_000)
+    .chain(length => fc.constantFrom('é'.repeat(length), new Uint8Array(length).fill(7)));
+  const unusual = fc.constantFrom('\ud800', -0, 2 ** 31, -(2n ** 63n), 2n ** 63n, new Set([1]), Buffer.of(1));
+  const any = fc.anything({
+    key: fc.constantFrom('a', 'é', '語'),
+    stringUnit: 'binary',
+    withTypedArray: true,
+  });
+  const messages = fc.array(fc.array(fc.oneof(any, unusual, large), { maxLength: 3 }), { maxLength: 4 });
+  const cuts = fc.array(fc.oneof(fc.nat(5), fc.nat(100_000)));
+  fc.assert(
+    fc.property(messages, cuts, (sent, lengths) => {
+      let rest = Buffer.concat(sent.map(encodeFrame));
+      const [reader, arrived] = [new FrameReader(), []];
+      for (const length of [...lengths, rest.length]) {
+        const chunk = rest.subarray(0, length);
+        reader.read(chunk, arrived);
+        chunk.fill(0xff);
+        rest = rest.subarray(length);
+      }
+      assert.deepStrictEqual(arrived, structuredClone(sent));
+    }),
+  );
+});
+
+test('a frame that lacks its last byte gives no message', () => {
+  const stream = Buffer.concat([encodeFrame(['whole']), encodeFrame(['torn'])]);
+  expect(new FrameReader().read(stream.subarray(0, -1))).toEqual([['whole']]);
 });

@@ -4,6 +4,7 @@ import { budgetTiming, databaseDescriptors, descriptorReserve } from '../../../s
 import { lackForConnection, lackForDatabase } from '../../../src/base/resource-plan.ts';
 import { silentLogger } from '../../../src/platform/logger.ts';
 import { ResourceBudget } from '../../../src/platform/resource-budget.ts';
+import { startWorkerThread } from '../../../src/tenant/main/worker-link.ts';
 import { WorkerPool } from '../../../src/tenant/main/worker-pool.ts';
 import { takeDescriptors } from '../../support/descriptors.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
@@ -14,7 +15,7 @@ const exhausted = { code: 'OBS_SERVER_EXHAUSTED' };
 
 function server(databases: number) {
   const clock = new ManualClock();
-  const pool = new WorkerPool({ workers: 1, onFatal: expect.unreachable });
+  const pool = new WorkerPool({ workers: 1, startWorker: startWorkerThread, onFatal: expect.unreachable });
   const room = { databases, memoryUsed: 0 };
   const gauge = {
     descriptors: () => ({

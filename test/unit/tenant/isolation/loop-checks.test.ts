@@ -5,11 +5,8 @@ import { join } from 'node:path';
 import Database from 'better-sqlite3';
 import { afterAll, expect, onTestFinished, test, vi } from 'vitest';
 import { LoopCatalog } from '../../../../src/tenant/isolation/checked-statements.ts';
-import {
-  beginStatement,
-  superviseStatements,
-  WorkerSignals,
-} from '../../../../src/tenant/isolation/interrupt-check.ts';
+import { beginStatement, superviseStatements } from '../../../../src/tenant/isolation/interrupt-check.ts';
+import { WorkerSignals } from '../../../../src/tenant/isolation/worker-signals.ts';
 import { withLoopChecks } from '../../../../src/tenant/isolation/loop-checks.ts';
 import { SqlConnection } from '../../../../src/tenant/worker/sql-connection.ts';
 import { guardStatement } from '../../../../src/tenant/statement-guard.ts';

@@ -5,11 +5,10 @@
 import { setImmediate } from 'node:timers/promises';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { ObError } from '../../../../src/base/errors.ts';
-import { WorkerSignals } from '../../../../src/tenant/isolation/interrupt-check.ts';
 import { Placement } from '../../../../src/tenant/isolation/placement.ts';
 import { StatementLimit } from '../../../../src/tenant/isolation/statement-limit.ts';
+import { startWorkerThread } from '../../../../src/tenant/main/worker-link.ts';
 import { WorkerPool } from '../../../../src/tenant/main/worker-pool.ts';
-import { ManualClock } from '../../../support/manual-clock.ts';
 import { outcomeOf, rows, run, runOnce, TenantSite } from '../../../support/tenant-site.ts';
 import { until } from '../../../support/wait.ts';
 
@@ -20,7 +19,12 @@ async function twoTenants(secondMode = 'leader') {
   // Load depends on the machine, so here only statements cause moves.
   vi.spyOn(Placement.prototype, 'loaded').mockReturnValue();
   const fatal: Error[] = [];
-  const pool = new WorkerPool({ workers: 1, extraWorkers: 1, onFatal: error => fatal.push(error) });
+  const pool = new WorkerPool({
+    workers: 1,
+    extraWorkers: 1,
+    startWorker: startWorkerThread,
+    onFatal: error => fatal.push(error),
+  });
   const [one, other] = [await TenantSite.open({ pool }), await TenantSite.open({ pool, mode: secondMode })];
   onTestFinished(async () => {
     await one.close();
@@ -154,34 +158,6 @@ test('a leader and its follower move while they work, and keep every commit', as
       [120, 120],
     ]);
   await follower.engine.checkPages({ bytesPerSecond: 1e9 });
-});
-
-test.each([
-  { tenants: 1, failures: [] },
-  { tenants: 2, failures: ['OBS_TENANT_WORKER_STUCK'] },
-])('a stuck worker with $tenants tenants causes $failures', async ({ tenants, failures }) => {
-  const fatal: ObError[] = [];
-  const clock = new ManualClock();
-  const pool = new WorkerPool({ workers: 1, stuckMs: 60_000, clock, onFatal: error => fatal.push(error) });
-  const sites = await Promise.all(Array.from({ length: tenants }, () => TenantSite.open({ pool })));
-  await runOnce(sites[0], 'CREATE TABLE t (n)');
-  // The statement then behaves like one that has no checks.
-  const interrupt = vi.spyOn(WorkerSignals.prototype, 'interrupt').mockReturnValue();
-  const session = sites[0].engine.openSession();
-  const { outcome } = await startEndless(session, 1);
-  expect(sites[0].engine.running).toEqual({ ms: 0, isStuck: false, sql: endless });
-
-  for (let round = 0; round < 3; round++) clock.advance(60_000);
-  expect(fatal.map(({ code }) => code)).toEqual(failures);
-  expect(sites.map(({ engine }) => engine.running)).toEqual(
-    [{ ms: 180_000, isStuck: true, sql: endless }, undefined].slice(0, tenants),
-  );
-
-  interrupt.mockRestore();
-  await session.close();
-  await outcome;
-  for (const site of sites) await site.close();
-  await pool.close();
 });
 
 test('reads go on during a long write, and see the commits before it', async () => {

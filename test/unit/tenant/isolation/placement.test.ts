@@ -115,18 +115,12 @@ test('a transaction does not wait for a move of its tenant, which may be waiting
   expect(neighboursOf(tenants[0])).toEqual([]);
 });
 
-test('a stuck worker is left to a tenant that is alone on it, unless all others depend on that one', async () => {
-  const { placement, tenants, neighboursOf } = server();
-  const [stuck] = tenants;
-  expect(placement.setAside(stuck.worker)).toBe(false);
-  const neighbours = neighboursOf(stuck);
-  for (const { handle } of neighbours) placement.remove(stuck.worker, handle);
-  stuck.isVital = true;
-  expect(placement.setAside(stuck.worker)).toBe(false);
-  stuck.isVital = false;
-  expect(placement.setAside(stuck.worker)).toBe(true);
-  await settled();
-  expect(neighbours.map(tenant => placement.place(tenant.handle, tenant))).not.toContain(stuck.worker);
+test('the tenants of a lost worker go to one that runs, while another starts', () => {
+  const { placement, running, tenants, neighboursOf } = server();
+  const lost = [tenants[0], ...neighboursOf(tenants[0])];
+  placement.forget(tenants[0].worker);
+  expect(lost.map(tenant => placement.place(tenant.handle, tenant).id)).toEqual([1, 1, 1]);
+  expect(running.size).toBe(3);
 });
 
 test('without extra workers nothing moves', async () => {
