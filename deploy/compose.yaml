@@ -9,8 +9,8 @@ x-image: &image
   pull_policy: never
   init: true
   restart: unless-stopped
-  # A server that stops finishes its transactions and archives its last commits.
-  stop_grace_period: 30s
+  # A server that stops may hand its primaries over, finishes its transactions and archives its last commits.
+  stop_grace_period: 45s
 
 x-site: &site
   OBSTANDBY_PEER_HOST: 0.0.0.0
