@@ -66,6 +66,8 @@ export interface SealRecord {
   readonly archiveName: string | null;
   /** The only site that may open (arbiter 'network'), or null before a grant. */
   readonly target: SiteAddress | null;
+  /** The enrolment in which the target opens with a promise to this site (`switchover/seal-promise.ts`). */
+  readonly promisedIn?: string;
 }
 
 /** The last time this site opened the tenant for writes. */
@@ -237,7 +239,7 @@ export interface UnfencedArchive {
 export type FailoverOverride = 'primary' | 'archive' | 'unapplied';
 
 /** The role change in progress. `row.step` is its current step. */
-export interface RoleOperation {
+export interface RoleOperation extends Pick<SealRecord, 'promisedIn'> {
   readonly id: string;
   readonly kind: OperationKind;
   readonly startTime: WallMicros;

@@ -16,6 +16,7 @@ import type { ChainHead } from '../ports.ts';
 import { searches } from '../fencing/primary-search.ts';
 import { call, type Procedure, type RoleContext } from '../procedure.ts';
 import { decidedOrder, type EpochStart, forkPoint, learnedOpenings, type RoleRow } from '../row.ts';
+import { isPromisedClaim } from '../switchover/seal-promise.ts';
 import { change, claimLost, rowChanged } from '../transition.ts';
 
 export interface InspectedArchive {
@@ -86,7 +87,7 @@ export function* surveyArchives(
   }
   let reopened: ChainHead | undefined;
   for (const { head } of order.force ? [] : readable) {
-    if (head.epoch <= row.epoch || head.site === row.site) {
+    if (head.epoch <= row.epoch || head.site === row.site || isPromisedClaim(row, head)) {
       if (yield* isLaterClaim(context, head)) throw claimLost(row, head);
       continue;
     }
@@ -146,6 +147,7 @@ export function missedEpoch(row: RoleRow, head: ChainHead): ObError {
 export function* isLaterClaim(context: RoleContext, head: ChainHead): Procedure<boolean> {
   const { site: own, openings } = context.row();
   if (context.settings.uptimePeriod === undefined || head.site === own) return false;
+  if (isPromisedClaim(context.row(), head)) return false;
   if (openings.some(({ epoch, site }) => epoch === head.epoch && site === head.site)) return false;
   const { end } = yield* call('local', 'observe');
   return head.epoch > (openings.findLast(({ cut }) => cut.lsn < end.lsn)?.epoch ?? head.epoch);

@@ -110,15 +110,17 @@ interface ActivateFinding {
 
 /**
  * The states a failover may start from: a plain standby, or one whose switchover got stuck before its
- * decision. With `--force`, also a former primary that is sealed, is fenced or cannot reopen.
+ * decision. With `--force`, also a former primary that is sealed, is fenced or cannot reopen. An automatic
+ * failover may also pass a seal whose target has promised (`seal-promise.ts`).
  */
-function refuseNoActivation(context: RoleContext, row: RoleRow, force: boolean): void {
+function refuseNoActivation(context: RoleContext, row: RoleRow, { force, automatic }: ActivateOrder): void {
   refuseFenced(context, force ? { ...row, fenced: null } : row);
   if (row.role !== 'STANDBY') {
     throw new ObError('OBS_ROLE_NOT_STANDBY', { tenant: row.tenant, role: row.role });
   }
   if (isDropped(row) && !force) throw new ObError('OBS_SITE_TENANT_DROPPED', { tenant: row.tenant });
-  if (row.sealed !== null && !force) {
+  const isPromised = automatic !== undefined && row.sealed?.promisedIn !== undefined;
+  if (row.sealed !== null && !force && !isPromised) {
     // The site that holds the right to open on this seal may do so at any moment.
     throw new ObError('OBS_ROLE_OPERATION_UNFINISHED', {
       status: 'sealed',
@@ -160,7 +162,7 @@ export function underOrder(row: RoleRow, command: ActivateOrder): ActivateOrder 
 
 /** Runs only F1, for a dry run. It records nothing, and the standby resumes pulling whatever the result. */
 export function* verifyActivation(context: RoleContext, order: ActivateOrder): Procedure<ActivateFinding> {
-  refuseNoActivation(context, yield* load(context), order.force);
+  refuseNoActivation(context, yield* load(context), order);
   try {
     const finding = yield* checkActivation(context, order);
     if (!finding.lacksProof) return finding;
@@ -298,7 +300,8 @@ function* probe(context: RoleContext, order: ActivateOrder): Procedure<Probe> {
     if (!isArchiveFailure(error)) throw error;
   }
   if (order.automatic === undefined) return yield* describeSource(context);
-  const addresses = yield* call('peers', 'sourceAddresses');
+  const target = context.row().sealed?.target?.address ?? null;
+  const addresses = target === null ? yield* call('peers', 'sourceAddresses') : [target];
   if (addresses.length === 0)
     throw notEligible(context.row(), 'it has no network source, so its primary could not be fenced');
   return { found: null, addresses };
@@ -320,7 +323,7 @@ export function* beginActivate(
   order: ActivateOrder,
 ): Procedure<RoleRow> {
   // This check comes first, because the handler below must not start pulling on a primary.
-  refuseNoActivation(context, before, order.force);
+  refuseNoActivation(context, before, order);
   try {
     return yield* checkAndRecord(context, before, order);
   } catch (error) {
@@ -371,7 +374,7 @@ function* checkAndRecord(context: RoleContext, before: RoleRow, order: ActivateO
     checked: [{ step: 'F1', detail: finding.detail }],
     next: 'F2',
     guard: row => {
-      refuseNoActivation(context, row, order.force);
+      refuseNoActivation(context, row, order);
       refuseAlone(row, finding.reach && order.group, 'failover');
       // A fence that arrived during the checks is not the one that the operator has overridden.
       if (row.fenced?.by.epoch !== before.fenced?.by.epoch) throw rowChanged(row);

@@ -13,13 +13,14 @@ import { isSynchronous, protectionOf } from '../protection/record.ts';
 import { decidedOrder, type RoleRow } from '../row.ts';
 import { possibleTargets } from '../switchover/target-notice.ts';
 
-/** A failover that was rolled back may have left a claim of the next epoch. */
+/** A failover that was rolled back may have left a claim of the next epoch, and so may a seal. */
 function isPlainPair(row: RoleRow): boolean {
   const { mode, promise } = protectionOf(row);
   return (
     isSynchronous(mode) &&
     promise?.maxLagMs === 0 &&
     row.group === undefined &&
+    (row.sealed ?? row.operation?.seal ?? null) === null &&
     decidedOrder(row) === undefined &&
     row.lastOperation?.kind !== 'undo-activate' &&
     (row.siblings ?? []).length + possibleTargets(row).length === 0

@@ -24,10 +24,12 @@ import {
   learnedOpenings,
   type PassedOver,
   type RoleRow,
+  type SealRecord,
   type SiteAddress,
   supersedes,
   withCancelled,
 } from '../row.ts';
+import { withPromiseOn } from '../switchover/seal-promise.ts';
 import { describePeer, describeSource } from '../switchover/seal-search.ts';
 import { change, load, rowChanged } from '../transition.ts';
 import { withStopped } from './late-fence.ts';
@@ -346,12 +348,17 @@ export function* releaseSeal(
       primary: successorOf(row, sign),
       passedOver: passedOverBy(row, sign),
       ...(archivedSeal && { archivedSeal }),
+      ...(row.sealed && isOpenedByTarget(row.sealed, sign) && withPromiseOn(row.sealed, row)),
       sealed: null,
       operation: null,
       step: null,
     }),
   );
 }
+
+const isOpenedByTarget = ({ epoch, target }: SealRecord, sign: EpochSign): boolean =>
+  sign.epoch === epoch + 1 &&
+  sign.openings.some(each => each.epoch === sign.epoch && each.site === target?.site);
 
 /** Returns the site that had the right to open on the seal, if another site's failover opened there. */
 function passedOverBy({ sealed, passedOver }: RoleRow, sign: EpochSign): PassedOver | null {

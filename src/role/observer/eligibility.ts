@@ -6,6 +6,7 @@
  */
 import { scnUnlimited } from '../../base/scalars.ts';
 import { isMember, missingMembers } from '../group/membership.ts';
+import { promiseOn } from '../switchover/seal-promise.ts';
 import { possibleTargets } from '../switchover/target-notice.ts';
 import { protectionOf } from '../protection/record.ts';
 import { decidedOrder, holdsWrites, isDropped, type RoleRow } from '../row.ts';
@@ -53,6 +54,11 @@ export function eligibilityOf(row: RoleRow, terms: FailoverTerms, waiver: Waiver
     promise.epoch === row.epoch &&
     promise.standby.site === row.site &&
     promise.standby.tenant === row.tenant;
+  const granted = row.sealed?.target?.site === peer ? promiseOn(row.sealed, row) : undefined;
+  if (granted?.enrolment === enrolment.id && row.operation === null && row.fenced === null)
+    return covers(waiver, granted)
+      ? stays('its new primary has stopped waiting for it')
+      : { kind: 'promote', maxLossMs: 0 };
   const isPaused = row.recoveryUntilScn !== scnUnlimited && row.operation?.kind !== 'activate';
   if (holdsWrites(row) || row.role !== 'STANDBY' || (isPaused && row.primary === null && !isPromised))
     return null;

@@ -84,13 +84,14 @@ function* seal(context: RoleContext, request: Request<'seal'>): Procedure<Contro
   const sealed = row.sealed;
   if (sealed?.operationId !== operationId || isUnfinished(row)) throw rowChanged(row);
   yield* confirmSeal(context, sealed, target.site);
-  // A target that cannot claim in the deciding archive gets a grant, and this site claims on its behalf.
+  // A target that cannot claim in the deciding archive gets a grant, and this site claims on its behalf. So
+  // does one that promises, because no other site may then open.
   const needsGrant =
     sealed.arbiter === 'network'
       ? sealed.target?.site !== target.site
-      : request.archiveName !== sealed.archiveName;
+      : request.archiveName !== sealed.archiveName || request.promisedIn !== undefined;
   if (needsGrant) {
-    return { kind: 'sealed', seal: yield* grantTo(context, sealed, target) };
+    return { kind: 'sealed', seal: yield* grantTo(context, sealed, target, request.promisedIn) };
   }
   return { kind: 'sealed', seal: sealed };
 }
@@ -119,6 +120,7 @@ function* grantTo(
   context: RoleContext,
   sealed: SealRecord,
   target: Request<'grant'>['target'],
+  promisedIn?: string,
 ): Procedure<SealRecord> {
   const refuse = (row: RoleRow): void => {
     refuseFenced(context, row);
@@ -138,7 +140,12 @@ function* grantTo(
   }
   const row = yield* change(context, refuse, each => ({
     ...each,
-    sealed: { ...must(each.sealed, 'seal to grant'), arbiter: 'network', target },
+    sealed: {
+      ...must(each.sealed, 'seal to grant'),
+      arbiter: 'network',
+      target,
+      ...(promisedIn && { promisedIn }),
+    },
   }));
   return must(row.sealed, 'granted seal');
 }

@@ -43,6 +43,8 @@ export type ControlRequest =
       readonly epoch: RoleEpoch;
       readonly target: SiteAddress;
       readonly archiveName: string | null;
+      /** Asks for a grant with `SealRecord.promisedIn`. */
+      readonly promisedIn?: string;
       /** Present if the caller switches over with its group. */
       readonly group?: string;
     }
@@ -236,6 +238,7 @@ function readRequest(op: ControlOp, fields: JsonFields): ControlRequest {
         epoch: readEpoch(fields),
         target: fields.object('target', readSite),
         archiveName: fields.textOrNull('archiveName'),
+        ...readPromise(fields),
         ...readGroup(fields),
       };
     case 'grant':
@@ -323,6 +326,9 @@ const readEpoch = (fields: JsonFields): RoleEpoch => roleEpoch(fields.whole('epo
 const readGroup = (fields: JsonFields): { group?: string } =>
   fields.has('group') ? { group: fields.text('group') } : {};
 
+const readPromise = (fields: JsonFields): { promisedIn?: string } =>
+  fields.has('promisedIn') ? { promisedIn: fields.text('promisedIn') } : {};
+
 const readSite = (fields: JsonFields): SiteAddress => ({
   site: fields.text('site'),
   address: fields.textOrNull('address'),
@@ -362,6 +368,7 @@ const readSealRecord = (fields: JsonFields): SealRecord => ({
   arbiter: fields.oneOf('arbiter', ['network', 'archive']),
   archiveName: fields.textOrNull('archiveName'),
   target: fields.objectOrNull('target', readSite),
+  ...readPromise(fields),
 });
 
 const readDescription = (fields: JsonFields): SiteDescription => ({

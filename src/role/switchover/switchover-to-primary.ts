@@ -17,6 +17,7 @@ import { call, type Procedure, type RoleContext } from '../procedure.ts';
 import { confirmSeal } from '../fencing/restart-check.ts';
 import { newOperation, type RoleRow, type SealRecord, type SiteAddress } from '../row.ts';
 import { hearObjection, isJudge, obtainGrant } from './seal-grant.ts';
+import { enrolmentToPromiseIn, withPromiseOn } from './seal-promise.ts';
 import { describeSource, findSeal, unexpected } from './seal-search.ts';
 import { askLeader, searchLeader } from '../protocol/site-request.ts';
 import {
@@ -180,8 +181,13 @@ export function* beginSwitchover(context: RoleContext, operationId: string): Pro
   // Notify while the primary still serves, so that an unresponsive standby does not lengthen the write
   // outage.
   const untold = yield* announceTarget(context, plan.peer, context.row().epoch, { operationId });
+  const promisedIn = enrolmentToPromiseIn(context.row(), plan.peer.site, context.settings);
   return yield* begin(context, {
-    operation: { ...newOperation(operationId, 'switchover', context.now()), peer: plan.peer },
+    operation: {
+      ...newOperation(operationId, 'switchover', context.now()),
+      peer: plan.peer,
+      ...(promisedIn && { promisedIn }),
+    },
     checked: [
       { step: 'O1', detail: untold === '' ? plan.finding : `${plan.finding}; ${untold}` },
       { step: 'T0', detail: '' },
@@ -197,16 +203,19 @@ export function* sealPrimary(context: RoleContext, row: RoleRow): Procedure<Role
   const { operation } = current(row);
   const peer = must(operation.peer, 'peer of a switchover');
   const address = must(peer.address, 'address of the primary');
+  const { promisedIn } = operation;
   const reply = yield* askLeader(context, address, {
     op: 'seal',
     operationId: operation.id,
     epoch: row.epoch,
     target: { site: row.site, address: context.settings.address },
     archiveName: yield* call('archive', 'configured'),
+    ...(promisedIn && { promisedIn }),
     ...onBehalfOf(row),
   });
   if (reply.kind !== 'sealed') throw unexpected(address, reply.kind, 'sealed');
-  const { seal } = reply;
+  // A repeat of the request may still arrive, so this site is bound whatever the reply says.
+  const seal = { ...reply.seal, ...(promisedIn && { promisedIn }) };
   if (seal.operationId !== operation.id) throw unexpected(address, seal.operationId, operation.id);
   return yield* advance(
     context,
@@ -268,6 +277,7 @@ export function* claimAndDecide(context: RoleContext, row: RoleRow): Procedure<R
     decided: 'O5',
     next: 'O6',
     detail: [`epoch ${epoch}`, ...details].join(', '),
+    also: each => withPromiseOn(seal, each),
   });
 }
 

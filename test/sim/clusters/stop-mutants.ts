@@ -1,6 +1,7 @@
 /** Mistakes in a clean stop, and in a switchover that loses a site. */
 import { StopHandover } from '../../../src/ops/role-change/stop-handover.ts';
 import { PrimaryCore } from '../../../src/role/protection/primary-core.ts';
+import { RoleCore } from '../../../src/role/core.ts';
 import type { Mutant } from '../mutation.ts';
 import { wrap } from '../patch.ts';
 
@@ -32,6 +33,43 @@ export const stopMutants: readonly Mutant[] = [
     ],
     caughtBy: /^W43/,
     seed: 1,
+    seedsMax: 1,
+  },
+  {
+    mistake: 'a sealed primary waits for its dead target',
+    patches: [
+      wrap(
+        RoleCore.prototype,
+        it => it.step,
+        (real, input, now) =>
+          real(
+            input.kind === 'control' && input.request.op === 'seal'
+              ? { ...input, request: { ...input.request, promisedIn: undefined } }
+              : input,
+            now,
+          ),
+      ),
+    ],
+    caughtBy: /W44/,
+    seed: 5,
+    seedsMax: 1,
+  },
+  {
+    mistake: 'a target drops the promise of its opening without a waiver',
+    patches: [
+      wrap(
+        PrimaryCore.prototype,
+        it => it.dueWaiver,
+        function (real) {
+          const due = real();
+          if (due?.version !== 0) return due;
+          this.waived(due);
+          return null;
+        },
+      ),
+    ],
+    caughtBy: /^X2/,
+    seed: 7,
     seedsMax: 1,
   },
 ];

@@ -8,7 +8,7 @@ import { Violation } from './history.ts';
 import { SimObserver } from './observer.ts';
 import { enable, protect, untilArmed } from './protected-runs.ts';
 import type { Site } from './server.ts';
-import { SiteRoles } from './site-roles.ts';
+import { SiteRoles, unlessRefused } from './site-roles.ts';
 
 type Script = (pair: Pair, random: SimRandom) => Promise<void>;
 
@@ -161,7 +161,47 @@ const alone: Script = async (pair, random) => {
   await pair.mustServeAll(a, 'W43');
 };
 
-const scripts = [reboots, together, hurried, alone];
+/** The target of a switchover dies when one site's row has reached a step. */
+const lostTarget =
+  (watched: 'a' | 'b', step: string): Script =>
+  async pair => {
+    const { world } = pair;
+    const { a, b } = world;
+    const { role } = world[watched].servers[0].serving.parts.registry.find('t0').leadership;
+    void unlessRefused(world.call(b, 'switchover', { name: 't0' }));
+    while (role.view().row.step !== step) await world.scheduler.sleep(0.25);
+    world.kill(b);
+    await pair.pauseMs('W44');
+    await pair.mustServeAll(a, 'W44');
+    await world.start(b);
+    await untilArmed(world, b);
+  };
+
+/** The target opens without its old primary, and acknowledges commits before it dies. */
+const degradedTarget: Script = async pair => {
+  const { world } = pair;
+  const { a, b, network, scheduler } = world;
+  const { role } = b.servers[0].serving.parts.registry.find('t0').leadership;
+  void unlessRefused(world.call(b, 'switchover', { name: 't0' }));
+  while (role.view().row.step !== 'O6') await scheduler.sleep(0.25);
+  network.partition(a.hosts, b.hosts);
+  await world.mustWrite(b, 't0');
+  world.kill(b);
+  await scheduler.sleep(20_000);
+  check(!(await world.write(a, 't0')), 'X2: a sealed primary has reopened without commits of its target');
+};
+
+const scripts = [
+  reboots,
+  together,
+  hurried,
+  alone,
+  lostTarget('a', 'S4'),
+  lostTarget('b', 'O8'),
+  degradedTarget,
+  lostTarget('b', 'O4'),
+  lostTarget('b', 'O7'),
+];
 
 /** The first seeds run each script once. */
 export function runStops(

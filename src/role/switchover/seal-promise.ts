@@ -1,0 +1,51 @@
+/**
+ * Carries the promise of automatic failover across a switchover. Pure. A target that is granted the seal may
+ * open at any moment, so the sealed site could never take the tenant back from a dead one. The target
+ * therefore makes its first promise with the request for the seal, and opens with it. The sealed site has the
+ * whole log, and is then a standby like any other that holds a promise (W44).
+ *
+ * Must never let a site open on such a seal without the promise (X2).
+ */
+import { roleEpoch } from '../../base/scalars.ts';
+import type { EpochClaim } from '../ports.ts';
+import type { RoleSettings } from '../procedure.ts';
+import { type FailoverPromise, protectionOf, type StandbyId, withoutPromise } from '../protection/record.ts';
+import type { RoleRow, SealRecord } from '../row.ts';
+
+/** The enrolment in which a target promises: that in which it holds its primary's synchronous promise. */
+export function enrolmentToPromiseIn(
+  row: RoleRow,
+  primary: string,
+  { heldLease }: RoleSettings,
+): string | undefined {
+  const { promise } = protectionOf(row);
+  const isPair = row.group === undefined && heldLease?.peer === primary;
+  return isPair && promise?.maxLagMs === 0 ? promise.enrolment : undefined;
+}
+
+/** Both sites derive the same promise. Its version is below that of every later one. */
+export function promiseOn(seal: SealRecord, { site, tenant }: StandbyId): FailoverPromise | undefined {
+  const { promisedIn: enrolment, epoch } = seal;
+  if (enrolment === undefined) return undefined;
+  return { enrolment, standby: { site, tenant }, maxLagMs: 0, epoch: roleEpoch(epoch + 1), version: 0 };
+}
+
+/** The change to either site's row as it enters the epoch that the target has opened on `seal`. */
+export function withPromiseOn(seal: SealRecord, row: RoleRow): Pick<RoleRow, 'protection'> {
+  const record = withoutPromise(protectionOf(row));
+  const named = record.standby?.site === seal.site ? record.standby : null;
+  const promise = promiseOn(seal, row.site === seal.site ? row : (named ?? { ...row, site: seal.site }));
+  return promise === undefined ? {} : { protection: { ...record, promise } };
+}
+
+/** Whether this site made the claim itself, for a target that has promised. A failover may open above it. */
+export function isPromisedClaim({ sealed, operation, site }: RoleRow, claim: EpochClaim): boolean {
+  const seal = sealed ?? operation?.seal;
+  return (
+    seal?.promisedIn !== undefined &&
+    seal.site === site &&
+    claim.epoch === seal.epoch + 1 &&
+    claim.operationId === seal.operationId &&
+    claim.site === seal.target?.site
+  );
+}
