@@ -386,7 +386,8 @@ export class SiteCatalogue {
     if (kind === 'switchover') await within(clock, refreshWaitMs, this.sites.send('reachable'));
     else await this.refresh('now');
     await within(clock, housekeepingMs, this.#chores.settle());
-    if (kind === 'switchover') await this.destinations.mustContinueAll(pattern);
+    // Each tenant is checked again in its turn. A stopping server gives those that pass.
+    if (kind === 'switchover' && !('forStop' in request)) await this.destinations.mustContinueAll(pattern);
     const missing = (): Missing[] => this.#missing().filter(({ name }) => matchesGlob(pattern, name));
     const before = missing();
     const looksAgain = !planOnly && kind !== 'resume';

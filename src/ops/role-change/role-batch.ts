@@ -127,10 +127,16 @@ export class RoleBatch {
     if (request.forStop !== undefined) {
       const { covers } = request.forStop;
       // A dormant standby shows its source only when it has woken.
-      const covered = tenants.filter(info =>
-        knowsRole(info) ? covers(info) : stored.get(info.tenantId)?.role === 'STANDBY',
+      const { covered = [], other = [] } = Object.groupBy(tenants, info =>
+        (knowsRole(info) ? covers(info) : stored.get(info.tenantId)?.role === 'STANDBY')
+          ? 'covered'
+          : 'other',
       );
-      return this.#change(request, covered, candidatesOf(covered, all, stored), progress);
+      const outcomes = await this.#change(request, covered, candidatesOf(covered, all, stored), progress);
+      return [
+        ...outcomes,
+        ...other.map(({ name }) => ({ tenant: name, state: 'skipped' as const, detail: '', ms: 0 })),
+      ];
     }
     if (isJournaled(request)) await this.#begin(request, tenants, stored);
     const { journal } = store.state;
