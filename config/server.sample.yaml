@@ -194,5 +194,10 @@ role:
   #recoverMs: 5000
   # How long a failover tries to reach the primary. (50 … 60000; reloadable)
   #probeMs: 2000
+
+# Notifications to a chat webhook or any other receiver.
+notify:
+  # If set, the site posts JSON here when its problems or roles change, and every five minutes. It is a secret. Invited servers and sites receive it. (reloadable)
+  #url: null
 # Minimum level of the log records written to standard error as JSON lines. (debug | info | warn | error | silent; reloadable)
 #logLevel: "info"

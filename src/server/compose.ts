@@ -76,7 +76,7 @@ import { directoryOwner, SysPasswordWatch } from './security/sys-password.ts';
 import { peerDirectory, sqlDirectory } from './tenant-access.ts';
 import { sqlOperations } from './tenant-sql.ts';
 import { createConfigServer, isProxyTokenRequired, withRegistration } from './wiring/config-server.ts';
-import { busyTimes, startMonitoring } from './wiring/monitoring.ts';
+import { busyTimes, startMonitoring, startNotifier } from './wiring/monitoring.ts';
 import { nodesOf, TenantComponents } from './wiring/tenants.ts';
 
 interface ServerAddresses {
@@ -561,6 +561,8 @@ async function createHttpBackend(
     connections: () => ({ open: frontEnd.connectionCount, max: frontEnd.limits.connectionsMax }),
   });
   context.shutdown.add('monitor', () => monitor.close());
+  const notifier = startNotifier(parts, monitor);
+  context.shutdown.add('notifier', () => notifier.stop());
   parts.control.limits = () => {
     const { topology } = parts.control.node;
     const usage = {
@@ -571,7 +573,7 @@ async function createHttpBackend(
       certificates: Object.values({ ...context.certificates }),
       frontEnd,
     };
-    return serverWarnings(usage, host.clock.wall());
+    return [...serverWarnings(usage, host.clock.wall()), ...notifier.warnings];
   };
 
   return {

@@ -162,9 +162,10 @@ async function joinAsSite(joining: Joining): Promise<number> {
   const { output, options, text, invitation, steps, machine, path, newFile } = joining;
   let written: readonly string[] = [];
   if (newFile !== null) {
-    const { retentionMs } = await withRetries(joining, () => machine.check());
+    const { retentionMs, notifyUrl } = await withRetries(joining, () => machine.check());
     const own = {
       keep: options.keep ?? (retentionMs > 0 ? durationText(retentionMs) : defaultKeep),
+      notifyUrl,
       name: invitation.invitee,
       host: options.host ?? machine.host,
       routeTo: routeTo(joining),

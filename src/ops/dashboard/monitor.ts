@@ -15,7 +15,7 @@ import type {
 } from '../../api/status/overview-types.ts';
 import type { TenantInfo } from '../../api/tenant-types.ts';
 import { isSurvivable, ObError } from '../../base/errors.ts';
-import type { Clock, Timer } from '../../platform/clock.ts';
+import { type Clock, type Timer, within } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/logger.ts';
 import type { TenantLags } from '../cluster-status.ts';
 import {
@@ -66,7 +66,7 @@ export class Monitor {
   #sampling: Promise<Sample> | null = null;
   #root: (Required<Pick<SiteStatus, 'jobs' | 'site' | 'pastFailovers'>> & { readonly at: number }) | null =
     null;
-  #isAskingRoot = false;
+  #askingRoot: Promise<void> | null = null;
   #saving: Promise<void> | null = null;
   #savedAt: number;
   #tenantCount = 0;
@@ -102,6 +102,12 @@ export class Monitor {
           ? lag
           : { ...lag, series: { ...lag.series, atRisk: lag.series.atRisk.map(() => null) } },
     };
+  }
+
+  /** A new sample that waits longer for the root service, whose absence would change the causes. */
+  async status(rootMs: number): Promise<SiteStatus> {
+    await within(this.#options.clock, rootMs, this.#askRoot());
+    return (await this.#read(Promise.resolve())).status;
   }
 
   siteLag(range: HistoryRange): LagChart {
@@ -157,9 +163,23 @@ export class Monitor {
   }
 
   async #collect(): Promise<Sample> {
-    const { operations, siteNames, proxies, registered, history, clock } = this.#options;
+    const { history, clock } = this.#options;
+    const { status, intervalMs } = await this.#read(
+      this.#askingRoot === null ? this.#askRoot() : Promise.resolve(),
+    );
+    const overview = {
+      time: status.time,
+      intervalMs,
+      ...overviewOf(status, info => history.trend(keyOf(info))),
+    };
+    this.#latest = { status, overview, expires: clock.now() + intervalMs };
+    return this.#latest;
+  }
+
+  /** `asked` resolves when the root service has responded. */
+  async #read(asked: Promise<void>): Promise<{ readonly status: SiteStatus; readonly intervalMs: number }> {
+    const { operations, siteNames, proxies, registered, clock } = this.#options;
     const started = clock.now();
-    const asked = this.#askRoot();
     const [tenants, cluster] = await Promise.all([operations.tenants(), operations.cluster()]);
     const intervalMs = Math.max(watchedSampleMs, tenants.length * watchedSampleMsPerTenant);
     const isRootKnown = (): boolean => this.#root !== null && started - this.#root.at < 3 * intervalMs;
@@ -177,15 +197,18 @@ export class Monitor {
       siteNames: siteNames(),
       proxies: proxies(),
     };
-    const overview = { time, intervalMs, ...overviewOf(status, info => history.trend(keyOf(info))) };
-    this.#latest = { status, overview, expires: clock.now() + intervalMs };
-    return this.#latest;
+    return { status, intervalMs };
   }
 
   /** No sample waits long for this: the root service may be unreachable just when the lag matters most. */
-  async #askRoot(): Promise<void> {
-    if (this.#isAskingRoot) return;
-    this.#isAskingRoot = true;
+  #askRoot(): Promise<void> {
+    this.#askingRoot ??= this.#readRoot().finally(() => {
+      this.#askingRoot = null;
+    });
+    return this.#askingRoot;
+  }
+
+  async #readRoot(): Promise<void> {
     const { operations, clock } = this.#options;
     const [jobs, site, pastFailovers] = await Promise.all([
       operations.jobs({ tenant: null, problemsOnly: true }).catch(() => null),
@@ -193,7 +216,6 @@ export class Monitor {
       this.#options.pastFailovers.read(clock.wall()).catch(() => []),
     ]);
     this.#root = { jobs, site, pastFailovers, at: clock.now() };
-    this.#isAskingRoot = false;
   }
 
   /** Returns the time of the sample. */

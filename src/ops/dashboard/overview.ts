@@ -52,6 +52,7 @@ export interface SiteStatus {
 export function overviewOf(
   status: SiteStatus,
   trendOf: (tenant: TenantInfo) => TenantSummary['trend'],
+  causesMax: number = overviewStepsMax,
 ): Omit<Overview, 'time' | 'intervalMs'> {
   const { time, jobs, site, cluster, registered, siteNames: heard, proxies, pastFailovers = [] } = status;
   const tenants = withAbsentStandbys(status.tenants, site);
@@ -102,7 +103,7 @@ export function overviewOf(
       : calmHeadline(summaries, survival),
     survival,
     ...(autoFailover && { autoFailover }),
-    causes: causes.slice(0, overviewStepsMax),
+    causes: causes.slice(0, causesMax),
     findings: findings.slice(0, overviewStepsMax),
     nextSteps: [
       ...new Set([...alarms.flatMap(({ nextStep }) => nextStep ?? []), ...siteSteps, ...tenantSteps(others)]),

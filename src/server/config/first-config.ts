@@ -10,6 +10,7 @@ export interface FirstSettings {
   readonly archive: string | null;
   readonly sharedKeyFile?: string | undefined;
   readonly clusterSecretFile?: string | undefined;
+  readonly notifyUrl?: string | undefined;
   readonly keep: string;
   readonly libsql: boolean;
   /** The address at which other machines reach this one. */
@@ -25,7 +26,8 @@ const optionalKey = (key: string, value: string | undefined, comment: string): s
   value === undefined ? '' : `\n  # ${comment}\n  ${key}: ${scalar(value)}`;
 
 export function firstConfigText(settings: FirstSettings): string {
-  const { clusterName, dataDirectory, sysPasswordFile, archive, keep, libsql, host, ports } = settings;
+  const { clusterName, dataDirectory, sysPasswordFile, archive, keep, libsql, host, ports, notifyUrl } =
+    settings;
   const route = optionalKey(
     'routeTo',
     settings.routeTo,
@@ -84,5 +86,8 @@ archive:
 jobs:
   # Any moment within this window can be restored. Older backups and log are deleted.
   ${isDefaultWindow ? '# ' : ''}retentionMs: ${scalar(keep)}
+notify:
+  # Problems, role changes and a heartbeat are posted here. Invited servers and sites receive this secret.
+  ${notifyUrl === undefined ? '# url: https://chat.example.com/hooks/SECRET' : `url: ${scalar(notifyUrl)}`}
 `;
 }

@@ -374,6 +374,27 @@ export const configSchema = z.strictObject({
     'Role changes.',
   ),
 
+  notify: section(
+    {
+      url: z
+        .string()
+        .max(4096)
+        .refine(
+          text => /^https?:$/.test(URL.parse(text)?.protocol ?? ''),
+          'must be an http:// or https:// URL',
+        )
+        .nullable()
+        .default(null)
+        .register(notes, {
+          description:
+            'If set, the site posts JSON here when its problems or roles change, and every five minutes. ' +
+            'It is a secret. Invited servers and sites receive it.',
+          reloadable: true,
+        }),
+    },
+    'Notifications to a chat webhook or any other receiver.',
+  ),
+
   logLevel: logLevel(true),
 });
 

@@ -8,10 +8,13 @@ export class ServerSettings {
   shared: SharedSettings;
   /** Why the configuration file is not wholly in force. */
   unapplied: string | null = null;
+  /** It is a secret, so only its presence is shared. */
+  notifyUrl: string | null;
   readonly #archive: string;
 
   constructor(config: ServerConfig) {
     this.shared = sharedSettings(config);
+    this.notifyUrl = config.notify.url;
     this.#archive =
       config.archive.location === null ? presence(null) : publicLocation(config.archive.location);
   }
@@ -25,11 +28,21 @@ export class ServerSettings {
     const reloadable = new Set(configKeys().flatMap(key => (key.reloadable ? key.path : [])));
     const taken = Object.entries(sharedSettings(config)).filter(([key]) => reloadable.has(key));
     this.shared = { ...this.shared, ...Object.fromEntries(taken) };
+    this.notifyUrl = config.notify.url;
   }
 }
 
 /** The keys that should be the same wherever a tenant may be primary. None is secret. */
-const sharedSettings = ({ sql, libsql, http, log, tenant, archive, jobs }: ServerConfig): SharedSettings => ({
+const sharedSettings = ({
+  sql,
+  libsql,
+  http,
+  log,
+  tenant,
+  archive,
+  jobs,
+  notify,
+}: ServerConfig): SharedSettings => ({
   'sql.connectionsPerTenantMax': sql.connectionsPerTenantMax,
   'sql.resultRowsMax': sql.resultRowsMax,
   'sql.statementBytesMax': sql.statementBytesMax,
@@ -54,6 +67,7 @@ const sharedSettings = ({ sql, libsql, http, log, tenant, archive, jobs }: Serve
   'archive.lagTargetMs': archive.lagTargetMs,
   'archive.standbyLagTargetMs': archive.standbyLagTargetMs,
   'jobs.retentionMs': jobs.retentionMs,
+  'notify.url': presence(notify.url),
 });
 
 /** For a key whose value belongs to the machine. */

@@ -43,6 +43,7 @@ const clusterAccess = z.object({
     archive: section,
     jobs: section,
     tenant: section,
+    notify: section.optional(),
   }),
 });
 const proxyAccess = z.object({ sites: z.array(siteAccessSchema.extend({ token: z.string() })) });
@@ -76,10 +77,11 @@ export class InvitedMachine {
   }
 
   /** Throws unless the invitation is open. `retentionMs` is 0 if the inviting site reports no window. */
-  async check(): Promise<{ readonly retentionMs: number }> {
+  async check(): Promise<{ readonly retentionMs: number; readonly notifyUrl?: string | undefined }> {
     const response = z.object({
       retentionMs: z.int().min(0).default(0),
       keyFile: z.string().optional(),
+      notifyUrl: z.string().optional(),
     });
     const site = await callInviter(this.#invitation, { kind: 'check' }, response, { net: this.#net });
     this.inviterKeyFile = site.keyFile;

@@ -1,4 +1,4 @@
-/** Wires the dashboard's monitor and the server's metrics to the components that they observe. */
+/** Wires the dashboard's monitor, the metrics and the notifier to the components that they observe. */
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import type { Registry } from 'prom-client';
@@ -13,9 +13,13 @@ import { addFailoverMetrics } from '../../ops/auto-failover/failover-metrics.ts'
 import { addJobMetrics } from '../../ops/jobs/job-metrics.ts';
 import { addServerMetrics, boundedFreeBytes, type ServerMetricSources } from '../../ops/metrics-server.ts';
 import type { BusyTimes } from '../../ops/metrics.ts';
+import { lookRootMs } from '../../ops/notify/limits.ts';
+import { Notifier } from '../../ops/notify/notifier.ts';
+import { siteLookOf } from '../../ops/notify/site-look.ts';
 import { nodeDisk } from '../../platform/disk.ts';
 import { LoneCalls, type NodeCalls } from '../../rpc/node-calls.ts';
 import type { Instruments } from '../instruments.ts';
+import { postWebhook } from '../network/webhook.ts';
 import type { createConfigServer } from './config-server.ts';
 import type { TenantComponents } from './tenants.ts';
 
@@ -33,6 +37,27 @@ export const busyTimes = ({ userTenants }: TenantComponents['registry']): BusyTi
   new Map(
     userTenants.map(({ record, replica }) => [record.name, replica.hasEngine ? replica.engine.busyMs : 0]),
   );
+
+/**
+ * Normally only the root service's leader reports the site's causes. A server that cannot reach the root
+ * service does not know that another server reports them, so it reports them itself.
+ */
+const speaksForSite = ({ control: { node }, host }: TenantComponents): boolean =>
+  node.problem !== null || node.topology?.root === host.self;
+
+export function startNotifier(parts: TenantComponents, monitor: Monitor): Notifier {
+  const { clock, logger, onFatal, clusterName } = parts.host;
+  return new Notifier({
+    site: clusterName,
+    url: () => parts.settings.notifyUrl,
+    isReporter: () => speaksForSite(parts),
+    look: async () => siteLookOf(await monitor.status(lookRootMs)),
+    post: postWebhook,
+    clock,
+    logger,
+    onFatal,
+  });
+}
 
 export async function startMonitoring(options: MonitoringOptions): Promise<Monitor> {
   const { parts, configServer, links, dataDirectory, metrics, instruments, identity, connections } = options;
@@ -83,9 +108,7 @@ export async function startMonitoring(options: MonitoringOptions): Promise<Monit
   });
   addCauseMetrics(metrics, {
     overview: () => monitor.overview(),
-    // Normally only the root service's leader reports these metrics. A server that cannot reach the root
-    // service does not know that another server reports them, so it reports them itself.
-    isReporter: () => node.problem !== null || node.topology?.root === self,
+    isReporter: () => speaksForSite(parts),
     clock,
     logger,
   });

@@ -473,6 +473,7 @@ export class SiteComponents implements Service {
       name: host.clusterName,
       advertise: () => host.advertise(),
       retentionMs: config.jobs.retentionMs,
+      notifyUrl: () => this.#options.settings.notifyUrl,
       ...(sharedKeyFile !== null && {
         sharedKey: { file: sharedKeyFile, read: () => readSharedKey(sharedKeyFile) },
       }),

@@ -1,0 +1,20 @@
+/** Fixed limits of the notifications. */
+
+export const heartbeatMs = 300_000;
+/** The pause between two looks at the site. A look takes the status of every tenant. */
+export const lookMs = (tenants: number): number => Math.min(60_000, Math.max(4_000, tenants * 20));
+/** How long a look waits for the root service, and how long it may take in all. */
+export const lookRootMs = 10_000;
+export const lookMsMax = 30_000;
+/** A batch of role changes that is still running after this long is reported so far. */
+export const roleBatchMsMax = 60_000;
+/** The messages that wait for the receiver. The oldest is dropped first. */
+export const outboxMax = 32;
+export const postMsMax = 10_000;
+export const postRetry = { firstMs: 2_000, maxMs: 60_000 } as const;
+/** The causes in a message, and the tenants that it names for each role. */
+export const messageCausesMax = 20;
+export const messageNamesMax = 20;
+/** The same for its `text`, and the length of each line there. Chat services limit that field. */
+export const textCausesMax = 4;
+export const textLineMax = 700;
