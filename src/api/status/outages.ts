@@ -6,7 +6,7 @@ import { countText, secondsText } from '../../base/quantities.ts';
 import type { PlacedTenant } from '../cluster/cluster-types.ts';
 import type { TenantInfo } from '../tenant-types.ts';
 import { archiveSources, cannotReadArchive, silentArchiveStandbys } from './archive-sources.ts';
-import { leaseAlarm } from './auto-failover-summary.ts';
+import { type AutoFailoverSummary, leaseAlarm } from './auto-failover-summary.ts';
 import type { Finding } from './findings.ts';
 import { leftBehind, onlyAtSilentSites } from './left-behind.ts';
 import { lagsOf } from './lags.ts';
@@ -247,7 +247,7 @@ function remoteSite(
       followers.some(each => each.ackedScn !== 0),
   );
   const isDecided = site?.openDecisions?.some(decision => decision.sites.includes(id)) === true;
-  const takesOver = autoFailover?.isPending === true && site?.autoFailover?.site === name;
+  const pending = autoFailover?.isPending === true && site?.autoFailover?.site === name ? autoFailover : null;
   return [
     {
       ...outage,
@@ -262,7 +262,7 @@ function remoteSite(
       unwritten: alive.length > 0 ? [] : namesOf(standbys),
       risks: [...lossRisk(primaries), ...(isDecided ? [] : restartRisk(closing))],
       nextStep: isLost
-        ? lostSiteStep(name, alive.length > 0 ? [] : standbys, refused, takesOver)
+        ? lostSiteStep(name, alive.length > 0 ? [] : standbys, refused, pending)
         : `Run obstandby status at ${name} to see why.`,
     },
   ];
@@ -294,13 +294,14 @@ function lostSiteStep(
   name: string,
   standbys: readonly TenantInfo[],
   held: readonly TenantInfo[],
-  takesOver: boolean,
+  pending: AutoFailoverSummary | null,
 ): string {
   const start = `Start ${name}, or repair the network to it.`;
   if (standbys.some(({ standby }) => standby?.obstacle?.kind === 'refused'))
     return `${start} If it is lost, repair the archive here first, which a failover needs. Then run: obstandby failover --all --plan`;
-  if (takesOver && standbys.length > 0)
-    return `If ${name} is lost, this site takes over by itself; follow that with obstandby auto-failover. Otherwise repair the network to it.`;
+  const except = pending?.staying ? `, except for ${countText(pending.staying, 'tenant')}` : '';
+  if (pending !== null && standbys.length > 0)
+    return `If ${name} is lost, this site takes over by itself${except}; follow that with obstandby auto-failover. Otherwise repair the network to it.`;
   if (standbys.length === 1 && standbys[0]?.nextStep) return standbys[0].nextStep;
   if (standbys.length > 0)
     return `${start} If it is lost, see what a failover would lose: obstandby failover --all --plan`;

@@ -76,6 +76,8 @@ test('a lost primary site is one cause, although standbys that have restarted kn
   waiting.takeovers = waiting.takeovers.map(each => ({ ...each, from: 'oslo', to: 'rome' }));
   const stepWith = info => linesOf(tenants, [lost], [], [], info)[0];
   expect(stepWith(waiting)).toContain('If oslo is lost, this site takes over by itself');
+  const partial = waiting.takeovers.map(each => ({ ...each, staying: [{ count: 2, tenants: [] }] }));
+  expect(stepWith({ ...waiting, takeovers: partial })).toContain('by itself, except for 2 tenants;');
   expect(stepWith({ ...waiting, manual: true })).toContain('obstandby failover --all --plan');
 });
 
