@@ -158,7 +158,9 @@ export interface SiteFinding {
   readonly nextStep: string;
   /** Present if it is known what broke. */
   readonly cause?: CauseCode;
-  /** Present if the subject is a tenant without a copy here. It names the silent site that has the primary. */
+  /**
+   * Present if the subject is a tenant without a copy here. It names the silent site that has the primary.
+   */
   readonly onlyAt?: string;
   /** The code of the error with which background work fails. */
   readonly errorCode?: string;

@@ -99,7 +99,9 @@ export function leaseAlarm(
 export const upperBoundText = ({ from, to }: Takeover): string =>
   `${to} cannot see which tenants ${from} has degraded since they were last connected; those would stay`;
 
-/** The names of a group of tenants that would stay. A tenant that is very new may be counted, but not named. */
+/**
+ * The names of a group of tenants that would stay. A tenant that is very new may be counted, but not named.
+ */
 export function stayingNames({ count, tenants }: Takeover['staying'][number]): string {
   if (tenants.length === 0) return countText(count, 'new tenant');
   return `${tenants.join(', ')}${count > tenants.length ? ` and ${count - tenants.length} more` : ''}`;

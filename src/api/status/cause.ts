@@ -15,7 +15,9 @@ export interface Cause {
   readonly since: number | null;
   /** The number of tenants that show a symptom of it. */
   readonly tenants: number;
-  /** The first of the tenants whose clients it refuses, or that no site may write. Absent if there is none. */
+  /**
+   * The first of the tenants whose clients it refuses, or that no site may write. Absent if there is none.
+   */
   readonly names?: readonly string[];
   /** Whether clients are served, in a sentence. Null at a site without tenants. */
   readonly service: string | null;

@@ -82,8 +82,8 @@ function withUncopied(
 }
 
 /**
- * Adds the primaries without a standby to the reports of both directions. `outgoing` is undefined if the other
- * site gave no report. Without any standby there is no takeover to describe.
+ * Adds the primaries without a standby to the reports of both directions. `outgoing` is undefined if the
+ * other site gave no report. Without any standby there is no takeover to describe.
  */
 export function withAllPrimaries(
   {

@@ -43,7 +43,9 @@ export interface FailoverPorts extends ServicePorts, ArchiveObserverPorts {
   readonly connectPeer: (user: string, purpose?: 'leases') => PeerLink;
   /** The incarnations of the paired site's tenants. */
   readonly listPeer: (user: string) => Promise<readonly string[]>;
-  /** What the last comparison with the paired site found. Undefined until the whole root service has started. */
+  /**
+   * What the last comparison with the paired site found. Undefined until the whole root service has started.
+   */
   readonly compared?: (user: string) => Compared | undefined;
   /**
    * Checks that every server honours the lease. With `reset`, each drops its lease and needs a new one.

@@ -1,4 +1,6 @@
-/** The JSON that is posted to `notify.url`. Pure. Must never let a name or an error become markup in `text`. */
+/**
+ * The JSON that is posted to `notify.url`. Pure. Must never let a name or an error become markup in `text`.
+ */
 import { type Cause, causeText } from '../../api/status/cause.ts';
 import { listText } from '../../api/status/outage.ts';
 import { countText } from '../../base/quantities.ts';

@@ -1,6 +1,6 @@
 /**
- * Driver of `notify-core.ts`. It looks at the site and posts in two loops of its own, so nothing waits for the
- * receiver. Must never log or report the URL, which is a secret.
+ * Driver of `notify-core.ts`. It looks at the site and posts in two loops of its own, so nothing waits for
+ * the receiver. Must never log or report the URL, which is a secret.
  */
 import type { LimitWarning } from '../../api/status/limit-warnings.ts';
 import { isSurvivable, messageOf } from '../../base/errors.ts';

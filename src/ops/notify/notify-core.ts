@@ -31,7 +31,9 @@ export class NotifyCore {
   readonly #outbox: Message[] = [];
   #retryMs = 0;
   #toldCauses = keyOf([]);
-  /** The last look found other causes than were told. A second one must too, so a brief state stays untold. */
+  /**
+   * The last look found other causes than were told. A second one must too, so a brief state stays untold.
+   */
   #isDoubting = false;
   /** The last known role of each tenant, by incarnation. */
   #roles = new Map<string, { readonly role: Role; readonly epoch: number }>();
