@@ -363,8 +363,10 @@ export class TenantRequestHandler {
       case 'barrier':
         return null;
       case 'catchUp':
-        assert(!core.runner.inWriteTransaction, 'the writer is held');
-        return core.staged.isActive ? 0 : this.#announce(core.captureForeign());
+        // A transaction that waited for a staged commit begins as that ends. The sender then asks again.
+        return core.staged.isActive || core.runner.inWriteTransaction
+          ? 0
+          : this.#announce(core.captureForeign());
       case 'rest':
         core.rest();
         return null;

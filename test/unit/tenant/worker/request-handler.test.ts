@@ -35,9 +35,10 @@ function open(freeBytes: number) {
     rmSync(directory, { recursive: true });
   });
   /** Returns the code of the error, or `done`. */
-  const write = (sql: string): string => {
+  const write = (sql: string, behind?: object): string => {
     replies.length = 0;
     send({ kind: 'writes', ...statementOf(sql), ids: [1], bytes: sql.length, foreignKeys: false });
+    if (behind !== undefined) send(behind);
     const isStaging = () => replies.findLast(({ kind }) => kind.startsWith('staging'))?.kind === 'staging';
     while (isStaging()) send({ kind: 'continueStaged' });
     const failure = replies.find(reply => reply.kind === 'failure' && reply.id === 1);
@@ -52,7 +53,7 @@ function open(freeBytes: number) {
   send({ kind: 'recover', directory, tenantName: 'shop', incarnation: 'incarnation', redoTo: 0 });
   send({ kind: 'start', mode: 'leader', pageBytes: 4096, sizeBytesMax: 0, stagedFromBytes: 4_000_000 });
   write('CREATE TABLE item (body)');
-  return { write, expectOnlyNextWrite };
+  return { write, expectOnlyNextWrite, send, replies };
 }
 
 test('a statement that never ends is stopped before it fills the disk, and gives its space back', () => {
@@ -96,4 +97,11 @@ test('a VACUUM that the disk has no room for is refused before it begins', () =>
   vi.spyOn(SqlConnection.prototype, 'usedBytes', 'get').mockReturnValue(2e9);
   expect(write('VACUUM')).toBe('OBS_TENANT_NO_ROOM');
   expectOnlyNextWrite();
+});
+
+test('a checkpoint that meant to pause a large commit may find the transaction that waited for it', () => {
+  const { write, send, replies } = open(1e12);
+  expect(write(insert(10), { kind: 'begin', session: 1, access: 'write', foreignKeys: false })).toBe('done');
+  send({ kind: 'catchUp', id: 2 });
+  expect(replies.at(-1)).toMatchObject({ kind: 'answer', id: 2, value: 0 });
 });
