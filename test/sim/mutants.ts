@@ -22,6 +22,7 @@ import { replicationMutants } from './group/mutants/replication.ts';
 import { idleArchiveMutants } from './idle-archives/mutants.ts';
 import { largeCommitMutants } from './large-commits/mutants.ts';
 import { leaseMutants } from './leases/mutants.ts';
+import { lostWorkerMutants } from './lost-workers/mutants.ts';
 import { type Mutant, tryMutant } from './mutation.ts';
 import { archiveObserverMutants } from './observer/archive-mutants.ts';
 import { manualMutants, observerMutants, rearmingMutants } from './observer/mutants.ts';
@@ -68,6 +69,7 @@ export const allMutants = [
   ...inSwarm('idle-archives', idleArchiveMutants),
   ...inSwarm('pruning', pruningMutants),
   ...inSwarm('large-commits', largeCommitMutants),
+  ...inSwarm('lost-workers', lostWorkerMutants),
   ...inSwarm('sessions', sessionMutants),
   // Last, because these simulators leave the process changed.
   ...inSwarm('clusters', clusterMutants),

@@ -28,6 +28,8 @@
  * failovers beside it. In `archive-observer`, the shared archive is the observer.
  * `sessions` is histories of SQL sessions at both ports (`sessions/world.ts`).
  * `large-commits` is a fault at each entry of a large transaction (`large-commits/world.ts`).
+ * `lost-workers` is engines that lose their workers at any request (`lost-workers/world.ts`), and
+ * `lost-site-workers` the same during `clusters` (`lost-workers/sites.ts`).
  * `overload` is hundreds of real streams on processors that take time (`overload/world.ts`).
  *
  * `--until-failure` stops at the first failing seed; `--jobs 2` shares the seeds among processes.

@@ -63,6 +63,8 @@ const seedBounds = {
   quiet: 20,
   'idle-archives': 10,
   sessions: 50,
+  'lost-workers': 40,
+  'lost-site-workers': 10,
   clusters: 40,
   planned: 6,
   cold: 6,

@@ -89,10 +89,15 @@ const withRealIo = {
     new (await import('./sessions/world.ts')).SessionWorld(seed, trace).run(),
   'large-commits': async (seed, { trace } = {}) =>
     new (await import('./large-commits/world.ts')).LargeCommitWorld(seed, trace).run(),
+  'lost-workers': async (seed, { trace } = {}) =>
+    new (await import('./lost-workers/world.ts')).LostWorkerWorld(seed, trace).run(),
   // The rest are whole sites. Nothing may run beside one: it takes over the console, the exit code and all
   // file archives, and watches every pending immediate.
   clusters: twoSites(async (seed, trace, isReversed) =>
     new (await import('./clusters/world.ts')).ClusterWorld(seed, trace).reversed(isReversed).run(),
+  ),
+  'lost-site-workers': twoSites(async (seed, trace, isReversed) =>
+    new (await import('./lost-workers/sites.ts')).LostWorkerSites(seed, trace).reversed(isReversed).run(),
   ),
   'archive-ids': twoSites(async (...run) =>
     (await import('./clusters/archive-id-runs.ts')).runArchiveIds(...run),

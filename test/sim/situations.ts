@@ -263,6 +263,24 @@ const situations: Record<SwarmName, Counts> = {
     'second passes',
     'reads meanwhile',
   ),
+  'lost-workers': once(
+    'lost write',
+    'lost continueStaged',
+    'lost apply',
+    'lost recover',
+    'lost commit',
+    'lost copy',
+    'lost promote',
+    'lost readSnapshot',
+    'ended transactions',
+  ),
+  'lost-site-workers': once(
+    'lost at a primary',
+    'lost at a standby',
+    'lost at a follower',
+    'lost with requests',
+    'switchover',
+  ),
   'half-failures': once('events during a half-failure'),
 };
 
