@@ -27,7 +27,8 @@ server:
   storage: 20Gi
   # No two servers share a value of this node label.
   topologyKey: kubernetes.io/hostname
-  # Set no CPU limit: a throttled server misses its leases.
+  # Set no CPU limit: a throttled server misses its leases. The memory also serves the worker processes:
+  # see docs/operate/kubernetes.md, "Memory", before you set a limit.
   resources:
     requests: { cpu: "1", memory: 1Gi }
   # An existing service account, for example one with a cloud role for the archive.

@@ -22,6 +22,8 @@ export interface Resources {
   /** Null where the system does not tell. */
   readonly descriptors: Usage | null;
   readonly memory: Usage;
+  /** Processes and threads. Null without a limit, and undefined where they were not measured. */
+  readonly tasks?: Usage | null;
 }
 
 /** Describes the shortage if fewer than that many reserves would be free after `more` descriptors. */

@@ -16,7 +16,8 @@ function attempt<Value>(call: () => Value): Value | undefined {
   }
 }
 
-const textOf = (path: string): string => attempt(() => readFileSync(path, 'latin1')) ?? '';
+/** Empty if the file cannot be read. */
+export const textOf = (path: string): string => attempt(() => readFileSync(path, 'latin1')) ?? '';
 
 const cgroupVersions = [
   {
@@ -50,12 +51,15 @@ export function cgroupMemory(read: (path: string) => string, machineBytes: numbe
 export function memoryUsage(children: Iterable<number> = []): Usage {
   const limit = totalmem();
   const limited = cgroupMemory(textOf, limit);
-  if (limited !== undefined) return limited;
+  return limited ?? { used: residentBytes(children), limit };
+}
+
+export function residentBytes(children: Iterable<number>): number {
   let used = attempt(() => process.memoryUsage.rss()) ?? 0;
   // The rest of a child's resident memory is the program, which this process has counted.
   for (const pid of children)
     used += 1_024 * Number(/^RssAnon:\s+(\d+)/m.exec(textOf(`/proc/${pid}/status`))?.[1] ?? 0);
-  return { used, limit };
+  return used;
 }
 
 /** Since Linux 6.2, the size of the directory is the number of its entries. */

@@ -24,6 +24,7 @@ import { nodeDisk } from '../platform/disk.ts';
 import { LoadShedder } from '../platform/load-shedder.ts';
 import { nodeLogger, type ProcessLogger } from '../platform/logger.ts';
 import { nodeNet } from '../platform/net.ts';
+import { taskUsage } from '../platform/process-usage.ts';
 import { nodeRandom } from '../platform/random.ts';
 import { ResourceBudget } from '../platform/resource-budget.ts';
 import { tuneRuntime } from '../platform/runtime-settings.ts';
@@ -608,7 +609,7 @@ async function createHttpBackend(
       pid: process.pid,
       nodeId: directory.nodeId,
       zone: config.zone,
-      resources: host.pool.budget?.resources,
+      resources: host.pool.budget && { ...host.pool.budget.resources, tasks: taskUsage() },
       uptimeSeconds: (nodeClock.now() - startedAt) / 1000,
     }),
   };

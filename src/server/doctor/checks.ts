@@ -18,8 +18,11 @@ import type { Resources } from '../../base/resource-plan.ts';
 import { readClusterSecret } from '../../cluster/cluster-secret.ts';
 import { nodeClock } from '../../platform/clock.ts';
 import { codeOf, needsFlushAfterWrite, nodeDisk } from '../../platform/disk.ts';
+import { taskUsage } from '../../platform/process-usage.ts';
 import { nodeRandom } from '../../platform/random.ts';
 import { ResourceGauge } from '../../platform/resource-gauge.ts';
+import { culpritWorkersMax } from '../../tenant/isolation/limits.ts';
+import { longReadProcessesMax } from '../../tenant/limits.ts';
 import { readCertificates } from '../security/certificates.ts';
 import type { ServerConfig } from '../config/schema.ts';
 import { firstSysPassword } from '../config/server-config.ts';
@@ -35,6 +38,7 @@ import {
   gradeMemory,
   gradePermissions,
   gradeSpace,
+  gradeTasks,
   ok,
   skipped,
   type Verdict,
@@ -79,14 +83,17 @@ export async function diagnose({
   const archives = given.length === 0 && tenants === null && configured !== null ? [configured] : given;
   const disk = (): Promise<string> => nearestExisting(config.dataDirectory);
   const reported = addresses === null ? undefined : await inTime(server.resources()).catch(() => undefined);
-  const { descriptors, memory } = reported ?? ownResources();
+  const { descriptors, memory, tasks } = reported ?? ownResources();
   const whose = reported === undefined ? 'this command' : 'the server';
+  const { workerThreads: workers, dedicatedThreadsMax } = config.tenant;
+  const childrenMax = workers + dedicatedThreadsMax + culpritWorkersMax + longReadProcessesMax;
   const checks: Check[] = [
     ['permissions', () => checkPermissions(config)],
     ['disk', async () => gradeSpace(await nodeDisk.freeBytes(await disk()), config.log.diskBytesMax)],
     ['fsync', async () => gradeFsync(await probeFsync(await disk()), config.palf.leaseMs)],
     ['descriptors', () => gradeDescriptors(descriptors, whose)],
-    ['memory', () => gradeMemory(memory, tenants?.length ?? 0, whose)],
+    ['memory', () => gradeMemory(memory, { tenants: tenants?.length ?? 0, workers }, whose)],
+    ['tasks', () => gradeTasks(tasks, childrenMax, whose)],
     ['clock', async () => gradeClock(await isClockSynchronized(), tenants ?? [], nodeClock.wall())],
     // A server whose certificate is refused is running, and has its ports.
     tlsError === null
@@ -116,7 +123,7 @@ export async function diagnose({
 /** A server that is started from the same shell gets the same limits. */
 function ownResources(): Resources {
   const gauge = new ResourceGauge();
-  const resources = { descriptors: gauge.descriptors(), memory: gauge.memory() };
+  const resources = { descriptors: gauge.descriptors(), memory: gauge.memory(), tasks: taskUsage() };
   gauge.close();
   return resources;
 }

@@ -10,6 +10,7 @@ import {
   fsyncsPerSecondMin,
   memoryNeeded,
   namesMax,
+  tasksNeeded,
 } from './limits.ts';
 
 export interface Verdict {
@@ -56,12 +57,29 @@ export function gradeDescriptors(usage: Usage | null, whose: string): Verdict {
   return isLow ? warning(`${text}; databases close early, and connections may be refused`, fix) : ok(text);
 }
 
-export function gradeMemory({ used, limit }: Usage, tenants: number, whose: string): Verdict {
+/** `childrenMax`: the most processes that the server starts for statements. */
+export function gradeTasks(usage: Usage | null | undefined, childrenMax: number, whose: string): Verdict {
+  const fix = 'Raise TasksMax in the unit of the server, or the limit on processes of its container.';
+  if (usage === undefined) return skipped(`${whose} does not report its processes and threads`, fix);
+  if (usage === null) return ok(`no cgroup limits the processes and threads of ${whose}`);
+  const { used, limit } = usage;
+  const text = `the cgroup of ${whose} has ${used} of ${limit} processes and threads`;
+  if (limit - used < tasksNeeded.child) return failed(`${text}; a worker process cannot start`, fix);
+  const needed = tasksNeeded.server + childrenMax * tasksNeeded.child;
+  return limit < needed ? warning(`${text}; the worker processes may need ${needed}`, fix) : ok(text);
+}
+
+export function gradeMemory(
+  { used, limit }: Usage,
+  { tenants, workers }: Record<'tenants' | 'workers', number>,
+  whose: string,
+): Verdict {
   const fix = 'Give the server more memory: raise MemoryMax in its unit, or the limit of its container.';
   const text = `${whose} uses ${bytesText(used)} of ${bytesText(limit)}`;
   if (used > memoryShares.full * limit) return failed(`${text}; new tenants are refused`, fix);
   if (used > memoryShares.tight * limit) return warning(`${text}; idle databases close early`, fix);
-  const needed = memoryNeeded.serverBytes + tenants * memoryNeeded.tenantBytes;
+  const { serverBytes, workerBytes, tenantBytes } = memoryNeeded;
+  const needed = serverBytes + workers * workerBytes + tenants * tenantBytes;
   return limit < needed ? warning(`${text}; it should have at least ${bytesText(needed)}`, fix) : ok(text);
 }
 

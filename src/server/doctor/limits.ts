@@ -14,5 +14,11 @@ export const namesMax = 3;
 
 /** The descriptors that a server needs to work at all, and to hold its default number of connections. */
 export const descriptorsNeeded = { least: 256, comfortable: 8_192 } as const;
-/** The memory of a server under light load, and what each idle tenant adds. */
-export const memoryNeeded = { serverBytes: 536_870_912, tenantBytes: 167_772 } as const;
+/** The memory of a server under light load, and what each idle worker process and each idle tenant add. */
+export const memoryNeeded = {
+  serverBytes: 536_870_912,
+  workerBytes: 50_331_648,
+  tenantBytes: 167_772,
+} as const;
+/** An allowance for the threads of a server, and for those of each of its child processes. */
+export const tasksNeeded = { server: 64, child: 32 } as const;

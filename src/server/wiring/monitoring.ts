@@ -12,11 +12,14 @@ import { Monitor } from '../../ops/dashboard/monitor.ts';
 import { addFailoverMetrics } from '../../ops/auto-failover/failover-metrics.ts';
 import { addJobMetrics } from '../../ops/jobs/job-metrics.ts';
 import { addServerMetrics, boundedFreeBytes, type ServerMetricSources } from '../../ops/metrics-server.ts';
+import { addWorkerMetrics } from '../../ops/metrics-workers.ts';
 import type { BusyTimes } from '../../ops/metrics.ts';
 import { lookRootMs } from '../../ops/notify/limits.ts';
 import { Notifier } from '../../ops/notify/notifier.ts';
 import { siteLookOf } from '../../ops/notify/site-look.ts';
 import { nodeDisk } from '../../platform/disk.ts';
+import { CpuMeter } from '../../platform/process-usage.ts';
+import { residentBytes } from '../../platform/resource-gauge.ts';
 import { LoneCalls, type NodeCalls } from '../../rpc/node-calls.ts';
 import type { Instruments } from '../instruments.ts';
 import { postWebhook } from '../network/webhook.ts';
@@ -61,7 +64,7 @@ export function startNotifier(parts: TenantComponents, monitor: Monitor): Notifi
 
 export async function startMonitoring(options: MonitoringOptions): Promise<Monitor> {
   const { parts, configServer, links, dataDirectory, metrics, instruments, identity, connections } = options;
-  const { clock, logger, self, siteNames, load, siteLease } = parts.host;
+  const { clock, logger, self, siteNames, load, pool, siteLease } = parts.host;
   const { operations, node, jobs } = parts.control;
   const freeBytes = boundedFreeBytes(() => nodeDisk.freeBytes(dataDirectory), clock);
   addJobMetrics(metrics, jobs);
@@ -80,6 +83,15 @@ export async function startMonitoring(options: MonitoringOptions): Promise<Monit
     isSaturated: () => load.isSaturated,
     onLoopDelay: listener => load?.onSample(listener),
   });
+  const workers = (): number[] => pool.processes.map(({ pid }) => pid);
+  const cpu = new CpuMeter(workers);
+  addWorkerMetrics(metrics, {
+    processes: () => workers().length,
+    lostProcesses: () => pool.lostProcesses,
+    cpuSeconds: () => cpu.seconds,
+    residentBytes: () => residentBytes(workers()),
+    descriptors: () => pool.budget?.resources.descriptors?.used,
+  });
   const historyPath = join(dataDirectory, 'lag-history');
   const monitor = new Monitor({
     proxies: () => configServer.proxies.list(),
@@ -94,8 +106,8 @@ export async function startMonitoring(options: MonitoringOptions): Promise<Monit
       takeWork: () => instruments.takeWork(),
       busyMs: () => busyTimes(parts.registry),
       cpuMs() {
-        const { user, system } = process.cpuUsage();
-        return (user + system) / 1_000;
+        const { user, system } = cpu.seconds;
+        return (user + system) * 1_000;
       },
       cores: availableParallelism(),
       freeBytes,

@@ -2,6 +2,7 @@ import { Registry } from 'prom-client';
 import { expect, test, vi } from 'vitest';
 import { scrapeDiskWaitMs } from '../../../src/ops/limits.ts';
 import { addServerMetrics, boundedFreeBytes } from '../../../src/ops/metrics-server.ts';
+import { addWorkerMetrics } from '../../../src/ops/metrics-workers.ts';
 import { LoadShedder } from '../../../src/platform/load-shedder.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 
@@ -61,4 +62,33 @@ test("the event loop's delays come from the load shedder's samples, separately f
   clock.advance(100);
   expect(await scrapeMs()).toMatchObject({ min: 10, max: 10 });
   load.stop();
+});
+
+test('the process metrics include the workers, and a second scrape counts nothing twice', async () => {
+  const registry = new Registry();
+  addServerMetrics(registry, {
+    identity: { version: '1', cluster_name: 'a', zone: 'z' },
+    connections: () => ({ open: 0, max: 1 }),
+    freeBytes: async () => 0,
+    isSaturated: () => false,
+    onLoopDelay: () => {},
+  });
+  addWorkerMetrics(registry, {
+    processes: () => 2,
+    lostProcesses: () => ({ crash: 1, memory: 0 }),
+    cpuSeconds: () => ({ user: 7, system: 2 }),
+    residentBytes: () => 4_096,
+    descriptors: () => 90,
+  });
+  await registry.metrics();
+  expect((await registry.metrics()).split('\n')).toEqual(
+    expect.arrayContaining([
+      'obstandby_worker_processes 2',
+      'obstandby_worker_processes_lost_total{cause="crash"} 1',
+      'obstandby_worker_processes_lost_total{cause="memory"} 0',
+      'process_cpu_seconds_total 9',
+      'process_resident_memory_bytes 4096',
+      'process_open_fds 90',
+    ]),
+  );
 });

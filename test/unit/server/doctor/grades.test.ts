@@ -6,6 +6,7 @@ import {
   gradeDescriptors,
   gradeFsync,
   gradeMemory,
+  gradeTasks,
   gradePermissions,
   gradeSpace,
 } from '../../../../src/server/doctor/grades.ts';
@@ -97,7 +98,23 @@ test.each([
   [200, 5_000, 'warning'],
   [200, 100, 'ok'],
 ])('%i of 1000 MiB with %i tenants: %s', (used, tenants, grade) => {
-  expect(gradeMemory({ used: used * mebibyte, limit: 1_000 * mebibyte }, tenants, 'the server').grade).toBe(
-    grade,
-  );
+  expect(
+    gradeMemory({ used: used * mebibyte, limit: 1_000 * mebibyte }, { tenants, workers: 2 }, 'the server')
+      .grade,
+  ).toBe(grade);
+});
+
+test('each worker process needs memory', () => {
+  const usage = { used: 200 * mebibyte, limit: 1_000 * mebibyte };
+  expect(gradeMemory(usage, { tenants: 0, workers: 16 }, 'the server').grade).toBe('warning');
+});
+
+test.each([
+  [undefined, 'skipped'],
+  [null, 'ok'],
+  [{ used: 60, limit: 4_915 }, 'ok'],
+  [{ used: 60, limit: 128 }, 'warning'],
+  [{ used: 4_910, limit: 4_915 }, 'failed'],
+])('processes and threads of %j: %s', (usage, grade) => {
+  expect(gradeTasks(usage, 24, 'the server').grade).toBe(grade);
 });
