@@ -140,6 +140,8 @@ const situations: Record<SwarmName, Counts> = {
     'waivers in the archive',
     'entries that lost a race',
     'full archives',
+    'clean stops',
+    'sites of release 0.8',
     'lost journals',
     'manual failovers',
     'runs with one grantor',

@@ -61,7 +61,7 @@ export const archiveObserverMutants: readonly Mutant[] = [
       ),
     ],
     caughtBy: /^X1/,
-    seed: 153,
+    seed: 363,
   },
   {
     mistake: 'a site revokes a lease in a copy of the archive',
@@ -132,7 +132,7 @@ export const archiveObserverMutants: readonly Mutant[] = [
     mistake: 'the time in which the archive was away counts as silence',
     patches: [countsAllSilence],
     caughtBy: /^X10/,
-    seed: 15,
+    seed: 105,
   },
   {
     mistake: "a site counts its own stall as the other site's silence",
@@ -153,7 +153,7 @@ export const archiveObserverMutants: readonly Mutant[] = [
       ),
     ],
     caughtBy: /^X4/,
-    seed: 35,
+    seed: 125,
   },
   {
     mistake: 'readers are listed beside a site of release 0.8',

@@ -41,7 +41,7 @@ export const observerMutants: readonly Mutant[] = [
       countsAllSilence,
     ],
     caughtBy: /^X1/,
-    seed: 133,
+    seed: 190,
   },
   {
     mistake: 'the observer revokes a lease without waiting for its own grant to end',
@@ -54,7 +54,7 @@ export const observerMutants: readonly Mutant[] = [
       countsAllSilence,
     ],
     caughtBy: /^X1/,
-    seed: 25,
+    seed: 49,
   },
   {
     mistake: 'a new leader of the sys tenant forgets the grant of the previous one',
@@ -126,7 +126,7 @@ export const observerMutants: readonly Mutant[] = [
       ),
     ],
     caughtBy: /^X1/,
-    seed: 58,
+    seed: 98,
   },
   {
     mistake: 'a deposed leader answers as soon as its server has the lease again',
@@ -154,7 +154,7 @@ export const observerMutants: readonly Mutant[] = [
       ),
     ],
     caughtBy: /^X1.*acknowledged/,
-    seed: 7,
+    seed: 69,
   },
   {
     mistake: 'a promotion proceeds without the confirmation at F2',
@@ -166,7 +166,7 @@ export const observerMutants: readonly Mutant[] = [
       ),
     ],
     caughtBy: /^X[12]/,
-    seed: 270,
+    seed: 972,
   },
   {
     mistake: 'a primary is sealed without a waiver',
@@ -212,7 +212,7 @@ export const observerMutants: readonly Mutant[] = [
       ),
     ],
     caughtBy: /^X2/,
-    seed: 108,
+    seed: 136,
   },
   {
     mistake: "a failover ignores the observer's waivers",
@@ -228,7 +228,7 @@ export const observerMutants: readonly Mutant[] = [
       ),
     ],
     caughtBy: /^X2/,
-    seed: 86,
+    seed: 327,
   },
   {
     mistake: 'a replaced site is never readmitted',
@@ -240,7 +240,7 @@ export const observerMutants: readonly Mutant[] = [
     mistake: 'promotions end for good when the lost site shows itself once',
     patches: [skip(SiteCore.prototype, it => it.reopen)],
     caughtBy: /^X3.*does not fail over/,
-    seed: 49,
+    seed: 94,
   },
   {
     mistake: 'a promise is waived before the primary has stored that it ends',
@@ -279,7 +279,7 @@ export const observerMutants: readonly Mutant[] = [
       ),
     ],
     caughtBy: /^X3.*waived/,
-    seed: 256,
+    seed: 325,
   },
   {
     mistake: 'only the observer grants a lease',
@@ -406,7 +406,7 @@ export const rearmingMutants: readonly Mutant[] = [
       ),
     ],
     caughtBy: /^X6/,
-    seed: 10,
+    seed: 23,
   },
   {
     mistake: 'a raised mode keeps the epoch from before the failover',
