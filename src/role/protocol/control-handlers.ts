@@ -27,7 +27,7 @@ import {
   type SealRecord,
   withCancelled,
 } from '../row.ts';
-import { beginSeal } from '../switchover/switchover-to-standby.ts';
+import { asksForGrant, beginSeal } from '../switchover/switchover-to-standby.ts';
 import { change, claimLost, load, refuseFenced, refuseUnfinished, rowChanged } from '../transition.ts';
 
 type Request<Op extends ControlRequest['op']> = Extract<ControlRequest, { op: Op }>;
@@ -78,18 +78,16 @@ function* seal(context: RoleContext, request: Request<'seal'>): Procedure<Contro
   if (row.operation?.id === operationId && row.operation.kind === 'to-standby') {
     row = yield* runOperation(context, row);
   } else if (row.sealed?.operationId !== operationId) {
-    row = yield* beginSeal(context, { operationId, target, group });
+    row = yield* beginSeal(context, { operationId, target, group, asks: request });
     row = yield* runOperation(context, row);
   }
   const sealed = row.sealed;
   if (sealed?.operationId !== operationId || isUnfinished(row)) throw rowChanged(row);
   yield* confirmSeal(context, sealed, target.site);
-  // A target that cannot claim in the deciding archive gets a grant, and this site claims on its behalf. So
-  // does one that promises, because no other site may then open.
   const needsGrant =
     sealed.arbiter === 'network'
       ? sealed.target?.site !== target.site
-      : request.archiveName !== sealed.archiveName || request.promisedIn !== undefined;
+      : asksForGrant(request, sealed.archiveName);
   if (needsGrant) {
     return { kind: 'sealed', seal: yield* grantTo(context, sealed, target, request.promisedIn) };
   }

@@ -204,12 +204,15 @@ export function* sealPrimary(context: RoleContext, row: RoleRow): Procedure<Role
   const peer = must(operation.peer, 'peer of a switchover');
   const address = must(peer.address, 'address of the primary');
   const { promisedIn } = operation;
+  const archiveName = yield* call('archive', 'configured');
+  // Opening the store for the claim at O4 tests it with many requests, which must precede the pause.
+  if (archiveName !== null && promisedIn !== undefined) yield* call('archive', 'head', true);
   const reply = yield* askLeader(context, address, {
     op: 'seal',
     operationId: operation.id,
     epoch: row.epoch,
     target: { site: row.site, address: context.settings.address },
-    archiveName: yield* call('archive', 'configured'),
+    archiveName,
     ...(promisedIn && { promisedIn }),
     ...onBehalfOf(row),
   });

@@ -29,7 +29,16 @@ export interface SealOrder {
   /** The requesting site, or null if an operator runs this half by hand. */
   readonly target: SiteAddress | null;
   readonly group?: string | undefined;
+  /** What the requesting site has said of itself. */
+  readonly asks?: { readonly archiveName: string | null; readonly promisedIn?: string };
 }
+
+/**
+ * A target that cannot claim in the deciding archive gets a grant, and this site claims on its behalf. So
+ * does one that promises, because no other site may then open.
+ */
+export const asksForGrant = (asks: NonNullable<SealOrder['asks']>, archive: string | null): boolean =>
+  asks.archiveName !== archive || asks.promisedIn !== undefined;
 
 /** Checks whether this site can be sealed; leaves no trace. */
 export function* checkSealable(context: RoleContext, order: SealOrder | null): Procedure<string> {
@@ -48,8 +57,10 @@ export function* checkSealable(context: RoleContext, order: SealOrder | null): P
     throw new ObError('OBS_ROLE_NOT_PRIMARY', { tenant: row.tenant, role: `in ${accessMode}` });
   }
   // An unusable archive could not store the seal, and by then the tenant would be closed.
-  if ((yield* call('archive', 'configured')) !== null) {
-    yield* call('archive', 'head');
+  const archive = yield* call('archive', 'configured');
+  if (archive !== null) {
+    // Opening the store for a claim tests it with many requests, which must precede the pause.
+    yield* call('archive', 'head', order?.asks !== undefined && asksForGrant(order.asks, archive));
     // A readable chain may still refuse writes: it may be deferred, on a full disk, or of another history.
     yield* call('archive', 'mustTakeSeal');
   }
