@@ -10,7 +10,6 @@ import type { ReinstateOutcome } from '../../api/site/rejoin-types.ts';
 import type { Progress, TenantInfo } from '../../api/tenant-types.ts';
 import { must } from '../../base/assert.ts';
 import { isObError, isSurvivable, ObError } from '../../base/errors.ts';
-import { coldRoleOf } from '../../sys/cold-record.ts';
 import { rootCallMs, rootOrderMs, routedFindMs, routedVerbMs } from '../../base/limits.ts';
 import type { NodeId, TenantId } from '../../base/scalars.ts';
 import {
@@ -319,10 +318,11 @@ export class RootTenants {
     }
   }
 
-  /** Reads the tenant's row, so it needs no leader. A cold tenant has the role in which it would wake. */
+  /** Reads the tenant's row, so it needs no leader. A promotion that waits for its first use counts. */
   async roleOf(name: string): Promise<TenantRole> {
     const { rootState, options } = this.#context;
-    return coldRoleOf(await options.tenants.role(rootState.tenant(name).id)).role;
+    const { role, order } = await options.tenants.role(rootState.tenant(name).id);
+    return order?.isDecided === true ? 'PRIMARY' : role;
   }
 
   /**

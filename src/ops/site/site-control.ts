@@ -1,6 +1,5 @@
 /** Site-wide operations and requests from paired sites. Runs while this server leads the root service. */
 import type { ServerOperations } from '../../api/operations.ts';
-import { wakeTenant } from '../../api/status/awake-status.ts';
 import { type UnreadyTenant, withReadiness } from '../../api/status/readiness.ts';
 import type {
   AcceptedArchive,
@@ -15,16 +14,14 @@ import type {
   SiteRestoreRequest,
   SiteRoleChange,
 } from '../../api/site/site-types.ts';
-import { batchParallelDefault, runBatch, selectTenants } from '../../api/tenant-batch.ts';
+import { selectTenants } from '../../api/tenant-batch.ts';
 import type { Progress, TenantInfo } from '../../api/tenant-types.ts';
 import { publicLocation } from '../../archive/store/location.ts';
 import { splitAddresses } from '../../base/address.ts';
 import { must } from '../../base/assert.ts';
 import { isSurvivable, ObError } from '../../base/errors.ts';
 import { placeOf } from '../../base/location.ts';
-import { standbyReturnMs } from '../../cluster/limits.ts';
 import type { NodeId } from '../../base/scalars.ts';
-import { sleep } from '../../platform/clock.ts';
 import { currentPin } from '../../platform/pinned-tls.ts';
 import type { Random } from '../../platform/random.ts';
 import type { ServicePorts } from '../../platform/service-ports.ts';
@@ -38,8 +35,9 @@ import { isCredential, isPinned, newCredential, userOf } from './credential.ts';
 import { type Invitation, isInvitation, parseInvitation, refusedError } from './invitation-text.ts';
 import { type InvitationPorts, Invitations } from './invitations.ts';
 import { cancelInvitedEnrolment, InvitedEnrolment } from './invited-enrolment.ts';
-import { listingPageMax, standbyPollMs } from './limits.ts';
+import { listingPageMax } from './limits.ts';
 import type { PromiseKeeper, SharedArchive } from './promise-keeper.ts';
+import { mustProtectNothing } from './protected-primaries.ts';
 import { PolicyKeeper } from './protection-policy.ts';
 import { listed } from './listed-tenants.ts';
 import type { RemoteTenant } from './reconcile-core.ts';
@@ -353,17 +351,7 @@ export class SiteControl extends Invitations implements Omit<SiteOperations, 'si
     if (pairing === undefined) return this.#reports.forget(site);
     const user = pairing.secret === null ? null : userOf(pairing.secret);
     if (user !== null) ports.autoFailover?.().mustNotUse(user);
-    const primaries = user === null ? [] : await this.#protectedPrimaries();
-    const waiting = primaries.find(({ protection, cold }) =>
-      cold
-        ? protection?.problem === null && protection.standby === pairing.id
-        : protection?.standbyUser === user,
-    );
-    if (waiting !== undefined)
-      throw new ObError('OBS_PROTECTION_STANDBY_IN_USE', {
-        tenant: waiting.name,
-        what: 'lose its credential',
-      });
+    if (user !== null) await mustProtectNothing(this.#options, pairing, user);
     const kept = await this.#archiveToKeep(pairing);
     await store.update(state => ({ ...unpaired(state, pairing), ...kept }));
     this.#reconciler.restart();
@@ -375,35 +363,6 @@ export class SiteControl extends Invitations implements Omit<SiteOperations, 'si
     if (this.#options.store.state.defaultArchive !== null || pairing.pattern !== '*') return {};
     const keptArchive = await this.catalogue.archiveFrom(pairing);
     return keptArchive === null ? {} : { keptArchive };
-  }
-
-  /**
-   * A primary reports its standby's user only while the standby is connected, so dormant primaries are woken
-   * and their standbys get time to reconnect.
-   */
-  async #protectedPrimaries(): Promise<readonly TenantInfo[]> {
-    const { store, operations, clock } = this.#options;
-    const roles = await store.roles();
-    const list = async (): Promise<TenantInfo[]> =>
-      (await operations.tenants()).filter(({ tenantId }) => {
-        const stored = roles.get(tenantId);
-        return stored?.isProtected === true && stored.role === 'PRIMARY';
-      });
-    let primaries = await list();
-    await runBatch(
-      primaries.filter(({ dormant }) => dormant !== undefined),
-      ({ name }) => wakeTenant(operations, name).then(() => ({ state: 'done' as const, detail: '' })),
-      { parallel: batchParallelDefault, now: () => clock.now(), onOutcome: () => {} },
-    );
-    const deadline = clock.now() + standbyReturnMs;
-    while (
-      primaries.some(({ protection, cold }) => !cold && protection?.standbyUser === undefined) &&
-      clock.now() < deadline
-    ) {
-      await sleep(clock, standbyPollMs);
-      primaries = await list();
-    }
-    return primaries;
   }
 
   async setDefaultArchive({ dest }: { dest: string | null }): Promise<void> {
