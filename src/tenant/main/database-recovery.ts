@@ -1,6 +1,6 @@
 /**
  * Recovers a tenant's database from the log: when its engine opens, and again after the loss of its worker.
- * The second kind restores exactly the state that the engine knows, so nothing above the engine has to change.
+ * The second kind restores exactly the state that the engine knows, so nothing above it has to change.
  * Log after that state stays out: it may be delayed, or another leader's (K14).
  */
 import { ObError } from '../../base/errors.ts';
