@@ -53,7 +53,7 @@ export const reinstatementsParallel = 8;
 /** How long the role rows are reused for `status` and for planning: a minimum, and an amount per tenant. */
 export const rowsValidMs = 1_000;
 export const rowsValidMsPerTenant = 2;
-/** `status` waits this long for the other site's report, or on a slow link for enough round trips to log in. */
+/** `status` waits this long for the other site's report, or for the round trips of a slow login. */
 export const reportCallMs = 1_000;
 export const reportRoundTrips = 5;
 /** How long the metrics reuse the plan and the other site's report. */

@@ -60,7 +60,7 @@ function slow({ sim, world, archive }: Scene): void {
   for (const end of [rejoin, ...endings]) end();
 }
 
-/** A cut link stops no lease, even if the signs of life are unreadable. With a full archive, nothing moves. */
+/** A cut link stops no lease, even if the signs of life are unreadable. A full archive moves nothing. */
 function cutOff(scene: Scene): void {
   const { sim, world, archive, a } = scene;
   const free = sim.chance(0.3) ? archive.fill() : null;
@@ -200,7 +200,7 @@ function firewall({ sim, world, a, tenant }: Scene): void {
   for (const end of endings) end();
 }
 
-/** The primary stalls for about as long as one of the timers, and is then lost within the minimum interval. */
+/** The primary stalls for about one of the timers, and is then lost within the minimum interval. */
 function stalls({ sim, world, tenant }: Scene): void {
   const primary = (): Site => world.site(must(tenant.primary, 'a primary').name);
   const isProtected = (): boolean =>
