@@ -4,7 +4,7 @@
  */
 import { assert } from '../base/assert.ts';
 import { isObError, ObError } from '../base/errors.ts';
-import { claimAndActivate, cutLog, stopTakingLog } from './failover/failover.ts';
+import { claimAndActivate, cutLog, stopTakingLog } from './failover/failover-steps.ts';
 import { giveUpFailover } from './failover/failover-rollback.ts';
 import { enterPrimary, openLog } from './opening.ts';
 import { briefError, call, type Procedure, type RoleContext } from './procedure.ts';

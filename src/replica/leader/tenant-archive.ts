@@ -207,18 +207,13 @@ export class TenantArchive implements ArchiveFence {
     this.#holdLog();
   }
 
-  /** Makes the next `serve` wait for `ready`, which must resolve soon. The log is retained meanwhile. */
-  startAfter(ready: Promise<void>): void {
-    if (this.#opening !== null) return;
-    void this.#turns.run(() => {
-      this.awaitServe();
-      return ready;
-    });
-  }
-
-  /** Sets the promotion under which the tenant serves as primary, or null if it does not serve. */
-  serve(opening: ArchiverOpening | null): Promise<void> {
+  /** Sets the promotion under which the tenant serves as primary, if any. Archiving waits for `ready`. */
+  serve(opening: ArchiverOpening | null, ready: Promise<void> | null = null): Promise<void> {
     return this.#turns.run(async () => {
+      if (ready !== null && opening !== null && this.#opening === null) {
+        this.awaitServe();
+        await ready;
+      }
       await this.#serve(opening);
       this.#isAwaited = false;
       this.#holdLog();

@@ -266,8 +266,7 @@ export class TenantLeader extends LeaderServices implements Leadership {
         }
       : null;
     if (writes) this.#removePlainDest(row);
-    if (writes && this.batch !== null) this.archive.startAfter(this.batch);
-    this.archive.serve(archived).catch(this.#options.host.onFatal);
+    this.archive.serve(archived, this.batch).catch(this.#options.host.onFatal);
   }
 
   async storeDest(dest: StoredArchiveDest | null): Promise<void> {
