@@ -12,41 +12,39 @@ import { assert } from '../../base/assert.ts';
 import { AwaitedReplies } from '../../base/awaited-replies.ts';
 import { ObError, reviveError } from '../../base/errors.ts';
 import { lackForDatabase } from '../../base/resource-plan.ts';
-import { type Clock, nodeClock, type Timer } from '../../platform/clock.ts';
+import { type Clock, nodeClock } from '../../platform/clock.ts';
 import type { ResourceBudget } from '../../platform/resource-budget.ts';
 import type { EndedWork, RunningWork } from '../engine.ts';
 import { type FlatMessage, flattenRequests, unflattenReplies } from '../flat-messages.ts';
 import { Culprits } from '../isolation/culprits.ts';
 import { statementMsMax, stuckLooks, workerStartMsMax } from '../isolation/limits.ts';
-import { type Movable, type PlacedWorker, Placement } from '../isolation/placement.ts';
+import { type Movable, Placement } from '../isolation/placement.ts';
 import type { StatementLimit } from '../isolation/statement-limit.ts';
 import { turnAgeMs } from '../isolation/worker-signals.ts';
-import {
-  batchBytesMax,
-  batchStatementsMax,
-  divertReadsAfterMs,
-  readsGatheredMax,
-  ungatheredMessagesMax,
-  workerRequestsMax,
-  workersMax,
-} from '../limits.ts';
+import { divertReadsAfterMs, readsGatheredMax, workerRequestsMax, workersMax } from '../limits.ts';
 import { LongReads } from './long-reads.ts';
 import type { ChannelRequest } from './lost-requests.ts';
-import { type StartWorker, startWorkerProcess, startWorkerThread, type WorkerLink } from './worker-link.ts';
+import {
+  addWrite,
+  isFree,
+  isUrgent,
+  type Line,
+  newLine,
+  type Seat,
+  sendOvertaking,
+  type WriteRequest,
+} from './worker-line.ts';
+import { type StartWorker, startWorkerProcess, startWorkerThread } from './worker-link.ts';
 import { blamesTurn, isMaintenance, runsStatements, shownStatementOf } from './worker-loss.ts';
-import { mayCombineTables } from '../query-plan.ts';
 import type {
   CommitEvent,
   OperationName,
-  OvertakingReads,
-  ReadRequest,
   StorageState,
   TenantHandle,
   WorkerNotice,
   WorkerOperations,
   WorkerReply,
   WorkerRequest,
-  RepeatedWrite,
 } from '../worker-messages.ts';
 import type { LossCause, WorkerEnd } from '../worker-start.ts';
 
@@ -65,7 +63,7 @@ export interface WorkerPoolOptions {
   readonly startWorker?: StartWorker | undefined;
   /** Called for each worker process that is lost, after its tenants were told. */
   readonly onLost?: (loss: WorkerLoss) => void;
-  /** Called once, when a worker meets a failed disk or a broken invariant, or is stuck and cannot be ended. */
+  /** Called once, when a worker meets a failed disk or a broken invariant, or cannot be ended. */
   readonly onFatal: (error: Error) => void;
 }
 
@@ -133,15 +131,6 @@ export interface WorkerChannel {
   running?(): RunningWork | undefined;
 }
 
-/** A tenant whose database is open. */
-interface Seat {
-  readonly movable: Movable | undefined;
-  readonly onCaptured: (captured: Captured) => void;
-  readonly onCorrupt: (error: ObError) => void;
-  readonly onEvent: OnCommitEvent;
-  readonly onLost: ((unanswered: readonly ChannelRequest[]) => void) | undefined;
-}
-
 interface Pending extends ChannelRequest {
   readonly tenant: TenantHandle;
 }
@@ -151,43 +140,6 @@ interface Turn {
   readonly tenant: TenantHandle;
   readonly pending: Pending | undefined;
   readonly ms: number;
-}
-
-interface Line extends PlacedWorker {
-  readonly link: WorkerLink;
-  readonly signals: WorkerLink['signals'];
-  readonly seats: Map<TenantHandle, Seat>;
-  readonly onStarted: () => void;
-  readonly ended: PromiseWithResolvers<void>;
-  /** Nothing is sent before, so a process whose server dies while it starts touches no database. */
-  isStarted: boolean;
-  watching: Timer | undefined;
-  /** Why the pool is ending the worker, although it has tenants. */
-  verdict: WorkerEnd | undefined;
-  readonly outgoing: WorkerRequest[];
-  /** One of the outgoing requests holds a tenant's writer. */
-  holdsWriter: boolean;
-  /** One of them is a write that later ones could share a commit with. */
-  hasWrites: boolean;
-  /** Set while a message is due within two turns. */
-  gathering: NodeJS.Immediate | undefined;
-  /** The messages that were sent since the last gathered one. */
-  ungathered: number;
-  /** The send time of the message that the worker has not finished. */
-  busySinceMs: number | undefined;
-  /** That message may have a write. */
-  isWriting: boolean;
-  /** Set while reads wait for it. */
-  diverting: Timer | undefined;
-  /** The worker needs a message even if there are no requests. */
-  hasBacklog: boolean;
-  /** The last request that was reported to run long. */
-  longRequest: number;
-  /** That request's tenant, until the worker has finished the message. */
-  longTenant: TenantHandle | undefined;
-  /** When the last message was sent, or the last long statement began. */
-  progressMs: number;
-  isStopped: boolean;
 }
 
 export class WorkerPool {
@@ -252,8 +204,8 @@ export class WorkerPool {
   }
 
   /**
-   * Gives a tenant a worker. `onCorrupt` sees failures of that kind before their requesters do. `onLost` gets
-   * the requests that a lost worker had not answered, in their order; the channel is released by then.
+   * Gives a tenant a worker. `onCorrupt` sees failures of that kind before their requesters do. `onLost`
+   * gets the requests that a lost worker had not answered, in their order; the channel is released by then.
    */
   attach(
     onCaptured: Seat['onCaptured'],
@@ -333,31 +285,7 @@ export class WorkerPool {
       { onMessage: flat => this.#received(line, flat as FlatMessage), onEnd: end => this.#ended(line, end) },
       this.#options.lockPath,
     );
-    const { promise: started, resolve: onStarted } = Promise.withResolvers<void>();
-    const line: Line = {
-      link,
-      signals: link.signals,
-      seats: new Map(),
-      started,
-      onStarted,
-      ended: Promise.withResolvers(),
-      isStarted: false,
-      watching: undefined,
-      verdict: undefined,
-      outgoing: [],
-      holdsWriter: false,
-      hasWrites: false,
-      gathering: undefined,
-      ungathered: 0,
-      busySinceMs: undefined,
-      isWriting: false,
-      diverting: undefined,
-      hasBacklog: false,
-      longRequest: 0,
-      longTenant: undefined,
-      progressMs: 0,
-      isStopped: false,
-    };
+    const line = newLine(link);
     this.#lines.add(line);
     if (link.pid !== undefined) {
       this.budget?.processes.add(link.pid);
@@ -624,62 +552,3 @@ export class WorkerPool {
 }
 
 const afterMicrotasks = (work: () => void): void => queueMicrotask(() => process.nextTick(work));
-
-const isFree = ({ isStarted, busySinceMs }: Line): boolean => isStarted && busySinceMs === undefined;
-
-const isUrgent = ({ holdsWriter, hasWrites, outgoing, ungathered }: Line, readsMin: number): boolean =>
-  (holdsWriter || (!hasWrites && outgoing.length >= readsMin)) && ungathered < ungatheredMessagesMax;
-
-/**
- * Simple reads do not wait for a long statement of their tenant; above all, a login that has come to KILL it.
- * They may overtake the tenant's other requests, because none of those has been answered. Looks at the
- * waiting requests from index `from` on.
- */
-function sendOvertaking(line: Line, from: number): void {
-  const reads: ReadRequest[] = [];
-  for (const request of line.outgoing.splice(from)) {
-    const overtakes =
-      request.kind === 'read' &&
-      request.tenant === line.longTenant &&
-      // Only a client's read may leave; the others are the server's own, and short.
-      (!request.mayLeave || !mayCombineTables(request.statement.sql));
-    if (overtakes) reads.push(request);
-    else line.outgoing.push(request);
-  }
-  if (reads.length > 0) line.link.send({ reads } satisfies OvertakingReads);
-}
-
-type WriteRequest = WorkerOperations['write']['request'];
-
-/** Adds a write to the repeated write before it, if it differs in its parameters alone. */
-function addWrite(outgoing: WorkerRequest[], tenant: TenantHandle, id: number, request: WriteRequest): void {
-  const { statement, foreignKeys } = request;
-  const { sql, parameters, rowsMax, internal, requestId, pragmas, plannedFor } = statement;
-  let bytes = sql.length;
-  for (const value of parameters) {
-    if (typeof value === 'string' || value instanceof Uint8Array) bytes += value.length;
-  }
-  const last = outgoing.at(-1);
-  if (last?.kind === 'writes' && last.tenant === tenant && continues(last, request, bytes)) {
-    last.bytes += bytes;
-    last.ids.push(id);
-    if (requestId !== undefined) last.requestIds?.push(requestId);
-    for (const value of parameters) last.parameters.push(value);
-    return;
-  }
-  const own = { bytes, sql, rowsMax, internal, foreignKeys, pragmas, ids: [id], parameters: [...parameters] };
-  outgoing.push({ kind: 'writes', tenant, ...own, plannedFor, requestIds: requestId && [requestId] });
-}
-
-/** A repeated write must fit in one batch. */
-const continues = (last: RepeatedWrite, { statement, foreignKeys }: WriteRequest, bytes: number): boolean =>
-  last.sql === statement.sql &&
-  last.rowsMax === statement.rowsMax &&
-  last.internal === statement.internal &&
-  last.foreignKeys === foreignKeys &&
-  last.pragmas === statement.pragmas &&
-  last.plannedFor === statement.plannedFor &&
-  (last.requestIds === undefined) === (statement.requestId === undefined) &&
-  last.parameters.length === last.ids.length * statement.parameters.length &&
-  last.ids.length < batchStatementsMax &&
-  last.bytes + bytes <= batchBytesMax;
