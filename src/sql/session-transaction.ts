@@ -293,7 +293,7 @@ export class SessionTransaction {
     try {
       return await call(this.engine);
     } catch (error) {
-      if (!this.#followEngine(error)) throw error;
+      if (!this.#followEngine(error) || isObError(error, 'OBS_SQL_ENGINE_ENDED')) throw error;
       return call(this.engine);
     }
   }
