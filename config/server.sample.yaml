@@ -132,11 +132,11 @@ log:
 
 # The SQLite engine.
 tenant:
-  # Number of threads that run SQLite and are shared by the tenants. (1 … 64)
+  # Number of worker processes that run SQLite and are shared by the tenants. (1 … 64)
   #workerThreads: 2
-  # Further threads that are started for tenants with long statements or a heavy load. With 0, tenants never change threads. (0 … 64)
+  # Further worker processes that are started for tenants with long statements or a heavy load. With 0, load moves no tenant. (0 … 64)
   #dedicatedThreadsMax: 8
-  # A statement is ended shortly before it has run for this long. If it cannot be interrupted and other tenants share its thread, the server exits so that other servers can lead them. (1000 … 86400000)
+  # A statement is ended shortly before it has run for this long. If it cannot be interrupted, its worker process is ended. (1000 … 86400000)
   #stuckMs: 120000
   # WAL size that triggers a checkpoint. (65536 … 1073741824)
   #checkpointWalBytes: 4194304

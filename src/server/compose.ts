@@ -43,6 +43,7 @@ import type { ServerRow } from '../sql/views/view-types.ts';
 import { LogServer } from '../standby/network/log-server.ts';
 import { SourceServers } from '../standby/network/source-servers.ts';
 import { WorkerPool } from '../tenant/main/worker-pool.ts';
+import { workerLockPath } from '../tenant/worker-lock.ts';
 import { provePages } from '../tenant/pages/self-test.ts';
 import {
   frontEndLimitsOf,
@@ -350,9 +351,11 @@ function createTenants(context: Context, cluster: Cluster | null): Tenants {
     workers: config.tenant.workerThreads,
     extraWorkers: config.tenant.dedicatedThreadsMax,
     stuckMs: config.tenant.stuckMs,
+    lockPath: workerLockPath(directory.path),
+    onLost: loss => parts.workerLost(loss),
     onFatal,
   });
-  context.shutdown.add('worker threads', () => pool.close());
+  context.shutdown.add('workers', () => pool.close());
   context.shutdown.add('load shedder', () => load.stop());
   const siteNames = new SiteNames();
   siteNames.learn(directory.siteId, config.clusterName);

@@ -216,19 +216,24 @@ export const configSchema = z.strictObject({
 
   tenant: section(
     {
-      workerThreads: whole(1, 64, 2, 'Number of threads that run SQLite and are shared by the tenants.'),
+      workerThreads: whole(
+        1,
+        64,
+        2,
+        'Number of worker processes that run SQLite and are shared by the tenants.',
+      ),
       dedicatedThreadsMax: whole(
         0,
         64,
         8,
-        'Further threads that are started for tenants with long statements or a heavy load. With 0, tenants never change threads.',
+        'Further worker processes that are started for tenants with long statements or a heavy load. With 0, load moves no tenant.',
       ),
       stuckMs: whole(
         1_000,
         86_400_000,
         120_000,
-        'A statement is ended shortly before it has run for this long. If it cannot be interrupted and other ' +
-          'tenants share its thread, the server exits so that other servers can lead them.',
+        'A statement is ended shortly before it has run for this long. If it cannot be interrupted, its ' +
+          'worker process is ended.',
       ),
       checkpointWalBytes: whole(65_536, 1_073_741_824, 4_194_304, 'WAL size that triggers a checkpoint.'),
       checkpointIntervalMs: whole(
