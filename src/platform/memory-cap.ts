@@ -10,7 +10,11 @@ import { bytesText } from '../base/quantities.ts';
 import type { Usage } from '../base/resource-plan.ts';
 import { memoryUsage } from './resource-gauge.ts';
 
-const checkMs = 25;
+/** How often the watch looks for work that lasts, and how often it then measures. */
+const lookMs = 100;
+const measureMs = 25;
+/** Growth counts from a measurement that is this many looks old at most. Measuring costs more than looking. */
+const looksPerBaseline = 10;
 /** Work that has taken less is never ended, since the shortage has another cause. */
 const growthBytesMin = 64 * 2 ** 20;
 
@@ -59,18 +63,23 @@ export class WorkCounter {
 
 /** Resolves with the reason when the process must end. While there is no work, it sets no timer. */
 export async function watchMemory(work: WorkCounter): Promise<string> {
-  let [watched, startBytes] = [0, 0];
+  let [seen, looks, baseline] = [0, 0, 0];
   for (;;) {
     const { count } = work;
-    if (count === watched && count % 2 === 0) {
+    if (count !== seen) {
+      seen = count;
+      if (looks++ % looksPerBaseline === 0) baseline = residentBytes() ?? baseline;
+      await setTimeout(lookMs);
+    } else if (count % 2 === 0) {
       await work.whenChanged(count);
-      continue;
+      looks = 0;
+    } else {
+      const excess = memoryExcess((residentBytes() ?? baseline) - baseline, memoryUsage);
+      if (excess !== null && work.count === count) return excess;
+      // What this work keeps must not count for the next.
+      looks = 0;
+      await setTimeout(measureMs);
     }
-    const bytes = residentBytes() ?? startBytes;
-    if (count !== watched) [watched, startBytes] = [count, bytes];
-    const excess = work.count === count ? memoryExcess(bytes - startBytes, memoryUsage) : null;
-    if (excess !== null) return excess;
-    await setTimeout(checkMs);
   }
 }
 

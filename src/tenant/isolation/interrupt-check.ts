@@ -115,7 +115,7 @@ function check(): 1 {
   if (!isAnnounced) supervisor.onLong(request, tenant);
   isAnnounced = true;
   if (now >= ordersDueMs) {
-    supervisor.signals.readOrders();
+    supervisor.signals.expireOrders();
     ordersDueMs = now + readPollMs;
   }
   if (supervisor.signals.isInterrupted(request)) throw new ObError('OBS_SQL_INTERRUPTED');

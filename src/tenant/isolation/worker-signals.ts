@@ -55,6 +55,7 @@ export class WorkerSignals {
   readonly #orders = new Float64Array(orderWords);
   /** The worker writes these, in the order of `RunningTurn`. */
   readonly #turn = new Float64Array(turnWords);
+  #areOrdersOld = false;
   #isClosed: boolean;
 
   /** The server creates the file, and a worker gets its descriptor. With -1 there is none. */
@@ -96,23 +97,29 @@ export class WorkerSignals {
     this.#write(this.#orders, 0);
   }
 
-  /** A worker sees the orders as they were at the last call. */
-  readOrders(): void {
-    this.#read(this.#orders, 0);
+  /** The worker reads the orders again when it next needs them, which most statements never do. */
+  expireOrders(): void {
+    this.#areOrdersOld = true;
   }
 
   isInterrupted(request: number): boolean {
-    return this.#orders[0] === request;
+    return this.#currentOrders[0] === request;
   }
 
   get allowsLong(): boolean {
-    return this.#orders[1] === 1;
+    return this.#currentOrders[1] === 1;
   }
 
   /** Later calls do nothing, because the descriptor may belong to another file by then. */
   close(): void {
     if (!this.#isClosed) closeSync(this.descriptor);
     this.#isClosed = true;
+  }
+
+  get #currentOrders(): Float64Array {
+    if (this.#areOrdersOld) this.#read(this.#orders, 0);
+    this.#areOrdersOld = false;
+    return this.#orders;
   }
 
   #write(words: Float64Array, position: number): void {

@@ -153,7 +153,7 @@ function serve(message: FlatMessage | OvertakingReads): void {
     return;
   }
   isServing = true;
-  signals.readOrders();
+  signals.expireOrders();
   repliedMs = performance.now();
   queue.round(unflattenRequests(message), serveTurn);
   serveLateReads(overtaking.splice(0));
