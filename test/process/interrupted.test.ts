@@ -48,7 +48,8 @@ test.each([
     break;
   }
   expect(await ended).toEqual([130, null]);
-  expect(processesThere()).toEqual([]);
+  // A killed server's workers notice that by themselves.
+  await expect.poll(processesThere).toEqual([]);
   expect(demosThere()).toEqual([]);
 });
 
@@ -60,6 +61,7 @@ test('a benchmark that alone gets a signal ends its servers and removes their da
   await expect.poll(() => processesThere().length).toBeGreaterThan(1);
   bench.kill('SIGTERM');
   expect(await ended).toEqual([null, 'SIGTERM']);
-  expect(processesThere()).toEqual([]);
+  // A killed server's workers notice that by themselves.
+  await expect.poll(processesThere).toEqual([]);
   expect(readdirSync(directory)).toEqual([]);
 });

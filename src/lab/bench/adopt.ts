@@ -7,13 +7,17 @@ import Database from 'better-sqlite3';
 import { program } from '../local-process.ts';
 import { LocalSite } from '../local-site.ts';
 import { type Bench, type BenchContext, type Figures, measureRounds } from './bench.ts';
+import { sumWithWorkers } from './machine.ts';
 
 const samplingMs = 50;
 
 /** 0 for a process that has ended. */
-function peakMiB(pid: number | undefined): number {
+function peakMiB(pid = 0): number {
   try {
-    return Number(/VmHWM:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1] ?? 0) / 1024;
+    return sumWithWorkers(
+      pid,
+      each => Number(/VmHWM:\s+(\d+)/.exec(readFileSync(`/proc/${each}/status`, 'utf8'))?.[1] ?? 0) / 1024,
+    );
   } catch {
     return 0;
   }

@@ -12,7 +12,7 @@ import { type Bench, type BenchContext, median, mustBeZero, percentile, secondsO
 import { KeptData } from './fleet-data.ts';
 import { FleetEvents } from './fleet-events.ts';
 import { Fleet, secondsSince, spread } from './fleet-sites.ts';
-import { cpuTicks, residentMiB } from './machine.ts';
+import { cpuTicks, residentMiB, sumWithWorkers } from './machine.ts';
 
 /** `settleMs`: until the servers have freed the memory of the tenants that became cold. */
 const sizes = {
@@ -27,9 +27,11 @@ function usageOf(server: LocalSite): Record<'ticks' | 'written' | 'MiB' | 'descr
   const pid = must(server.pid, 'a running server');
   return {
     ticks: cpuTicks(pid),
-    written: Number(/^write_bytes: (\d+)/m.exec(readFileSync(`/proc/${pid}/io`, 'utf8'))?.[1]),
+    written: sumWithWorkers(pid, each =>
+      Number(/^write_bytes: (\d+)/m.exec(readFileSync(`/proc/${each}/io`, 'utf8'))?.[1]),
+    ),
     MiB: residentMiB(server),
-    descriptors: readdirSync(`/proc/${pid}/fd`).length,
+    descriptors: sumWithWorkers(pid, each => readdirSync(`/proc/${each}/fd`).length),
   };
 }
 type Usage = ReturnType<typeof usageOf>;

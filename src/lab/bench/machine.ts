@@ -50,8 +50,15 @@ function statOf(pid: number): Record<'ticks' | 'ticksOfEndedChildren' | 'threads
   return { ticks: ticksAt(11), ticksOfEndedChildren: ticksAt(13), threads: Number(fields[17]) };
 }
 
-/** User and system time since the process began, in hundredths of a second. */
-export const cpuTicks = (pid: number): number => statOf(pid).ticks;
+/** Sums a figure over a server and its worker processes, which run its tenants' SQLite. */
+export function sumWithWorkers(server: number, figureOf: (pid: number) => number): number {
+  const isWorker = (pid: number): boolean =>
+    readFileSync(`/proc/${pid}/cmdline`, 'utf8').includes('/tenant/worker/process.');
+  return figureOf(server) + sumOverTree(server, pid => (pid !== server && isWorker(pid) ? figureOf(pid) : 0));
+}
+
+/** User and system time since the process and its workers began, in hundredths of a second. */
+export const cpuTicks = (pid: number): number => sumWithWorkers(pid, each => statOf(each).ticks);
 
 /** Sums a figure over a process and its descendants. One that has just ended counts as 0. */
 export function sumOverTree(pid: number, figureOf: (pid: number) => number): number {
@@ -75,7 +82,9 @@ export function treeCpuMs(root: number): number {
   });
 }
 
-export function residentMiB({ pid = 0 }: { readonly pid?: number | undefined }): number {
-  const status = readFileSync(`/proc/${pid}/status`, 'utf8');
-  return Number(/VmRSS:\s+(\d+) kB/.exec(status)?.[1] ?? Number.NaN) / 1024;
-}
+/** Includes its workers' own memory, but not the program's pages that they share with it. */
+export const residentMiB = ({ pid = 0 }: { readonly pid?: number | undefined }): number =>
+  sumWithWorkers(pid, each => {
+    const field = each === pid ? /VmRSS:\s+(\d+) kB/ : /RssAnon:\s+(\d+) kB/;
+    return Number(field.exec(readFileSync(`/proc/${each}/status`, 'utf8'))?.[1] ?? Number.NaN) / 1024;
+  });
