@@ -13,7 +13,7 @@ import { memoryUsage } from './resource-gauge.ts';
 /** How often the watch looks for work that lasts, and how often it then measures. */
 const lookMs = 100;
 const measureMs = 25;
-/** Growth counts from a measurement that is this many looks old at most. Measuring costs more than looking. */
+/** Measuring costs more than looking, so growth counts from a measurement up to this many looks old. */
 const looksPerBaseline = 10;
 /** Work that has taken less is never ended, since the shortage has another cause. */
 const growthBytesMin = 64 * 2 ** 20;
