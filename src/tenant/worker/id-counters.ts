@@ -1,5 +1,7 @@
 /**
- * Keeps a rewind from issuing an AUTO_INCREMENT id twice, since an id may be known outside the database.
+ * Keeps a rewind or a rollback from issuing an AUTO_INCREMENT id twice, since an id may be known outside the
+ * database.
+ *
  * SQLite forgets a table's counter when the table is dropped or truncated, and moves it when the table is
  * renamed. Such a statement therefore notes the old counter in `__obs_counter`, in the same transaction.
  */
@@ -25,6 +27,40 @@ export function readCounters(database: Connection): Counters {
       UNION ALL SELECT name, CAST(seq AS INTEGER), 0 FROM sqlite_sequence)
     GROUP BY name HAVING sum(is_table) > 0`;
   return new Map(database.prepare<[], [string, bigint]>(sql).raw().safeIntegers().all());
+}
+
+/**
+ * The counters of the MySQL dialect's tables that a rollback has lowered. A rollback commits nothing, so they
+ * stay in memory until the next write stores them. SQLite's own tables issue such ids again, as in a file.
+ */
+export class RolledBackIds {
+  readonly #lastIds = new Map<string, bigint>();
+
+  /** Call before a rollback. */
+  note(database: Connection): void {
+    if (!hasTable(database, 'sqlite_sequence')) return;
+    const sql = `SELECT name, CAST(seq AS INTEGER) FROM sqlite_sequence
+      WHERE name IN (SELECT name FROM sqlite_schema WHERE type = 'table' AND instr(sql, '/*mysql '))`;
+    for (const [name, lastId] of database.prepare<[], [string, bigint]>(sql).raw().safeIntegers().all())
+      if (lastId > (this.#lastIds.get(name) ?? 0n)) this.#lastIds.set(name, lastId);
+  }
+
+  /** Call before a write. That may be rolled back too, so a counter is kept until it is found raised. */
+  restore(database: Connection): void {
+    if (this.#lastIds.size === 0) return;
+    const counters = readCounters(database);
+    for (const [name, lastId] of this.#lastIds)
+      if ((counters.get(name) ?? lastId) >= lastId) this.#lastIds.delete(name);
+    if (this.#lastIds.size === 0) return;
+    database.transaction(() => {
+      for (const [name, lastId] of this.#lastIds) setCounter(database, name, lastId);
+    })();
+  }
+
+  /** Call after a schema change, which may have reset a counter on purpose. */
+  forget(): void {
+    this.#lastIds.clear();
+  }
 }
 
 /** Notes the counters that the last statement has lowered, removed or renamed. */

@@ -27,6 +27,7 @@ import {
   streamFromBytes,
   upgradableTransactionsMax,
 } from '../limits.ts';
+import { RolledBackIds } from './id-counters.ts';
 import { ReadSet } from './read-set.ts';
 import { type RowCursor, sampleValues } from './row-cursor.ts';
 import { SchemaTraits } from './schema-traits.ts';
@@ -35,7 +36,7 @@ import type { SqlConnection } from './sql-connection.ts';
 import { isSqliteError, statementError } from '../sqlite-errors.ts';
 import { storeOutcome } from '../stored-outcomes.ts';
 import { cachingGuard } from './statement-cache.ts';
-import { mayNameTable, type StatementKind } from '../statement-guard.ts';
+import { firstWord, mayNameTable, type StatementKind } from '../statement-guard.ts';
 import type { ReadAccess, SessionHandle, Statement, WorkerOperations } from '../worker-messages.ts';
 import {
   type BatchMember,
@@ -81,6 +82,7 @@ export class StatementRunner {
   readonly #optimistic = new Map<SessionHandle, Optimistic>();
   readonly #cursors = new Map<SessionHandle, OpenCursor>();
   readonly #freeReaders: SqlConnection[] = [];
+  readonly #rolledBackIds = new RolledBackIds();
   #writing: SessionHandle | undefined;
   #foreignKeys: boolean | undefined;
   /** False on a follower, where the writer belongs to the injector. */
@@ -149,6 +151,7 @@ export class StatementRunner {
     assert(this.#writerServes && this.#writing === undefined, 'the writer is free');
     this.#setForeignKeys(foreignKeys);
     if (!batch.every(({ kind }) => changesSchema(kind))) this.#writer.checkTriggers();
+    this.#keepIds('restore');
     const together = batch.length > 1 && !(foreignKeys && this.#traits.defersForeignKeys);
     const outcome = together ? runBatch(this.#writer, batch) : runOneByOne(this.#writer, batch);
     this.#writer.usePragmas(0);
@@ -183,6 +186,17 @@ export class StatementRunner {
     this.#writer.checkTriggers();
     translated('BEGIN', () => this.#writer.beginWrite());
     this.#writing = session;
+    this.#keepIds('restore');
+  }
+
+  /** If this fails, as on a full disk, the client's own statement reports the cause. */
+  #keepIds(step: 'note' | 'restore'): void {
+    try {
+      this.#rolledBackIds[step](this.#writer.connection);
+    } catch (error) {
+      if (!isSqliteError(error)) throw error;
+      this.#writer.commitFailed();
+    }
   }
 
   /**
@@ -355,7 +369,11 @@ export class StatementRunner {
         const prepared = writer.statement(statement.sql, kind, statement.plannedFor);
         if (kind === 'unknown') throw unknownStatement();
         this.#hasWritten ||= !prepared.readOnly && kind !== 'savepoint';
-        return runUndoable(writer, prepared, statement);
+        const undoes = kind === 'savepoint' && firstWord(statement.sql) === 'ROLLBACK';
+        if (undoes) this.#keepIds('note');
+        const result = runUndoable(writer, prepared, statement);
+        if (undoes) this.#keepIds('restore');
+        return result;
       } catch (error) {
         const explained = explainedError(error, writer, { statement, kind });
         writer.rolledBack();
@@ -445,7 +463,9 @@ export class StatementRunner {
   rollback(session: SessionHandle): void {
     this.#optimistic.delete(session);
     this.#endRead(session);
-    if (this.#writing === session) this.#rollbackWriter();
+    if (this.#writing !== session) return;
+    if (this.#hasWritten) this.#keepIds('note');
+    this.#rollbackWriter();
   }
 
   #rollbackWriter(): void {
@@ -486,6 +506,7 @@ export class StatementRunner {
   /** Leader: the writer serves reads too (its page cache stays warm). Follower: it is the injector's. */
   serveFromWriter(serves: boolean): void {
     this.#writerServes = serves;
+    this.#rolledBackIds.forget();
     this.forget();
   }
 
@@ -573,6 +594,7 @@ export class StatementRunner {
   }
 
   #schemaChanged(): void {
+    this.#rolledBackIds.forget();
     this.#writer.schemaMayHaveChanged();
     this.#traits.forget();
     for (const reader of this.#freeReaders) reader.schemaMayHaveChanged();
