@@ -70,21 +70,35 @@ const exactWeights: ReadonlyMap<string, Weights> = new Map([
   ['0900_as_ci', 'uca900as'],
 ]);
 
-/** Undefined for a collation that is not MySQL's exactly, such as that of one language. */
-export const exactWeightsOf = (collation: string): Weights | undefined =>
-  exactWeights.get(collation.toLowerCase().replace(/^(utf\w+?|ucs2|ascii)_/, ''));
-
-/**
- * Undefined for a collation that compares bytes. An unknown one is accent-sensitive unless its name says
- * otherwise, so that it merges few values.
- */
-export function weightsOf(collation: string): Weights | undefined {
-  if (!/_ci$/i.test(collation)) return undefined;
-  return exactWeightsOf(collation) ?? (/_ai_ci$/i.test(collation) ? 'uca900' : 'uca900as');
+/** What MySQL's name of a collation says about it. */
+interface CollationTraits {
+  readonly characterSet: string;
+  /** Undefined for a name that is no collation's. `bytes`: `binary` and `_bin`. */
+  readonly compares: 'bytes' | 'with case' | 'without case' | undefined;
+  /**
+   * Those of a collation that ignores case. An unknown one is accent-sensitive unless its name says
+   * otherwise, so that it merges few values.
+   */
+  readonly weights: Weights | undefined;
+  /** True if a column compares otherwise than in MySQL, as in the collation of a language. */
+  readonly isApproximate: boolean;
+  /** True if it compares bytes and ignores trailing spaces, as all `_bin` before those of 9.0.0 do. */
+  readonly padsBytes: boolean;
 }
 
-/** Whether a collation that compares bytes ignores trailing spaces, as all before those of 9.0.0 do. */
-export const padsBytes = (collation: string): boolean => /(?<!_0900)_bin$/i.test(collation);
+export function describeCollation(given: string): CollationTraits {
+  const name = given.toLowerCase();
+  const exact = exactWeights.get(name.replace(/^(utf\w+?|ucs2|ascii)_/, ''));
+  const [ignoresCase, heedsCase] = [name.endsWith('_ci'), /_(cs|cs_ks)$/.test(name)];
+  const ofBytes = name === 'binary' || name.endsWith('_bin') ? 'bytes' : undefined;
+  return {
+    characterSet: name.split('_', 1)[0] ?? name,
+    compares: ignoresCase ? 'without case' : heedsCase ? 'with case' : ofBytes,
+    weights: ignoresCase ? (exact ?? (name.endsWith('_ai_ci') ? 'uca900' : 'uca900as')) : undefined,
+    isApproximate: heedsCase || (ignoresCase && exact === undefined),
+    padsBytes: name.endsWith('_bin') && !name.endsWith('_0900_bin'),
+  };
+}
 
 /**
  * `key(text)` sorts as the text does. `tag(text)` does too, and `untag` gives the text back, for MIN and MAX.

@@ -74,6 +74,41 @@ export function namesIn(sql: string): Set<string> {
   );
 }
 
+/** The names before an opening parenthesis, in lower case: those of functions, and some keywords. */
+export function callsOf(sql: string): string[] {
+  const tokens = [...sqliteTokens(sql)];
+  return tokens.flatMap(({ text }, at) => (tokens[at + 1]?.text === '(' ? text : []));
+}
+
+/** Whether these lower-case words or symbols follow each other, outside quotes and comments. */
+export function hasWords(sql: string, ...words: readonly string[]): boolean {
+  const texts = Array.from(sqliteTokens(sql), ({ text }) => text);
+  return texts.some((_, from) => words.every((word, at) => texts[from + at] === word));
+}
+
+/** When a CREATE TRIGGER fires, in upper case, and its table in lower case. INSTEAD OF counts as BEFORE. */
+export function triggerHead(sql: string): { timing: string; event: string; table: string } {
+  const tokens = [...sqliteTokens(sql)];
+  const at = tokens.findIndex(({ text }) => /^(insert|update|delete)$/.test(text));
+  return {
+    timing: tokens[at - 1]?.text === 'after' ? 'AFTER' : 'BEFORE',
+    event: tokens[at]?.text.toUpperCase() ?? '',
+    table: tokenName(sql, tokens[tokens.findIndex(({ text }) => text === 'on') + 1]),
+  };
+}
+
+/** Replaces a quoted table name where it follows ON or UPDATE, in the text of an index or a trigger. */
+export function withTableRenamed(sql: string, before: string, after: string): string {
+  const tokens = [...sqliteTokens(sql)];
+  const on = tokens.findIndex(({ text }) => text === 'on');
+  return tokens.reduceRight((text, { start, end }, at) => {
+    const isTable = at === on + 1 || tokens[at - 1]?.text === 'update';
+    return isTable && sql.slice(start, end) === doubleQuoted(before)
+      ? text.slice(0, start) + doubleQuoted(after) + text.slice(end)
+      : text;
+  }, sql);
+}
+
 /** Undefined for a text of spaces and comments. */
 export function firstToken(sql: string): string | undefined {
   return sqliteTokens(sql).next().value?.text;

@@ -6,12 +6,13 @@
  */
 import { crc32 } from 'node:zlib';
 import type { Weights } from './collations.ts';
-import { sqliteTokens } from './sqlite-script.ts';
+import { hasWords, sqliteTokens } from './sqlite-script.ts';
 
 /** The stored fields of a comment. Their names must not change. */
 export interface Declaration {
   /** MySQL's column type in lower case, such as `enum('a','b')`. */
   readonly type?: string | undefined;
+  /** That of a view is the collation of its literals, which is that of the connection that created it. */
   readonly collation?: string | undefined;
   /** Absent from the stored `_ci` columns that ignore the case of ASCII letters only. */
   readonly weights?: Weights | undefined;
@@ -33,6 +34,8 @@ export interface Declaration {
     readonly body: string;
     /** The lower-case names of the columns in SET NEW.column. */
     readonly assigns: readonly string[];
+    /** As for a view. */
+    readonly collation?: string | undefined;
   };
   /** The column was declared as `INTEGER PRIMARY KEY`, which SQLite fills when an INSERT omits it. */
   readonly fillsKey?: boolean | undefined;
@@ -54,9 +57,9 @@ export function declarationComment(declaration: Declaration): string {
 export function withSource(
   text: string,
   sql: string,
-  columns: Pick<Declaration, 'types' | 'columnWeights'> = {},
+  columns: Pick<Declaration, 'types' | 'columnWeights' | 'collation'> = {},
 ): string {
-  const known = Object.entries(columns).filter(([, byName]) => Object.keys(byName).length > 0);
+  const known = Object.entries(columns).filter(([, value]) => Object.keys(value ?? '').length > 0);
   return `${declarationComment({ source: { text, checksum: crc32(sql) }, ...Object.fromEntries(known) })} ${sql}`;
 }
 
@@ -90,8 +93,11 @@ function declarationIn(comment: string): Declaration {
 }
 
 /** The declaration after the name of a trigger or a view. */
-export const declarationOf = (sql: string): Declaration =>
-  declarationIn(/^CREATE (?:TRIGGER|VIEW) "(?:[^"]|"")+" (\/\*mysql [^*]*\*\/)/.exec(sql)?.[1] ?? '');
+export function declarationOf(sql: string): Declaration {
+  const [, kind, , comment] = sqliteTokens(sql, 0, true);
+  const isDeclared = comment !== undefined && (kind?.text === 'trigger' || kind?.text === 'view');
+  return isDeclared ? declarationIn(sql.slice(comment.start, comment.end)) : {};
+}
 
 /** Whether a trigger is native to SQLite, not part of a MySQL trigger, ON UPDATE column or FULLTEXT key. */
 export const isNativeTrigger = (name: string, sql: string): boolean =>
@@ -138,6 +144,8 @@ export function partsOf(sql: string): { parts: Part[]; declaration: Declaration;
   }
   return { parts, declaration, tail: '' };
 }
+
+export const isWithoutRowid = (sql: string): boolean => hasWords(partsOf(sql).tail, 'without', 'rowid');
 
 export interface StoredColumn extends Declaration {
   /** The parenthesised SQLite expression of a generated column. */

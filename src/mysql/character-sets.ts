@@ -4,7 +4,7 @@
  * before it is decoded.
  */
 import type { Cell } from '../base/cell.ts';
-import { listedCollations, singleByteCollations } from '../base/collations.ts';
+import { describeCollation, listedCollations, singleByteCollations } from '../base/collations.ts';
 import { ObError } from '../base/errors.ts';
 
 /** These need no conversion. */
@@ -119,7 +119,7 @@ export function numberedCollation(id: number): string | undefined {
 }
 
 /** The name of a collation begins with that of its character set. */
-export const characterSetOf = (collation: string): string => collation.replace(/_.*/s, '');
+export const characterSetOf = (collation: string): string => describeCollation(collation).characterSet;
 
 /** Undefined for `utf8mb4`, whose default depends on the tenant. */
 export function defaultCollationOf(set: string): string | undefined {
@@ -141,15 +141,12 @@ export function supportedName(given: Exclude<Cell, null>): string {
  */
 export function supportedCollation(given: Exclude<Cell, null>): string {
   const name = supportedName(given);
-  if (/^binary$|_(bin|ci|cs|cs_ks)$/.test(name)) return name;
+  if (describeCollation(name).compares !== undefined) return name;
   throw new ObError('OBS_SQL_UNKNOWN_COLLATION', { name: name.slice(0, 64) });
 }
 
 const questionMark = 0x3f;
 export const beyondAscii = /[\u0080-\uffff]/;
-
-/** Binary data has the syntax of text, but control characters, NUL escapes and `_binary` reveal it. */
-const looksBinary = /[^\t-\r -\uffff]|(?<!\\)\\0|_binary\s*['"]/i;
 
 export class CharacterSet {
   readonly name: string;
@@ -170,11 +167,10 @@ export class CharacterSet {
   decode(bytes: Uint8Array): string {
     const raw = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('latin1');
     if (!beyondAscii.test(raw)) return raw;
-    const invalid = () => new ObError('OBS_SQL_INVALID_TEXT', { charset: this.name });
-    if (looksBinary.test(raw)) throw invalid();
     return raw.replaceAll(/[\u0080-\u00ff]/g, byte => {
       const character = this.#characters[byte.charCodeAt(0)];
-      if (character === undefined || character === '\ufffd') throw invalid();
+      if (character === undefined || character === '\ufffd')
+        throw new ObError('OBS_SQL_INVALID_TEXT', { charset: this.name });
       return character;
     });
   }

@@ -123,6 +123,10 @@ function parseDeclaredType(
   if (known === undefined) return unknown;
   const isUnsigned = /\bUNSIGNED\b/.test(declaration) && (isInteger(known) || known === decimal);
   const flagged = { ...known, flags: known.flags | attributes | (isUnsigned ? columnFlag.unsigned : 0) };
+  if (declaration.endsWith(' ZEROFILL') && size !== undefined && known !== double) {
+    const length = Number(size) + Math.sign(Number(scale));
+    return { ...flagged, flags: flagged.flags | columnFlag.zerofill, length, decimals: Number(scale) };
+  }
   if (known === decimal) {
     const length = Number(size ?? 10) + Math.sign(Number(scale)) + Number(!isUnsigned);
     return { ...flagged, length, decimals: Number(scale), rounds: table === null && keepsDigits !== true };

@@ -17,7 +17,7 @@ import {
 } from './column-types.ts';
 import type { PacketWriter } from './packet-writer.ts';
 import { encodeTemporal, parseTemporal } from './temporal.ts';
-import { capability, charset, type } from './wire-constants.ts';
+import { capability, charset, columnFlag, type } from './wire-constants.ts';
 
 interface ResultSet {
   readonly columns: readonly Column[];
@@ -89,10 +89,11 @@ function encodeRows(
 ): void {
   const formats =
     localTime !== undefined || types.some(each => each.type === type.newDecimal || each.isSingle === true);
+  const pads = types.some(isPadded);
   for (const stored of rows) {
     const shown = formats ? formatted(stored, types, localTime) : stored;
     const row = characterSet === undefined ? shown : converted(shown, types, characterSet);
-    if (protocol === 'text') encodeTextRow(writer, row);
+    if (protocol === 'text') encodeTextRow(writer, pads ? padded(row, types) : row);
     else encodeBinaryRow(writer, row, types);
   }
 }
@@ -120,6 +121,14 @@ const formatted = (
     return isNumber && column?.type === type.newDecimal
       ? fixedText(value, column.decimals, column.rounds === true)
       : value;
+  });
+
+const isPadded = ({ flags }: ColumnType): boolean => (flags & columnFlag.zerofill) !== 0;
+
+const padded = (row: readonly Cell[], types: readonly ColumnType[]): readonly Cell[] =>
+  types.map((column, position) => {
+    const value = row[position] ?? null;
+    return value !== null && isPadded(column) ? String(value).padStart(column.length, '0') : value;
   });
 
 const converted = (row: readonly Cell[], types: readonly ColumnType[], to: CharacterSet): readonly Cell[] =>

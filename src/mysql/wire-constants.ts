@@ -92,6 +92,7 @@ export const columnFlag = {
   notNull: 1,
   blob: 16,
   unsigned: 32,
+  zerofill: 64,
   binary: 128,
   enum: 256,
   set: 2_048,

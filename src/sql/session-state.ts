@@ -3,7 +3,7 @@
  * current schema, LAST_INSERT_ID, ROW_COUNT and warnings. It has no engine access; `session.ts` runs
  * statements and records their outcomes here.
  */
-import { usualCollation } from '../base/collations.ts';
+import { describeCollation, usualCollation } from '../base/collations.ts';
 import type { Cell, Column } from '../base/cell.ts';
 import { type ObError, reviveError } from '../base/errors.ts';
 import type { WallMicros } from '../base/scalars.ts';
@@ -231,7 +231,7 @@ export class SessionState implements DialectContext {
     const isOwnClient = this.owner.clientName === ownClient || this.owner.clientName === libsqlClient;
     return (
       this.settings.impliedCollation(!isOwnClient) ??
-      (this.tenantCollation.endsWith('_ci') ? this.tenantCollation : usualCollation)
+      (describeCollation(this.tenantCollation).weights !== undefined ? this.tenantCollation : usualCollation)
     );
   }
 

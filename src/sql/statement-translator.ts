@@ -3,7 +3,8 @@
  * it asks for. Large texts go to a translation thread.
  */
 import { ObError } from '../base/errors.ts';
-import { beyondAscii, type CharacterSet } from '../mysql/character-sets.ts';
+import { beyondAscii } from '../mysql/character-sets.ts';
+import { visitTokens } from './dialect/lex/lexer.ts';
 import type { PlannedSchema, SchemaRead } from '../tenant/engine.ts';
 import { translateStatement } from './client-statements.ts';
 import { ColumnstoreDialect } from './columnstore-dialect.ts';
@@ -107,7 +108,7 @@ export class StatementTranslator {
     reads: SchemaRead[] | undefined,
   ): readonly Plan[] | Promise<readonly Plan[]> {
     this.#state.planFor(reads ?? this.#state.shapes.assumedSchemaVersion);
-    const source = decoded(sent, this.#state.settings.clientCharacterSet);
+    const source = decoded(sent, this.#state);
     this.#state.textIsBytes = source.textIsBytes;
     this.#state.parameterKinds = kindsOf(parameters ?? []);
     const mayGuess = parameters !== undefined && this.#state.plannedFor === undefined;
@@ -242,10 +243,16 @@ export class StatementTranslator {
   }
 }
 
-function decoded(sent: StatementText, from: CharacterSet | undefined): StatementText {
+function decoded(sent: StatementText, state: SessionState): StatementText {
+  const from = state.settings.clientCharacterSet;
   if (from === undefined || !beyondAscii.test(sent.text)) return sent;
-  return {
-    text: from.decode(Buffer.from(sent.text, sent.textIsBytes ? 'latin1' : 'utf8')),
-    textIsBytes: false,
-  };
+  const text = from.decode(Buffer.from(sent.text, sent.textIsBytes ? 'latin1' : 'utf8'));
+  const { noBackslashEscapes, ansiQuotes } = state;
+  // The bytes after an introducer such as `_binary` are not in the client's character set.
+  visitTokens(text, { noBackslashEscapes, ansiQuotes, textIsBytes: false }, ({ kind, start, end }) => {
+    const isIntroduced = (kind === 'string' || kind === 'blob') && text[start] === '_';
+    if (isIntroduced && beyondAscii.test(text.slice(start, end)))
+      throw new ObError('OBS_SQL_INVALID_TEXT', { charset: from.name });
+  });
+  return { text, textIsBytes: false };
 }

@@ -3,11 +3,13 @@
  * the value, so a SQL function on the connection intercepts it. No schema may reference that function, or
  * other programs could not read the file.
  *
- * With two arguments, the function reports an existing row that an upsert found, and the id generated for it
- * (NULL or the row's own id if the id was given explicitly). SQLite's last row id then belongs to an older
- * INSERT, possibly of another client. With NULL and an id, it reports an inserted row. With two NULLs and a
- * value, it reports an id that the client supplied, whose row then does not count as one with a generated id.
- * With an id before those, it reports such a row that an upsert found.
+ * With two arguments, the function reports an existing row that an upsert found (0 if it stays unchanged),
+ * and the id generated for it (NULL if the id was given explicitly). SQLite's last row id then belongs to an
+ * older INSERT, possibly of another client.
+ *
+ * With NULL and an id, it reports an inserted row. With two NULLs and a value, it reports an id that the
+ * client supplied, whose row then does not count as one with a generated id. With an id before those, it
+ * reports such a row that an upsert found.
  */
 import type { Cell } from '../base/cell.ts';
 import type { DoneResult } from './engine.ts';
@@ -39,8 +41,8 @@ export class RememberedId {
         if (!this.#supplied.has(String(unused))) this.#value ??= unused ?? undefined;
         return id;
       }
-      this.#value = id;
-      if (unused === null || unused === id) {
+      if (id !== 0n) this.#value = id;
+      if (unused === null) {
         this.#given += 1;
         return id;
       }
@@ -71,6 +73,8 @@ export class RememberedId {
     const result = this.#withFoundId(run());
     const found = this.#found + this.#given;
     const inserted = found > 0 && result.changes > found;
+    if (found > 0 && !inserted && this.#value === undefined)
+      return [{ ...result, lastInsertRowid: 0, rowid: 'none' }, undefined];
     return [result, inserted ? this.#firstInserted(result) : this.#value];
   }
 

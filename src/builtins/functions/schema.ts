@@ -1,7 +1,7 @@
 /** Gives `information_schema` the declarations in SQLite's CREATE texts, as JSON. */
 import type { Cell } from '../../base/cell.ts';
 import { shortestSingle } from '../../base/decimal.ts';
-import { sqliteTokens } from '../../base/sqlite-script.ts';
+import { sqliteTokens, triggerHead } from '../../base/sqlite-script.ts';
 import {
   declarationOf,
   definitionClause,
@@ -29,13 +29,7 @@ function tableOf(name: string, sql: string): typeof last.table {
 /** A native trigger has its SQLite text for a body, so that a dump keeps it. */
 function triggerOf(name: string, sql: string): object {
   if (!isNativeTrigger(name, sql)) return declarationOf(sql).trigger ?? {};
-  const words = Array.from(sqliteTokens(sql), ({ text }) => text.toUpperCase());
-  const at = words.findIndex(word => /^(INSERT|UPDATE|DELETE)$/.test(word));
-  return {
-    timing: words[at - 1] === 'AFTER' ? 'AFTER' : 'BEFORE',
-    event: words[at],
-    body: definitionClause([sql]),
-  };
+  return { ...triggerHead(sql), body: definitionClause([sql]) };
 }
 
 /** A view records only the types of its columns. */
@@ -77,6 +71,7 @@ export const schemaFunctions: FunctionTable = {
       return type.kind === 'set' ? BigInt(Array.from(type.members.join()).length) : null;
     },
   },
+  view_collation: { scalar: sql => declarationOf(String(sql)).collation ?? null },
   view_query: { scalar: sql => viewQuery(String(sql)) },
   declared_trigger: { scalar: (name, sql) => JSON.stringify(triggerOf(String(name), String(sql))) },
   // `mysqldump` writes no rows for a FEDERATED table.

@@ -9,7 +9,7 @@ import {
   rounded,
   withoutNoise,
 } from '../../base/decimal.ts';
-import { padsBytes, weightsOf } from '../../base/collations.ts';
+import { describeCollation } from '../../base/collations.ts';
 import { weightsOfText } from './sort-keys.ts';
 import { ObError } from '../../base/errors.ts';
 import { formatJson, parseJson } from './json-document.ts';
@@ -209,11 +209,11 @@ function year(value: Value, column: string): bigint {
 /** The member as it was declared. Without a collation, letter case and trailing spaces do not count. */
 export function memberNamed(members: readonly string[], name: string, collation = ''): string | undefined {
   if (members.includes(name)) return name;
-  const weights = weightsOf(collation);
+  const { weights, padsBytes } = describeCollation(collation);
   const keyOf = (text: string): string => {
     if (weights !== undefined) return weightsOfText(text, weights).join();
     if (collation === '') return text.trimEnd().toLowerCase();
-    return padsBytes(collation) ? text.trimEnd() : text;
+    return padsBytes ? text.trimEnd() : text;
   };
   const key = keyOf(name);
   return members.find(each => keyOf(each) === key);

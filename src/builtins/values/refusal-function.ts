@@ -6,6 +6,15 @@ import { functionPrefix, type FunctionTable } from '../functions/definition.ts';
 export const refusingFunction = `${functionPrefix}refuse_row`;
 
 export const refusalFunctions: FunctionTable = {
+  // Text is held as UTF-8, whose bytes are those of another character set only for ASCII.
+  ascii_only: {
+    scalar(value = null) {
+      if (typeof value !== 'string' || Buffer.byteLength(value) === value.length) return value;
+      throw new ObError('OBS_SQL_NOT_SUPPORTED', {
+        what: 'the bytes of text in a character set such as latin1, beyond ASCII; use utf8mb4, and send binary data as a hexadecimal literal or a BLOB parameter',
+      });
+    },
+  },
   refuse_row: {
     volatile: true,
     scalar(what, remedy) {

@@ -5,6 +5,7 @@
 import { brotliDecompressSync } from 'node:zlib';
 import type { Cell } from '../../base/cell.ts';
 import {
+  describeCollation,
   allWeights,
   collated,
   type CollatedOperation,
@@ -71,7 +72,8 @@ function appendRanks(text: string, collation: SingleByteWeights, into: number[])
   for (const character of text) {
     const rank = known.get(character);
     if (rank !== undefined) into.push(rank);
-    else if (collation.endsWith('_ci')) into.push(0x100, ...appendWeights(character, 'general', []));
+    else if (describeCollation(collation).weights !== undefined)
+      into.push(0x100, ...appendWeights(character, 'general', []));
     else into.push(...unlistedWeights('uca900', character.codePointAt(0) ?? 0));
   }
   return into;

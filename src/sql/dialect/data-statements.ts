@@ -1,5 +1,4 @@
 /** Translates a query, a write or an expression: parses it, loads its tables, binds it and prints it. */
-import { isSingleByte } from '../../base/collations.ts';
 import { dumpMark } from '../../tenant/dump-check.ts';
 import { isSystemDatabase } from '../database-names.ts';
 import type { DialectContext, IdSource, Privilege, ResultType, StatementClass } from '../plan.ts';
@@ -15,7 +14,7 @@ import { parseExpression } from './parse/expressions.ts';
 import { Parser } from './parse/parser.ts';
 import { parseStatement } from './parse/statements.ts';
 import type { Statement } from './parse/tree.ts';
-import { chosenCollation, nameOfCollation } from './print/collations.ts';
+import { literalCollation, nameOfCollation } from './print/collations.ts';
 import { firingZone } from './print/column-values.ts';
 import { bare, type Fragment } from './print/fragment.ts';
 import { Printer } from './print/printer.ts';
@@ -52,11 +51,7 @@ export interface Translation {
 /** The collation of literals and parameters; undefined in `sys`, where they compare as bytes. */
 export function connectionCollation(context: DialectContext): Collation | undefined {
   const chosen = context.variable('collation_connection');
-  if (typeof chosen !== 'string') return undefined;
-  return {
-    ...(isSingleByte(chosen) ? { name: chosen, declared: chosen } : chosenCollation(chosen)),
-    origin: 'connection',
-  };
+  return literalCollation(typeof chosen === 'string' ? chosen : undefined);
 }
 
 /** The client has chosen a sql_mode that is not strict, as WordPress does. */

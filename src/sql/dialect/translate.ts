@@ -33,7 +33,15 @@ import {
   dialectTemplateTextMax,
   templateVariantsMax,
 } from '../limits.ts';
-import type { Dialect, DialectContext, LexicalMode, Plan, PlanParameter, ResultType } from '../plan.ts';
+import type {
+  Dialect,
+  DialectContext,
+  LexicalMode,
+  Plan,
+  PlanParameter,
+  ResultType,
+  SchemaQuery,
+} from '../plan.ts';
 import { schemaNeedsOf } from '../privileges.ts';
 import { bytesOf } from '../session-settings.ts';
 import { checkMysqlSize } from '../statement-size.ts';
@@ -50,7 +58,7 @@ import {
   type Translation,
 } from './data-statements.ts';
 import { bindTemplate, finish, type Template, nestedTooDeeply } from './print/fragment.ts';
-import { type ShapeLookup, TableNeeded } from './bind/shape-lookup.ts';
+import { knownShape, type ShapeLookup, TableNeeded } from './bind/shape-lookup.ts';
 import { lex, visitTokens } from './lex/lexer.ts';
 import { planMaintenance } from './schema/maintenance.ts';
 import { definitionAt } from './schema/native-definitions.ts';
@@ -67,9 +75,12 @@ import { planTransaction } from './session/transactions.ts';
 import { planTrigger } from './schema/triggers.ts';
 import { parseUserStatement } from './session/user-grammar.ts';
 import { VariableRoom } from './session/variable-room.ts';
-import { planCreateView } from './schema/views.ts';
+import { assigningTable } from './schema/shadow-tables.ts';
+import { TokenCursor } from './lex/token-cursor.ts';
+import { planCreateView, retranslateDependents } from './schema/views.ts';
 import { kindOf, type ParameterKind } from '../parameter-kinds.ts';
 import type { Placeholder } from './parse/tree.ts';
+import { isConverted } from './differences/operands.ts';
 import { checkDefinitions } from './differences/definitions.ts';
 
 interface KeptTemplate extends Omit<Translation, 'steps' | 'query'> {
@@ -164,6 +175,7 @@ export class MysqlDialect implements Dialect {
     if (
       inOwnDatabase &&
       !context.textIsBytes &&
+      !isConverted(context.variable('character_set_connection')) &&
       context.timeZone === undefined &&
       context.schema !== 'oceanbase' &&
       context.schema !== 'information_schema' &&
@@ -376,11 +388,12 @@ function planOther(statement: StatementText, shapeOf: ShapeLookup, context: Dial
   if (database !== null) return [database];
   const copy = planCreateTableAs(statement, shapeOf, context);
   if (copy !== null) return [copy];
+  const collation = connectionCollation(context)?.declared;
   const alter =
     planAlterTable(statement, shapeOf, checksForeignKeys) ??
     planRename(statement) ??
-    planCreateView(statement, shapeOf) ??
-    planTrigger(statement, shapeOf);
+    planCreateView(statement, shapeOf, collation) ??
+    planTrigger(statement, shapeOf, collation);
   if (alter !== null) return [alter];
   const ddl = rewriteDdl(statement, shapeOf, { checksForeignKeys, isDump }, context.defaultCollation);
   if (ddl === null) throw refused(statement);
@@ -389,6 +402,17 @@ function planOther(statement: StatementText, shapeOf: ShapeLookup, context: Dial
   const isNativeVirtual =
     statement.word(1) === 'virtual' && definitionAt(statement, 0) < statement.tokens.length;
   const needs = hasQuery(statement) || isNativeVirtual ? { alsoNeeds: reading } : {};
+  // The table of marks exists from the first trigger on, and a trigger may name a table before it exists.
+  const cursor = new TokenCursor(statement);
+  if (cursor.take('create', 'table') && knownShape(assigningTable, shapeOf) !== null) {
+    cursor.take('if', 'not', 'exists');
+    const { name } = cursor.qualifiedName();
+    const apply = async (query: SchemaQuery): Promise<void> => {
+      for (const sql of ddl) await query(sql);
+      await retranslateDependents(query, name);
+    };
+    return [{ kind: 'alter', ...needs, apply }];
+  }
   return ddl.map(sql => ({ kind: 'engine', class: 'ddl', ...needs, sql }));
 }
 

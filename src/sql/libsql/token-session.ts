@@ -176,7 +176,8 @@ export class TokenSession {
     const hasRows = answer?.kind === 'rows';
     const counts = {
       affected_row_count: state.totalChanges - changesBefore,
-      last_insert_rowid: hasRows && answer.written === undefined ? null : String(state.lastInsertId),
+      last_insert_rowid:
+        state.doubtsRowid || (hasRows && answer.written === undefined) ? null : String(state.lastInsertId),
     };
     return [JSON.stringify(describedColumns(hasRows ? answer.columns : [])), JSON.stringify(counts)];
   }

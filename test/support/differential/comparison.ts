@@ -113,12 +113,8 @@ export interface Difference {
   readonly warnings: readonly string[];
 }
 
-/** MySQL may turn the subquery of an UPDATE into a join, whose assignments have no defined order. */
-const inOrder = (sql: string): string =>
-  sql.replace(/^UPDATE (?=t SET i = )/, "$&/*+ SET_VAR(optimizer_switch = 'semijoin=off') */ ");
-
 export async function differencesOf(mysql: Connection, ours: Connection, sql: string): Promise<Difference[]> {
-  const [expected, actual] = await Promise.all([outcomeOf(mysql, inOrder(sql)), outcomeOf(ours, sql)]);
+  const [expected, actual] = await Promise.all([outcomeOf(mysql, sql), outcomeOf(ours, sql)]);
   const difference = (kind: string, a: unknown, b: unknown): Difference[] =>
     JSON.stringify(a) === JSON.stringify(b)
       ? []

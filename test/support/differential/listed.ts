@@ -20,6 +20,8 @@ const withoutZeros = (rows: unknown): string =>
 const listed: Readonly<Record<string, (difference: Difference) => boolean>> = {
   'a DECIMAL has 15 significant digits': ({ kind, ours }) =>
     kind === 'refused' && /significant digits/.test(String(ours)),
+  'an UPDATE with a subquery cannot read a column that it has assigned': ({ kind, sql, ours }) =>
+    kind === 'refused' && sql.startsWith('UPDATE t SET i = ') && /after its assignment/.test(String(ours)),
   'a DECIMAL is written with the scale of its type': ({ kind, sql, mysql, ours }) =>
     kind === 'values' && sql.includes('CASE ') && withoutZeros(mysql) === withoutZeros(ours),
   'a write fails only over the rows that it examines, and may read the changed table': ({

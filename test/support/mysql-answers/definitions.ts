@@ -100,6 +100,33 @@ export const definitionCases: Cases = {
     'INSERT INTO u VALUES (1, 5, 5), (2, 5, 0), (3, 5, 5) AS given ON DUPLICATE KEY UPDATE n = given.n, m = VALUES(n)',
     ['SELECT * FROM u', '1,500,500|2,5,5|3,500,5'],
   ],
+  'a trigger follows tables that are created after it, or again': [
+    'CREATE TABLE payment (p DECIMAL(10, 2))',
+    'CREATE TRIGGER b BEFORE INSERT ON payment FOR EACH ROW UPDATE wallet SET total = total + NEW.p',
+    'CREATE TRIGGER a AFTER INSERT ON payment FOR EACH ROW INSERT INTO z VALUES (NEW.p)',
+    'CREATE TABLE wallet (total DECIMAL(10, 2)); CREATE TABLE z (p INT); INSERT INTO wallet VALUES (0)',
+    'INSERT INTO payment VALUES (0.1); DROP TABLE z; CREATE TABLE z AS SELECT * FROM payment',
+    'INSERT INTO payment VALUES (0.2)',
+    ['SELECT total = 0.3, p FROM wallet, z ORDER BY p', '1,0.10|1,0.20'],
+  ],
+  'an AFTER trigger and a full-text key find what a BEFORE trigger has assigned': [
+    'CREATE TABLE line (n INT, twice INT, s TEXT, FULLTEXT (s)); CREATE TABLE sums (n INT)',
+    "CREATE TRIGGER b BEFORE INSERT ON line FOR EACH ROW SET NEW.twice = NEW.n * 2, NEW.s = 'assigned'",
+    'CREATE TRIGGER a AFTER INSERT ON line FOR EACH ROW INSERT INTO sums SELECT SUM(twice) FROM line',
+    "INSERT INTO line VALUES (1, 0, 'given'); ALTER TABLE line ADD m INT FIRST; INSERT INTO line (n) VALUES (2)",
+    ['SELECT n FROM sums ORDER BY n', '2|6'],
+    ["SELECT COUNT(*) FROM line WHERE MATCH (s) AGAINST ('assigned' IN BOOLEAN MODE)", '2'],
+  ],
+  'literals in a view and a trigger have the collation of their creator': [
+    'CREATE TABLE t (d DATE, a INT, b INT)',
+    "CREATE TRIGGER i BEFORE INSERT ON t FOR EACH ROW SET NEW.a = DAYNAME(NEW.d) = 'sunday'",
+    "CREATE VIEW v AS SELECT 'a' = 'Ä' AS x; SET NAMES utf8mb4 COLLATE utf8mb4_bin",
+    "CREATE TRIGGER u BEFORE UPDATE ON t FOR EACH ROW SET NEW.b = DAYNAME(NEW.d) = 'sunday'",
+    "CREATE VIEW w AS SELECT 'a' = 'A' AS y; INSERT INTO t (d) VALUES ('2024-01-07')",
+    ['SELECT x, y FROM v, w', '1,0'],
+    'SET NAMES utf8mb4; ALTER TABLE t ADD n INT FIRST; UPDATE t SET n = 1',
+    ['SELECT a, b, x, y FROM t, v, w', '1,0,1,0'],
+  ],
   'a cascade fires no trigger': [
     `${createLog}; CREATE TABLE p (id INT PRIMARY KEY);
       CREATE TABLE c (id INT PRIMARY KEY, p INT, FOREIGN KEY (p) REFERENCES p (id) ON DELETE CASCADE ON UPDATE CASCADE);

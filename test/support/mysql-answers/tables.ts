@@ -65,6 +65,7 @@ export const tableCases: Cases = {
     dump('CREATE TABLE z (zip INT(5) ZEROFILL, t VARCHAR(9)); INSERT INTO z (zip) VALUES (1067), (NULL)'),
     "ALTER TABLE z ADD n INT FIRST; UPDATE z SET t = CONCAT('D-', zip)",
     ["SELECT t, zip + 0 FROM z WHERE zip LIKE '01%' OR zip IS NULL", 'D-01067,1067|null,null'],
+    ['SELECT zip FROM z', '01067|null'],
   ],
   "a foreign key's action sets no ON UPDATE column": [
     `CREATE TABLE p (id INT PRIMARY KEY); CREATE TABLE c (id INT PRIMARY KEY, p INT, t TIMESTAMP NULL ON UPDATE CURRENT_TIMESTAMP,

@@ -38,6 +38,18 @@ export const writeCases: Cases = {
       '2.333333333,2.666666666000,3|2.333333333,2.666666666000,3|null,2.333333333000,null|23.33333333,null,null|2.3333,null,null',
     ],
   ],
+  'an id that was rolled back is not generated again, until TRUNCATE': [
+    'CREATE TABLE u (id INT AUTO_INCREMENT PRIMARY KEY)',
+    'BEGIN; INSERT INTO u VALUES (); ROLLBACK; BEGIN; ROLLBACK; INSERT INTO u VALUES ()',
+    'BEGIN; SAVEPOINT s; INSERT INTO u VALUES (); ROLLBACK TO s; INSERT INTO u VALUES (); COMMIT',
+    ['SELECT id FROM u', '2|4'],
+    [
+      "SELECT AUTO_INCREMENT FROM information_schema.TABLES WHERE TABLE_SCHEMA = 'acme' AND TABLE_NAME = 'u'",
+      '5',
+    ],
+    'BEGIN; INSERT INTO u VALUES (); ROLLBACK; TRUNCATE u; INSERT INTO u VALUES ()',
+    ['SELECT id FROM u', '1'],
+  ],
   'an INSERT reports its first generated id, also before a supplied one': [
     'CREATE TABLE u (id INT AUTO_INCREMENT PRIMARY KEY)',
     ['INSERT INTO u VALUES (NULL), (100), (NULL)', 3],

@@ -136,6 +136,13 @@ test('a write reports its rows and its row id, also with RETURNING and to the ne
   await expect(client.execute('SELECT total_changes()')).rejects.toThrow('total_changes() is refused');
 });
 
+test('an upsert that updates reports no row id of an earlier call', async () => {
+  await client.execute('INSERT INTO v (id) VALUES (76), (77)');
+  const result = await client.execute('INSERT INTO v (id) VALUES (76) ON CONFLICT DO UPDATE SET i = 1');
+  expect(result).toMatchObject({ rowsAffected: 1, lastInsertRowid: undefined });
+  await client.execute('DELETE FROM v WHERE id IN (76, 77)');
+});
+
 test('a batch is atomic, and a read batch cannot write', async () => {
   const insert = "INSERT INTO parent (name) VALUES ('batch')";
   await expect(client.batch([insert, insert], 'write')).rejects.toMatchObject({

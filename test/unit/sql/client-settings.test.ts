@@ -15,11 +15,31 @@ test('the text of a latin1 client is stored as UTF-8, and read back as latin1', 
   expect(await rowsOf(client, 'SELECT s FROM words')).toEqual(words);
 });
 
-test('latin1 is Windows-1252, and binary data is never converted', () => {
+test('latin1 is Windows-1252', () => {
   const latin1 = characterSet('latin1');
   expect(latin1?.decode(Uint8Array.of(0x80))).toBe('€');
   expect(latin1?.encode('€😀')).toEqual(Uint8Array.of(0x80, 0x3f));
-  expect(() => latin1?.decode(Buffer.from("_binary '\xff'", 'latin1'))).toThrow('Invalid latin1');
+});
+
+test("a latin1 client's text is refused where its bytes count, and nowhere else", async () => {
+  const client = await connect({ charset: 'latin1' });
+  await client.query('CREATE TABLE raw (b BLOB, s TEXT)');
+  for (const sql of [
+    "INSERT INTO raw (b) VALUES ('é')",
+    "INSERT INTO raw (b) SELECT CONCAT('é', 'a')",
+    "SELECT MD5('é')",
+  ])
+    await expect(client.query(sql), sql).rejects.toThrow('beyond ASCII');
+  await expect(client.query("SELECT _binary 'é'")).rejects.toThrow('Invalid latin1');
+  await expect(client.execute('INSERT INTO raw (b) VALUES (?)', ['é'])).rejects.toThrow('beyond ASCII');
+  await client.query("INSERT INTO raw VALUES ('a\\0', 'é\\0')");
+  await client.execute('INSERT INTO raw (b) VALUES (?)', [Buffer.of(0xe9)]);
+  await expect(client.query("UPDATE raw SET b = 'é' WHERE s IS NULL")).rejects.toThrow('beyond ASCII');
+  await expect(client.query("DELETE FROM raw WHERE b = 'é'")).rejects.toThrow('beyond ASCII');
+  expect(await rowsOf(client, 'SELECT HEX(b), s FROM raw')).toEqual([
+    ['6100', 'é\0'],
+    ['E9', null],
+  ]);
 });
 
 test('a character set that cannot be converted is refused', async () => {

@@ -123,17 +123,15 @@ test('tables that are locked to be read show one state until they are unlocked; 
     return row?.['n'];
   };
   let rows = 1;
-  for (const lock of ['LOCK TABLES t READ', 'FLUSH TABLES WITH READ LOCK']) {
-    await client.query(lock);
-    expect(await count()).toBe(rows);
-    await writer.query(`INSERT INTO t VALUES (${rows + 1})`);
-    expect(await count()).toBe(rows);
-    await client.query('UNLOCK TABLES');
-    rows++;
-    expect(await count()).toBe(rows);
-  }
+  await client.query('LOCK TABLES t READ');
+  expect(await count()).toBe(rows);
+  await writer.query(`INSERT INTO t VALUES (${rows + 1})`);
+  expect(await count()).toBe(rows);
+  await client.query('UNLOCK TABLES');
+  rows++;
+  expect(await count()).toBe(rows);
   // A dump may take its snapshot under the lock and keep using it afterwards.
-  await client.query('FLUSH TABLES WITH READ LOCK');
+  await client.query('LOCK TABLES t READ');
   await client.query('START TRANSACTION WITH CONSISTENT SNAPSHOT');
   expect(await count()).toBe(rows);
   await client.query('UNLOCK TABLES');

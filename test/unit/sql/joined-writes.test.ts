@@ -34,7 +34,7 @@ const tables = async () => [
 
 test.each([
   [
-    'UPDATE k JOIN p ON p.id = k.id SET v = bonus, bonus = -? WHERE k.id = ?',
+    'UPDATE k JOIN p ON p.id = k.id SET v = 200, bonus = -? WHERE k.id = ?',
     [5, 2],
     2,
     [

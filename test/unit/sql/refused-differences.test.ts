@@ -56,7 +56,7 @@ test.each<[string, string, ...unknown[]]>([
   ],
   ["SELECT id FROM t WHERE MATCH (exact) AGAINST ('word')", 'full-text'],
   ['UPDATE c6 SET id = 1', "trigger of 'earlier'"],
-  ['UPDATE earlier SET id = 1', 'stored with SQLite'],
+  ['UPDATE earlier SET id = 1', 'by an earlier release'],
   ['INSERT INTO halved (d) VALUES (1.25)', "column 'i'"],
   ["INSERT INTO computed (s) VALUES ('2024-1-5')", "column 'y'"],
 ])('%s is refused over %s, unless the setting is off', async (sql, difference, ...values) => {

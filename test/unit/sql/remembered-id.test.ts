@@ -125,6 +125,7 @@ test('an upsert of several rows tells the first new one, also where the client b
   expect(await save([5, 'a'], [null, 'c'])).toBe(8);
   expect(await save([null, 'd'], [7, 'b'], [null, 'e'])).toBe(9);
   expect(await save([5, 'a'], [null, 'b'], [null, 'f'])).toBe(12);
+  await client.query('UPDATE stock SET n = 0');
   expect(await save([5, 'a'], [7, 'b'])).toBe(7);
   const [rows] = await client.query<RowDataPacket[]>('SELECT id, k FROM stock ORDER BY id');
   expect(rows.map(({ id, k }) => `${id}${k}`).join()).toBe('5a,7b,8c,9d,10e,12f');
@@ -197,7 +198,7 @@ test('an id that an expression leaves to the table is remembered', async () => {
 
 test('INSERT IGNORE tells the first id that a row has', async () => {
   await client.query(
-    'CREATE TABLE mood (id INT AUTO_INCREMENT PRIMARY KEY, w VARCHAR(9) UNIQUE, m ENUM("x", "y") CHECK (m <> "y"))',
+    'CREATE TABLE mood (id INT AUTO_INCREMENT PRIMARY KEY, w VARCHAR(9) UNIQUE, m INT CHECK (m <> 2))',
   );
   await client.query("INSERT INTO mood (w) VALUES ('b')");
   const add = async (...words: string[]): Promise<readonly number[]> => {
@@ -217,7 +218,7 @@ test('INSERT IGNORE tells the first id that a row has', async () => {
   ]);
   await client.query('BEGIN');
   const [copied] = await client.query<ResultSetHeader>(
-    "INSERT IGNORE INTO mood (w, m) SELECT w, 'x' FROM mood UNION ALL SELECT 'd', 'y' UNION ALL SELECT 'e', 'x' UNION ALL SELECT 'a', 'x' UNION ALL SELECT 'f', 'x'",
+    "INSERT IGNORE INTO mood (w, m) SELECT w, 1 FROM mood UNION ALL SELECT 'd', 2 UNION ALL SELECT 'e', 1 UNION ALL SELECT 'a', 1 UNION ALL SELECT 'f', 1",
   );
   await client.query('COMMIT');
   const [[row]] = await client.query<RowDataPacket[]>("SELECT id FROM mood WHERE w = 'e'");

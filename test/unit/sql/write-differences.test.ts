@@ -27,6 +27,12 @@ test.each([
   ['DELETE FROM tr', 'children first'],
   ['DELETE FROM tr WHERE id IN (2, 1)', 'children first'],
   ['DELETE FROM tr WHERE id = 3', 'children first'],
+  ['DELETE FROM t ORDER BY RAND()', 'one row at a time'],
+  ['UPDATE t JOIN tr USING (id) SET n = n + 5, s = n', 'two statements'],
+  ['UPDATE t JOIN tr USING (id) SET s = p, p = NULL', 'two statements'],
+  ['UPDATE t SET n = n + 5, s = n WHERE id IN (SELECT p FROM tr)', 'two statements'],
+  ['SELECT n FROM t WHERE n IN (SELECT n / 3 * 3 FROM t)', 'ROUND'],
+  ['SELECT 1 FROM t HAVING AVG(n) >= ALL (SELECT AVG(id) FROM tr GROUP BY p)', 'ROUND'],
   ['INSERT INTO t (s) VALUES (1 / 3)', 'ROUND'],
   ['INSERT INTO t (s) SELECT AVG(id) FROM tr GROUP BY p', 'ROUND'],
 ])('%s is refused with the way round, unless the setting is off', async (sql, remedy) => {
@@ -68,20 +74,45 @@ test.each([
   expect(JSON.stringify(plan)).toMatch(/SEARCH j USING (COVERING )?INDEX/);
 });
 
-test('difference: an id that was rolled back is generated again', async () => {
-  await client.query('BEGIN; INSERT INTO t (n) VALUES (3); ROLLBACK');
-  expect((await client.query('INSERT INTO t (n) VALUES (4)'))[0]).toMatchObject({ insertId: 3 });
-});
-
-test('difference: an upsert that changes nothing reports the id of its row', async () => {
+test('an upsert that changes nothing reports no id, and keeps the last one', async () => {
   const [result] = await client.query('INSERT INTO t (n) VALUES (1) ON DUPLICATE KEY UPDATE n = 1');
-  expect(result).toMatchObject({ insertId: 2 });
+  expect(result).toMatchObject({ affectedRows: 1, insertId: 0 });
+  expect(await rowsOf(client, 'SELECT LAST_INSERT_ID()')).toEqual([['1']]);
 });
 
-test('difference: UPDATE IGNORE does not count a skipped row as matched', async () => {
-  expect((await client.query('UPDATE IGNORE t SET n = 1 WHERE id = 1'))[0]).toMatchObject({
-    affectedRows: 0,
-  });
+test.each([
+  ['UPDATE IGNORE t SET n = 1 WHERE id = 1', 1],
+  ['UPDATE IGNORE t SET n = 7', 2],
+  ['UPDATE IGNORE t, tr SET n = 7', 2],
+])('%s counts a skipped row as matched', async (sql, affectedRows) => {
+  expect((await client.query(sql))[0]).toMatchObject({ affectedRows });
+});
+
+test('an id is not generated again after its client has gone', async () => {
+  const other = await connect(answeringClient);
+  await other.query('BEGIN; INSERT INTO t (n) VALUES (3)');
+  other.destroy();
+  expect((await client.query('INSERT INTO t (n) VALUES (4)'))[0]).toMatchObject({ insertId: 4 });
+});
+
+test("SQLite's own table generates an id again after a rollback, as a file does", async () => {
+  await client.query("SET ob_sql_dialect = 'sqlite'");
+  await client.query('CREATE TABLE own (id INTEGER PRIMARY KEY AUTOINCREMENT)');
+  await client.query('BEGIN; INSERT INTO own VALUES (NULL); ROLLBACK; INSERT INTO own VALUES (NULL)');
+  expect(await rowsOf(client, 'SELECT id FROM own')).toEqual([['1']]);
+});
+
+test.each([
+  'FLUSH TABLES WITH READ LOCK',
+  'FLUSH TABLES t FOR EXPORT',
+  'LOCK INSTANCE FOR BACKUP',
+  'DELETE /*+ SET_VAR(foreign_key_checks = OFF) */ FROM l',
+  'CREATE TABLE m (n INT) ENGINE = MERGE UNION = (l)',
+  'ALTER TABLE l ENGINE = BLACKHOLE',
+  "SELECT CONVERT('é' USING latin1)",
+  "SELECT CAST('a' AS CHAR CHARACTER SET utf16)",
+])('%s would have no effect, and is refused', async sql => {
+  await expect(client.query(sql)).rejects.toMatchObject({ errno: 1235 });
 });
 
 test('difference: a key to its own table is checked when the statement ends', async () => {
@@ -91,8 +122,4 @@ test('difference: a key to its own table is checked when the statement ends', as
   expect((await client.query('DELETE FROM tr WHERE id > 10 OR p > 10'))[0]).toMatchObject({
     affectedRows: 2,
   });
-});
-
-test('difference: IN does not round a quotient', async () => {
-  expect(await rowsOf(client, 'SELECT n FROM t WHERE n IN (SELECT n / 3 * 3 FROM t)')).toEqual([]);
 });

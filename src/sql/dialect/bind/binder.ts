@@ -33,6 +33,7 @@ import {
 } from './types.ts';
 import type { Cell } from '../../../base/cell.ts';
 import type { ParameterKind } from '../../parameter-kinds.ts';
+import { checkingBytes, refuseInexactOperands } from '../differences/operands.ts';
 import { isPortableCall } from '../differences/portable-calls.ts';
 import { defaultSqlMode } from '../session/variables.ts';
 
@@ -96,6 +97,8 @@ export class Binder {
   hasBoundValues = false;
   /** True while the query of a view is bound in the view's place. */
   isInView = false;
+  /** The collation of literals: the connection's, or that of the view which is being bound. */
+  collation: Collation | undefined;
   viewsRead = 0;
   /** True if SQLite's own functions may give another result than MySQL for what has been translated. */
   isApproximate = false;
@@ -104,6 +107,7 @@ export class Binder {
   constructor(statement: StatementText, options: BindOptions) {
     this.statement = statement;
     this.options = options;
+    this.collation = options.collation;
   }
 
   /** Whether the session's sql_mode has one of these modes. A stored definition has no session. */
@@ -121,7 +125,7 @@ export class Binder {
   }
 
   value(expression: Expression, scope: Scope, use?: QueryUse): Value {
-    const { collation } = this.options;
+    const { collation } = this;
     switch (expression.kind) {
       case 'number':
         return { kind: 'number', text: expression.text, type: numberType(expression.text) };
@@ -205,9 +209,9 @@ export class Binder {
     const operation = operationOf(call);
     // Inside an aggregate, a name means a column.
     const scope = operation.isAggregate === true ? { ...around, hidingItems: undefined } : around;
-    const args = call.args.map((arg, at) =>
-      this.value(arg, scope, queryUse(call, at)),
-    ) as readonly Value[] as Arguments<Value>;
+    const given = call.args.map((arg, at) => this.value(arg, scope, queryUse(call, at)));
+    refuseInexactOperands(this, call.name, given);
+    const args = checkingBytes(this, call.name, given) as readonly Value[] as Arguments<Value>;
     const clauses = call.clauses && this.#clauses(call.clauses, scope);
     const inferred = this.#collated(operation.type(args, clauses), args);
     const isSigned =
@@ -232,7 +236,7 @@ export class Binder {
 
   /** Text has the connection's collation unless an argument supplies one, possibly known only to SQLite. */
   #collated(type: SqlType, args: readonly Value[]): SqlType {
-    const { collation } = this.options;
+    const { collation } = this;
     if (collation === undefined || type.kind !== 'text' || type.collation !== undefined) return type;
     const isKnown = (arg: Value): boolean =>
       arg.kind === 'word' ||

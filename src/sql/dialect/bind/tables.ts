@@ -1,5 +1,5 @@
 /** Binds table references: stored, system and derived tables, common table expressions and joins. */
-import { allWeights, isSingleByte } from '../../../base/collations.ts';
+import { allWeights, isSingleByte, usualCollation } from '../../../base/collations.ts';
 import { ObError } from '../../../base/errors.ts';
 import { joinedTablesMax, viewsReadMax } from '../../limits.ts';
 import { pastLimit, statementLimits } from '../../statement-size.ts';
@@ -11,6 +11,7 @@ import { notSupported, type StatementText } from '../lex/statement-text.ts';
 import type * as syntax from '../parse/tree.ts';
 import type { Name } from '../parse/tree.ts';
 import { type Fragment, nameSql, quoteName } from '../print/fragment.ts';
+import { literalCollation } from '../print/collations.ts';
 import { metadataTable } from '../session/information-schema.ts';
 import type { MetadataTable } from '../session/metadata-table.ts';
 import type { Binder } from './binder.ts';
@@ -105,14 +106,16 @@ function bindView(binder: Binder, table: syntax.TableName): Single | undefined {
     binder.options.triggerTable === undefined ? viewQueryOf(storedShape(binder, table)) : undefined;
   if (view === undefined) return undefined;
   if (++binder.viewsRead > viewsReadMax) throw notSupported(`more than ${viewsReadMax} views in a statement`);
-  const { isInView } = binder;
+  const { isInView, collation } = binder;
   binder.isInView = true;
+  binder.collation = literalCollation(view.collation ?? (collation && usualCollation));
   const derived = bindDerived(
     binder,
     { kind: 'derived', ...view, alias: table.alias ?? table.name },
     emptyScope,
   );
   binder.isInView = isInView;
+  binder.collation = collation;
   return derived;
 }
 
@@ -148,14 +151,15 @@ function isChecked(statement: StatementText, { at }: syntax.TableName): boolean 
 
 /** A table of `oceanbase`, `information_schema` or `mysql`. */
 function systemTable(
-  { options: { views }, isInView }: Binder,
+  { options: { views, shapeOf }, isInView }: Binder,
   { database, name }: syntax.TableName,
 ): MetadataTable | undefined {
   const isAssumed = views?.kind === 'information_schema' && views.unqualified && !isInView;
-  if (database === null) return isAssumed ? metadataTable('information_schema', name.text) : undefined;
+  if (database === null)
+    return isAssumed ? metadataTable('information_schema', name.text, shapeOf) : undefined;
   if (lower(database) === 'oceanbase')
     return { sql: [`oceanbase.${quoteName(name.text)}`], outputs: unknownOutputs };
-  const table = metadataTable(database.text, name.text);
+  const table = metadataTable(database.text, name.text, shapeOf);
   if (table === undefined && lower(database) === 'information_schema')
     throw new ObError('OBS_SQL_NO_SUCH_TABLE', { table: `information_schema.${name.text}` });
   return table;

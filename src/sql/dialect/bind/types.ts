@@ -1,5 +1,10 @@
 /** The MySQL type of an expression, and the rules by which types combine. Pure. */
-import { padsBytes, type SingleByteWeights, type Weights, weightsOf } from '../../../base/collations.ts';
+import {
+  describeCollation,
+  isSingleByte,
+  type SingleByteWeights,
+  type Weights,
+} from '../../../base/collations.ts';
 import { isSingle, longestMember, type ValueType } from '../../../builtins/values/value-type.ts';
 import type { TypedColumn } from '../print/column-values.ts';
 
@@ -149,7 +154,10 @@ export function asNumeric(type: SqlType): SqlType {
 }
 
 export const ignoresCase = (collation: Collation | undefined): boolean =>
-  collation !== undefined && !/^binary$|^default$|_bin$|_cs$/.test(collation.name);
+  collation !== undefined &&
+  (isSingleByte(collation.name)
+    ? describeCollation(collation.name).weights !== undefined
+    : collation.name !== 'binary' && collation.name !== 'default');
 
 const origins = ['clause', 'column', 'connection'];
 const strengthOf = ({ name, origin }: Collation): number =>
@@ -327,10 +335,12 @@ export function columnType(
   const declared = strict || type.kind === 'enum' ? declaredType(type, typeText) : unknown;
   // ENUM and SET columns store no weights, and neither do the `_ci` columns of early releases.
   const weights =
-    column.weights ?? (column.caseless === true ? weightsOf(column.collation ?? '') : undefined);
+    column.weights ??
+    (column.caseless === true ? describeCollation(column.collation ?? '').weights : undefined);
   const name =
     weights ?? (column.caseless === true ? 'nocase' : column.bytewise === true ? 'binary' : 'default');
-  const isStoredUnpadded = !pads && declared.kind === 'text' && padsBytes(column.collation ?? '');
+  const isStoredUnpadded =
+    !pads && declared.kind === 'text' && describeCollation(column.collation ?? '').padsBytes;
   const padding = isStoredUnpadded ? { pads: true, isStoredUnpadded } : pads && { pads };
   const hasCollation = isTextual(declared) && strict && (!isOfView || column.weights !== undefined);
   const named = isTextual(declared) && !isOfView ? { declared: column.collation ?? 'utf8mb4_bin' } : {};

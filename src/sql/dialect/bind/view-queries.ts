@@ -3,7 +3,7 @@
  * MySQL's functions and the session's time zone. SQLite's copy serves triggers and other programs.
  */
 import { ObError } from '../../../base/errors.ts';
-import { splitSource } from '../../../base/stored-schema.ts';
+import { declarationOf, splitSource } from '../../../base/stored-schema.ts';
 import type { TableShape } from '../../plan.ts';
 import { defaultMode } from '../lex/portable-text.ts';
 import { StatementText } from '../lex/statement-text.ts';
@@ -19,13 +19,15 @@ interface ViewQuery {
   /** The view's column list. It is empty without one. */
   readonly columns: readonly Name[];
   readonly tables: readonly string[];
+  /** MySQL's name of the collation of its literals. */
+  readonly collation: string | undefined;
 }
 
 /** The MySQL text after a view's name. Undefined for a view that only SQLite's text describes. */
 export const viewSource = ({ name, sql }: Pick<TableShape, 'name' | 'sql'>): string | undefined =>
   splitSource(sql.slice(`CREATE VIEW ${quoteName(name)} `.length)).text;
 
-function parseView(text: string): ViewQuery | undefined {
+function parseView(text: string, collation: string | undefined): ViewQuery | undefined {
   try {
     const parser = new Parser(new StatementText(text, defaultMode));
     const columns =
@@ -36,7 +38,7 @@ function parseView(text: string): ViewQuery | undefined {
     const statement = parseStatement(parser);
     const tables = parser.tables.filter(({ name }) => !parser.commonTables.has(lower(name)));
     return statement.kind === 'query'
-      ? { query: statement.query, columns, tables: tables.map(({ name }) => name.text) }
+      ? { query: statement.query, columns, collation, tables: tables.map(({ name }) => name.text) }
       : undefined;
   } catch (error) {
     if (error instanceof ObError) return undefined; // A stored view may have text that the parser refuses.
@@ -51,7 +53,10 @@ export function viewQueryOf(shape: TableShape | null): ViewQuery | undefined {
   if (shape?.view !== true || shape.portable === true || shape.columns.length === 0) return undefined;
   if (!queriesByShape.has(shape)) {
     const text = viewSource(shape);
-    queriesByShape.set(shape, text === undefined ? undefined : parseView(text));
+    queriesByShape.set(
+      shape,
+      text === undefined ? undefined : parseView(text, declarationOf(shape.sql).collation),
+    );
   }
   return queriesByShape.get(shape);
 }

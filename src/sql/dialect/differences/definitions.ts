@@ -4,11 +4,9 @@
  * again, and the translation is discarded. Definitions of the SQLite dialect keep SQLite's meaning.
  */
 import { isObError } from '../../../base/errors.ts';
-import { namesIn } from '../../../base/sqlite-script.ts';
+import { callsOf, namesIn, sqliteTokens, tokenName } from '../../../base/sqlite-script.ts';
 import { declarationOf } from '../../../base/stored-schema.ts';
-import { withoutCollated } from '../../../base/collations.ts';
-import { functionPrefix } from '../../../builtins/functions/definition.ts';
-import { localFunction, storeFunction, utcFunction } from '../../../builtins/values/value-functions.ts';
+import { localFunction, utcFunction } from '../../../builtins/values/value-functions.ts';
 import type { TableShape } from '../../plan.ts';
 import {
   knownShape,
@@ -23,9 +21,11 @@ import { defaultMode } from '../lex/portable-text.ts';
 import { StatementText } from '../lex/statement-text.ts';
 import { reservedWords } from '../parse/parser.ts';
 import { textOf } from '../print/fragment.ts';
-import { bodyText, storedBody } from '../schema/trigger-body.ts';
-import { cascadeGuards, stampsOnActions } from '../schema/triggers.ts';
-import { declaredTriggers } from '../writes/fired-triggers.ts';
+import { bodyText, newColumns, storedBody } from '../schema/trigger-body.ts';
+import { cascadeGuards, isArranged, stampsOnActions } from '../schema/triggers.ts';
+import { declaredTriggers, type Trigger } from '../writes/fired-triggers.ts';
+import { rowIdKey } from '../writes/stored-values.ts';
+import { literalCollation } from '../print/collations.ts';
 import { keysOfChildren } from './foreign-keys.ts';
 import { refusal, remedies, type TableUse } from './refusal.ts';
 
@@ -37,14 +37,20 @@ interface Use extends TableUse {
 const checkedText = (text: string): StatementText =>
   new StatementText(text, { ...defaultMode, refusesDifferences: true });
 
-const usesZone = (sql: string): boolean => sql.includes(localFunction) || sql.includes(utcFunction);
+const zoneFunctions: readonly string[] = [localFunction, utcFunction];
+const usesZone = (sql: string): boolean => callsOf(sql).some(name => zoneFunctions.includes(name));
 const byTrigger = ({ uses }: StatementText): Use[] => uses.map(use => ({ ...use, by: 'trigger' }));
 
-function checkView(shape: TableShape, { by }: Use, isUtc: boolean, shapeOf: ShapeLookup): readonly Use[] {
+function checkView(
+  shape: TableShape,
+  { by, isLate = false }: Use,
+  isUtc: boolean,
+  shapeOf: ShapeLookup,
+): readonly Use[] {
   if (declarationOf(shape.sql).source === undefined) return [];
   const text = viewSource(shape);
   if (text === undefined) throw refusal('a view has followed a rename of what it reads', remedies.again);
-  if (by !== 'trigger') return [];
+  if (by !== 'trigger' && !isLate) return [];
   // A trigger runs the view's SQLite text.
   const view = checkedText(text);
   const query = checkedText(
@@ -53,13 +59,14 @@ function checkView(shape: TableShape, { by }: Use, isUtc: boolean, shapeOf: Shap
   const { fragment, isApproximate } = translateExpression(query, [0, query.tokens.length], {
     shapeOf: portableLookup(shapeOf),
     triggerTable: shape.name,
+    collation: literalCollation(declarationOf(shape.sql).collation),
   });
   if (isApproximate || (!isUtc && usesZone(textOf(fragment))))
     throw refusal(
       "a trigger reads a view with SQLite's functions, in UTC",
       "write the view's query into the trigger",
     );
-  return byTrigger(query);
+  return byTrigger(query).map(use => ({ ...use, isLate }));
 }
 
 /** Whether the trigger names a column that its stored text no longer has, because SQLite renamed it there. */
@@ -72,31 +79,65 @@ function followsRename(body: StatementText, current: string, stored: string): bo
   });
 }
 
-/** A document of plain values needs the server only for its spacing. Conditions become `true` or `false`. */
-function needsServer(sql: string): boolean {
-  const called = [
-    ...withoutCollated(sql).matchAll(new RegExp(String.raw`\b${functionPrefix}\w+(?=\()`, 'g')),
-  ];
-  const onlySpells =
-    /\bjson_(object|array)\(/.test(sql) && !/\bjson\(CASE|->|\bjson_(set|insert)\(/.test(sql);
-  return called.some(([name]) => !onlySpells || (name !== storeFunction && name !== `${functionPrefix}json`));
+/** What decides the result of a step. Earlier releases stored no time zone, and did not trim JSON text. */
+function meaningOf(sql: string, isUtc: boolean): string {
+  const tokens = sqliteTokens(sql)
+    .filter(({ text }) => !/^([()]|rtrim)$/.test(text) && !(isUtc && zoneFunctions.includes(text)))
+    .map(token => (token.text === "'" ? sql.slice(token.start, token.end) : tokenName(sql, token)));
+  return ` ${[...tokens].join(' ')} `.replaceAll(' current_timestamp ', " datetime 'now' ");
+}
+
+/** SET NEW.column updates the row after it is written, so it must not depend on that write or add to it. */
+export function refuseLateAssignments(
+  statement: StatementText,
+  shape: TableShape,
+  { timing, event, assigns }: Trigger,
+  shapeOf: ShapeLookup,
+): void {
+  const remedy = 'supply the value in the statement instead of the trigger';
+  const id = shape.columns.find(({ autoIncrement }) => autoIncrement)?.name.toLowerCase() ?? '';
+  if (
+    timing === 'BEFORE' &&
+    event === 'INSERT' &&
+    newColumns(statement, 0, statement.tokens.length).includes(id)
+  )
+    statement.differs(`a BEFORE INSERT trigger has another NEW.${id} than in MySQL`, 'use an AFTER trigger');
+  if (assigns.length === 0) return;
+  const referenced =
+    event === 'UPDATE'
+      ? keysOfChildren(shape, shapeOf).flatMap(({ to }) => (to.length === 0 ? shape.primaryKey : to))
+      : [];
+  const key = [...referenced, rowIdKey(shape) ?? ''].find(name => assigns.includes(name.toLowerCase()));
+  if (key !== undefined)
+    statement.differs(`a trigger assigns the key '${key}' after its row is written`, remedy);
 }
 
 const storedTriggers = ({ attached }: TableShape): string =>
   attached.flatMap(({ kind, sql }) => (kind === 'trigger' ? sql : [])).join(';');
 
-function checkTrigger(shape: TableShape, body: string, isUtc: boolean, shapeOf: ShapeLookup): readonly Use[] {
-  const [statement, stored] = [checkedText(bodyText(body)), storedTriggers(shape)];
-  const { steps } = storedBody(statement, shapeOf, shape.name);
-  const outdated = steps
-    .flatMap(({ conditions, sql }) => [...conditions, sql])
-    .filter(sql => !stored.includes(sql));
+function checkTrigger(
+  shape: TableShape,
+  trigger: Trigger,
+  isUtc: boolean,
+  shapeOf: ShapeLookup,
+): readonly Use[] {
+  const [statement, stored] = [checkedText(bodyText(trigger.body)), storedTriggers(shape)];
+  refuseLateAssignments(statement, shape, trigger, shapeOf);
+  const storedMeaning = meaningOf(stored, isUtc);
+  const outdatedFor = (text: StatementText): string[] =>
+    storedBody(text, shapeOf, { table: shape.name, collation: trigger.collation })
+      .steps.flatMap(({ conditions, sql }) => [...conditions, sql])
+      .filter(sql => !storedMeaning.includes(meaningOf(sql, isUtc)));
+  // A dump and a retranslation store the text of a session that accepts differences.
+  const outdated =
+    outdatedFor(statement).length === 0 ? [] : outdatedFor(new StatementText(statement.text, defaultMode));
   if (followsRename(statement, outdated.join(';'), stored))
     throw refusal('a trigger has followed a rename of what it names', remedies.again);
-  if (outdated.some(sql => needsServer(sql) || (!isUtc && usesZone(sql))))
+  const readsOwnRows = statement.uses.some(({ table }) => table.toLowerCase() === shape.name.toLowerCase());
+  if (outdated.length > 0 || (readsOwnRows && !isArranged(shape)))
     throw refusal(
-      "a trigger was stored with SQLite's functions and UTC, or for other tables",
-      remedies.again,
+      'a trigger was translated for other tables, or by an earlier release',
+      remedies.retranslate(shape.name),
     );
   return byTrigger(statement);
 }
@@ -117,7 +158,7 @@ function checkActions(parent: TableShape, { event, columns }: Use, shapeOf: Shap
     if (caused === 'UPDATE' && stampsOnActions(child))
       throw refusal(
         `a foreign key's action sets the ON UPDATE columns of '${child.name}'`,
-        `run ALTER TABLE ${child.name} ALGORITHM=INSTANT once`,
+        remedies.retranslate(child.name),
       );
     return [
       { table: child.name, event: caused, columns: from.map(name => name.toLowerCase()), by: 'action' },
@@ -129,8 +170,8 @@ function checkActions(parent: TableShape, { event, columns }: Use, shapeOf: Shap
 function checkUse(shape: TableShape, use: Use, isUtc: boolean, shapeOf: ShapeLookup): readonly Use[] {
   if (shape.view) return checkView(shape, use, isUtc, shapeOf);
   if (use.event === 'SELECT') return [];
-  const fired = declaredTriggers(shape).flatMap(({ event, body }) =>
-    event === use.event && use.by !== 'action' ? checkTrigger(shape, body, isUtc, shapeOf) : [],
+  const fired = declaredTriggers(shape).flatMap(trigger =>
+    trigger.event === use.event && use.by !== 'action' ? checkTrigger(shape, trigger, isUtc, shapeOf) : [],
   );
   return use.event === 'INSERT' ? fired : [...fired, ...checkActions(shape, use, shapeOf)];
 }
@@ -185,4 +226,13 @@ export function checkDefinitions(
     }
   }
   knownShapes([...needed], shapeOf);
+  const written = new Set(
+    pending.flatMap(({ table, event }) => (event === 'SELECT' ? [] : table.toLowerCase())),
+  );
+  const late = pending.find(({ table, isLate }) => isLate === true && written.has(table.toLowerCase()));
+  if (late !== undefined)
+    throw refusal(
+      `SET NEW in a trigger reads '${late.table}' only after the write has changed it`,
+      'compute the value in the statement instead of the trigger',
+    );
 }

@@ -45,11 +45,3 @@ export function isPortableCall(value: Value): boolean {
   if (isCall(value, '%', 'mod', 'div')) return all(isExact) && args.slice(1).every(isPositive);
   return isCall(value, 'substr', 'right') && args.slice(1).every(isPositive);
 }
-
-/** Whether a table's expression has MySQL's result for all but unusual values, such as a zero byte. */
-export function isUsuallyExact(value: Value): boolean {
-  if (value.kind !== 'call') return true;
-  const isKnown = isCall(value, '->', '->>', 'json_extract', 'json_unquote', 'json_valid', 'cast', 'round');
-  const divides = isCall(value, '/') && (isPositive(value.args[1]) || isCall(value.args[1], 'nullif'));
-  return (isKnown || divides || isPortableCall(value)) && value.args.every(isUsuallyExact);
-}

@@ -10,6 +10,7 @@ export const remedies = {
   convert:
     'run ALTER TABLE … CONVERT TO CHARACTER SET utf8mb4 COLLATE utf8mb4_0900_ai_ci, or utf8mb4_0900_bin',
   rebuild: (table: string): string => `rebuild the table with ALTER TABLE ${table} ALGORITHM=COPY`,
+  retranslate: (table: string): string => `run ALTER TABLE ${table} ALGORITHM=INSTANT once`,
   stored: 'move the expression from the definition into your statements',
 } as const;
 
@@ -18,4 +19,6 @@ export interface TableUse {
   readonly event: 'SELECT' | 'INSERT' | 'UPDATE' | 'DELETE';
   /** The lower-case names of the columns that an update assigns. Without them, it may be any. */
   readonly columns?: readonly string[];
+  /** True if SET NEW.column reads the table, which it does only after its row is written. */
+  readonly isLate?: boolean;
 }

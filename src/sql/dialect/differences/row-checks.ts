@@ -3,14 +3,14 @@
  * for all values, a write computes them again with the server's, and is refused over a row for which the
  * results differ. So a table takes every row that it stores as MySQL does, whichever release created it.
  */
-import { allWeights, collated } from '../../../base/collations.ts';
+import { allWeights, collated, usualCollation } from '../../../base/collations.ts';
 import { partsOf, storedTable } from '../../../base/stored-schema.ts';
 import { refusingFunction } from '../../../builtins/values/refusal-function.ts';
 import type { TableKey, TableShape } from '../../plan.ts';
 import { fieldOf, outputsOfTable, sourceOf } from '../bind/scope.ts';
 import { unknown } from '../bind/types.ts';
 import { differenceOf } from '../schema/collation-warnings.ts';
-import { childrenOf, type Value } from '../bind/typed-tree.ts';
+import { childrenOf, isCall, type Value } from '../bind/typed-tree.ts';
 import { server } from '../operations/operation.ts';
 import { typedColumns } from '../print/column-values.ts';
 import { asTruth, settled } from '../print/conversions.ts';
@@ -23,12 +23,13 @@ import {
   expressionOfPart,
   isAlwaysExact,
   isDeclared,
+  retranslated,
   weightsOfExpression,
 } from '../schema/table-expressions.ts';
 import { inParentheses } from '../session/show-create.ts';
 import { isOff } from '../writes/fired-triggers.ts';
 import { convertedValue, destinationOf } from '../writes/stored-values.ts';
-import { isUsuallyExact } from './portable-calls.ts';
+import { literalCollation } from '../print/collations.ts';
 import { refusal, remedies } from './refusal.ts';
 
 interface RowCheck {
@@ -38,8 +39,10 @@ interface RowCheck {
   readonly remedy: string;
   /** The lower-case names of the columns that decide the result. */
   readonly reads: readonly string[];
-  /** True if only unusual values fail the check, so that a write may run where it cannot be made. */
-  readonly isUsuallyExact: boolean;
+  /** True if SQLite may store a row that differs. Otherwise it can only reject one that MySQL takes. */
+  readonly mayStore: boolean;
+  /** True if SQLite's result may reject a row, which IGNORE would then skip. */
+  readonly mayReject: boolean;
   /** The condition that the row is stored as in MySQL. */
   holds(session: Printer, ignores: boolean): Fragment;
 }
@@ -52,6 +55,11 @@ function columnsIn(value: Value, generated: ReadonlyMap<string, readonly string[
 }
 
 type Comparison = (printer: Printer, value: Value, ignores: boolean) => Fragment;
+
+/** Texts that are equal for SQLite are equal in every collation of MySQL that a column can have. */
+const listsTexts = (value: Value): boolean =>
+  isCall(value, '=', 'in') &&
+  value.args.every(({ kind, type }, at) => kind === (at === 0 ? 'column' : 'string') && type.kind === 'text');
 
 function expressionChecks(shape: TableShape): RowCheck[] {
   const [outputs, table] = [outputsOfTable(shape), storedTable(shape.name, shape.sql)];
@@ -66,15 +74,26 @@ function expressionChecks(shape: TableShape): RowCheck[] {
     const isConverted =
       typed !== undefined && (typed.type.kind !== 'integer' || value.type.kind !== 'integer');
     if (!isDeclared(value) || typed?.strict === false || (isAlwaysExact(value) && !isConverted)) return;
+    const isExact =
+      isAlwaysExact(value, true) &&
+      (typed === undefined || (typed.type.kind === 'decimal' && value.type.kind === 'decimal')) &&
+      retranslated(stored, outputs, typed) === stored;
     checks.push({
       subject: inParentheses(stored),
       what: `SQLite's functions compute ${subject} of '${shape.name}', and may give another result`,
       remedy: remedies.stored,
       reads,
-      isUsuallyExact:
-        isUsuallyExact(value) && (value.type.kind !== 'double' || typed?.type.kind !== 'integer'),
+      mayStore: !isExact && (compare !== isSatisfied || !listsTexts(value)),
+      mayReject:
+        !isExact &&
+        (column === undefined ||
+          shape.keys.some(key => key.unique && key.columns.some(({ name }) => name === column))),
       holds({ binder: { options } }, ignores) {
-        const exact = bindStored(stored, outputs, options);
+        // A table does not record the collation of the connection that created it.
+        const exact = bindStored(stored, outputs, {
+          ...options,
+          collation: literalCollation(usualCollation),
+        });
         return exact === undefined ? ['1'] : compare(exact.printer, exact.value, ignores);
       },
     });
@@ -122,7 +141,8 @@ const keyCheck = (what: string, remedy: string, reads: readonly string[], holds:
   what,
   remedy,
   reads: reads.map(name => name.toLowerCase()),
-  isUsuallyExact: true,
+  mayStore: true,
+  mayReject: false,
   // The rows of a dump are unique in MySQL.
   holds: ({ binder }) => [isOff(binder, 'unique_checks') ? '1' : holds],
 });
@@ -215,15 +235,17 @@ export const refusing = (what: string, remedy: string): string =>
 export const failingRow = (printer: Printer, checks: readonly RowCheck[], ignores = false): Fragment =>
   sql`CASE${checks.map(check => sql` WHEN NOT (${check.holds(printer, ignores)}) THEN ${refusing(check.what, check.remedy)}`)} END`;
 
-/** For a write that cannot check its rows, as in a trigger. Throws OBS_SQL_DIFFERENCE_REFUSED. */
-export function refuseUnchecked(checks: readonly RowCheck[]): void {
-  const doubtful = checks.find(check => !check.isUsuallyExact);
+/** For a write that skips rows, or cannot check them, as in a trigger. Throws OBS_SQL_DIFFERENCE_REFUSED. */
+export function refuseUnchecked(checks: readonly RowCheck[], canCheck = false, ignores = false): void {
+  const doubtful = checks.find(check => (check.mayStore && !canCheck) || (check.mayReject && ignores));
   if (doubtful !== undefined)
     throw refusal(`${doubtful.what} in a trigger or with RETURNING or IGNORE`, doubtful.remedy);
 }
 
 interface CheckedWrite {
   readonly assigned?: readonly string[];
+  /** The columns that an INSERT does not leave NULL. */
+  readonly filled?: readonly string[];
   readonly ignores: boolean;
   /** The client's RETURNING clause. */
   readonly returning?: Fragment;
@@ -235,13 +257,12 @@ interface CheckedWrite {
 export function checkingRows(
   printer: Printer,
   shape: TableShape | null,
-  { assigned, ignores, returning = [], reported = [] }: CheckedWrite,
+  { assigned, filled = assigned, ignores, returning = [], reported = [] }: CheckedWrite,
 ): Fragment {
   const { statement, options } = printer.binder;
   const checks = statement.refusesDifferences ? rowChecksOf(shape, assigned) : [];
   const canCheck = returning.length === 0 && options.triggerTable === undefined;
-  // IGNORE skips a row that SQLite's result rejects.
-  if (!canCheck || ignores) refuseUnchecked(checks);
+  if (checks.length > 0) refuseUnchecked(rowChecksOf(shape, filled), canCheck, ignores);
   if (!canCheck) return returning;
   const columns =
     checks.length === 0

@@ -2,15 +2,17 @@
  * SQLite changes the rows of a statement in the order of their row ids, and checks foreign keys at its end.
  * Makes a write fail if its triggers or foreign keys would notice that MySQL has another order.
  */
+import { isWithoutRowid } from '../../../base/stored-schema.ts';
 import { repeatedParametersMax } from '../../limits.ts';
 import type { TableShape } from '../../plan.ts';
 import { contains, isCall, type Value } from '../bind/typed-tree.ts';
 import type { SortKey } from '../parse/tree.ts';
-import { type Fragment, quoteName, sql } from '../print/fragment.ts';
+import { type Fragment, quoteName, sql, textOf } from '../print/fragment.ts';
 import { sortKeys } from '../print/keys.ts';
 import type { Printer } from '../print/printer.ts';
 import { sameName } from '../schema/table-rebuild.ts';
 import { declaredTriggers, isOff } from '../writes/fired-triggers.ts';
+import { refusal } from './refusal.ts';
 import { refusing } from './row-checks.ts';
 
 export const firesTriggers = (shape: TableShape | null, event: string): boolean =>
@@ -35,19 +37,28 @@ interface ChosenRows {
 export function checkingOrder(printer: Printer, shape: TableShape | null, rows: ChosenRows): Fragment | null {
   const { binder } = printer;
   const { event, condition, order, from, limit } = rows;
-  if (shape === null || binder.options.triggerTable !== undefined || !binder.statement.refusesDifferences)
-    return null;
-  const fires = order.length > 0 && firesTriggers(shape, event);
+  if (shape === null || !binder.statement.refusesDifferences) return null;
+  const fires = order.length > 0 && textOf(limit) !== ' LIMIT 1' && firesTriggers(shape, event);
   const isOtherColumn = (value: Value): boolean =>
     value.kind === 'query' ||
     (value.kind === 'column' && !shape.primaryKey.includes(value.field?.output.name ?? ''));
   // Without ORDER BY, MySQL's plan decides the order, unless only the primary key can serve it.
   const isDecided = order.length > 0 || condition === null || !contains(condition, isOtherColumn);
   const guards = event === 'DELETE' && isDecided ? guardingOwnKeys(shape) : [];
-  const keys = guards.length === 0 || isOff(binder, 'foreign_key_checks') ? [] : guards;
-  if ((!fires && keys.length === 0) || /WITHOUT\s+ROWID/i.test(shape.sql)) return null;
-  if (binder.statement.parameterCount > repeatedParametersMax) return null;
-  if (order.some(({ value }) => contains(value, each => isCall(each, 'rand')))) return null;
+  const isInTrigger = binder.options.triggerTable !== undefined;
+  const keys = guards.length === 0 || isInTrigger || isOff(binder, 'foreign_key_checks') ? [] : guards;
+  if (!fires && keys.length === 0) return null;
+  const isUncheckable =
+    isInTrigger ||
+    isWithoutRowid(shape.sql) ||
+    binder.statement.parameterCount > repeatedParametersMax ||
+    order.some(({ value }) => contains(value, each => isCall(each, 'rand')));
+  if (isUncheckable && !fires && (isWithoutRowid(shape.sql) || textOf(limit) === ' LIMIT 1')) return null;
+  if (isUncheckable)
+    throw refusal(
+      `the triggers or foreign keys of '${shape.name}' may see the rows of this ${event} in another order`,
+      `change one row at a time, or up to ${repeatedParametersMax} by their keys`,
+    );
 
   const ties = [...(order.length === 0 ? shape.primaryKey.map(quoteName) : []), '_rowid_'].join(', ');
   const columns = [...new Set(keys.flatMap(key => [...key.from, ...key.to]))].map(

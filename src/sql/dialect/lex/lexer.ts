@@ -53,11 +53,10 @@ export interface LexResult {
   readonly tokens: readonly Token[];
   readonly semicolons: readonly number[];
   readonly error: LexError | null;
-  /** A hint asks for READ_CONSISTENCY(WEAK). */
-  readonly weak: boolean;
+  /** The text of its optimizer hints. */
+  readonly hints: string;
 }
 
-const weakHint = /\bread_consistency\s*\(\s*weak\s*\)/i;
 const versionHere = 80_000;
 /** MySQL and MariaDB skip comments of this version, so a dump can carry what only this server knows. */
 export const ownVersion = 99_917;
@@ -102,7 +101,7 @@ class Lexer {
   readonly tokens: Token[] = [];
   readonly semicolons: number[] = [];
   error: LexError | null = null;
-  weak = false;
+  hints = '';
 
   constructor(text: string, mode: LexerMode) {
     this.#text = text;
@@ -192,7 +191,7 @@ class Lexer {
       this.#fail(this.#at, 'an unterminated comment');
       return false;
     }
-    if (text.charCodeAt(this.#at + 2) === 43 && weakHint.test(text.slice(this.#at, end))) this.weak = true;
+    if (text.charCodeAt(this.#at + 2) === 43) this.hints += text.slice(this.#at, end);
     this.#at = end + 2;
     return true;
   }
@@ -273,7 +272,9 @@ class Lexer {
     }
     const last = this.tokens.at(-1);
     if (this.error !== null || last === undefined) return true;
-    if (lower === '_binary' && last.kind === 'string') {
+    if (/^_(latin1|ascii)$/.test(lower) && (last.bytes ?? Buffer.from(last.text)).some(byte => byte > 127))
+      this.#fail(start, `text beyond ASCII after ${lower}`);
+    else if (lower === '_binary' && last.kind === 'string') {
       const bytes = Buffer.from(this.#rawOf(at, quote), this.#mode.textIsBytes ? 'latin1' : 'utf8');
       this.tokens[this.tokens.length - 1] = { ...last, kind: 'blob', text: '', bytes };
     } else if (lower !== '_binary' && last.kind === 'blob' && last.bytes !== null) {
@@ -449,7 +450,7 @@ export function lex(text: string, mode: LexerMode): LexResult {
   const lexer = new Lexer(text, mode);
   lexer.run();
   const semicolons = statementEnds(lexer.tokens, lexer.semicolons);
-  return { tokens: lexer.tokens, semicolons, error: lexer.error, weak: lexer.weak };
+  return { tokens: lexer.tokens, semicolons, error: lexer.error, hints: lexer.hints };
 }
 
 /** Passes each token to `visit`, up to the first that cannot be read. Throws only what `visit` throws. */

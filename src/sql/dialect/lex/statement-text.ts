@@ -62,9 +62,12 @@ export class StatementText {
 
   /** Throws OBS_SQL_PARSE for text that cannot be read, several statements, or brackets that do not pair. */
   constructor(text: string, mode: LexicalMode) {
-    const { tokens, semicolons, error, weak } = lex(text, mode);
+    const { tokens, semicolons, error, hints } = lex(text, mode);
     this.text = text;
-    this.weak = weak;
+    this.weak = /\bread_consistency\s*\(\s*weak\s*\)/i.test(hints);
+    // These variables only tune MySQL's plan and buffers.
+    if (/\bset_var\s*\((?!\s*(optimizer_\w+|\w+_(buffer|table)_size)\s*=)/i.test(hints))
+      throw notSupported('the hint SET_VAR; use SET before the statement');
     this.refusesDifferences = mode.refusesDifferences === true;
     this.timeZone = mode.timeZone;
     this.pipesAsConcat = mode.pipesAsConcat;

@@ -185,6 +185,12 @@ export const casts: Operations = {
       return target.print(printer, isTemporal(type) ? unquoted(printer, value) : value, type, sizes);
     },
   ),
+  'ascii only': custom(
+    1,
+    1,
+    ([{ type }]) => type,
+    ({ args: [value] }, printer) => server('ascii_only', printer.value(value)),
+  ),
   'typed literal': custom(2, 2, literalType, ({ args: [value], type }) => {
     const canonical = hasDate(type)
       ? canonicalDatetime(wordOf(value), type.scale)?.slice(0, type.length)

@@ -1,7 +1,7 @@
 /** LIKE, regular expressions and full-text search. */
 import { ObError } from '../../../base/errors.ts';
 import { type Call, type Value, wordOf } from '../bind/typed-tree.ts';
-import { boolean, commonCollation, double, orNull, text, unknown } from '../bind/types.ts';
+import { boolean, commonCollation, ignoresCase, double, orNull, text, unknown } from '../bind/types.ts';
 import { chosenCollation, weighed, weightsIn } from '../print/collations.ts';
 import { asText } from '../print/conversions.ts';
 import {
@@ -32,9 +32,11 @@ import {
 import { notSupported } from '../lex/statement-text.ts';
 
 /** A match is case-sensitive only for a binary string, BINARY, or a binary collation. */
-const heedsCase = (values: readonly Value[]): boolean =>
-  values.some(({ type }) => type.kind === 'binary') ||
-  /^binary$|_bin$|_cs$/.test(commonCollation(typesOf(values))?.name ?? '');
+function heedsCase(values: readonly Value[]): boolean {
+  const collation = commonCollation(typesOf(values));
+  const isSensitive = collation !== undefined && collation.name !== 'default' && !ignoresCase(collation);
+  return isSensitive || values.some(({ type }) => type.kind === 'binary');
+}
 
 /** SQLite's LIKE ignores case, and its GLOB has other wildcards. */
 function globOf(pattern: string, escape: string): string {

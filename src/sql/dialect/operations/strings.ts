@@ -33,7 +33,7 @@ import {
   type TypeRule,
   typesOf,
 } from './operation.ts';
-import { exactWeightsOf } from '../../../base/collations.ts';
+import { describeCollation } from '../../../base/collations.ts';
 import { remedies } from '../differences/refusal.ts';
 import { notSupported } from '../lex/statement-text.ts';
 import { functionPrefix } from '../../../builtins/functions/definition.ts';
@@ -326,7 +326,8 @@ export const strings: Operations = {
       const { isInView, options } = printer.binder;
       const isStored = printer.isPortable || isInView || options.triggerTable !== undefined;
       // Programs name `tolower_ci` in queries of information_schema.
-      if (!isStored && /(?<!_tolower)_ci$/.test(wordOf(name)) && exactWeightsOf(wordOf(name)) === undefined)
+      const { weights, isApproximate } = describeCollation(wordOf(name));
+      if (!isStored && weights !== undefined && isApproximate && !wordOf(name).includes('_tolower_'))
         throw notSupported(`the collation ${wordOf(name)}; ${remedies.collation}`);
       return collating(asText(printer, value), collationOf(wordOf(name)));
     },

@@ -3,6 +3,7 @@ import { unitsOf } from '../../../builtins/functions/moment-arithmetic.ts';
 import { argumentsMax } from '../../limits.ts';
 import { pastLimit, statementLimits } from '../../statement-size.ts';
 import { call, level, parseExpression, word } from './expressions.ts';
+import { notSupported } from '../lex/statement-text.ts';
 import { type Parser, wordSet } from './parser.ts';
 import type { Call, CallClauses, Expression, Name, SortKey, Window } from './tree.ts';
 
@@ -20,15 +21,25 @@ export function parseInterval(parser: Parser): [count: Expression, unit: Express
 }
 
 /** The type of a cast, such as `decimal(10,2)`, without the words that change nothing. */
-function parseType(parser: Parser): Expression {
+function castTo(parser: Parser, value: Expression): Call {
   const name = parser.word();
   if (name === '') throw parser.error();
   parser.at++;
   parser.takeOne('integer', 'int', 'precision');
   const sizes = parser.symbol() === '(' ? `(${parser.parenthesisedList(() => parser.integer()).join()})` : '';
-  const characterSet = parser.take('character', 'set') || parser.take('charset') ? parser.nameOrString() : '';
-  parser.takeOne('binary', 'ascii', 'unicode');
-  return word((characterSet.toLowerCase() === 'binary' ? 'binary' : name) + sizes);
+  const named = parser.take('character', 'set') || parser.take('charset') ? parser.nameOrString() : '';
+  const attribute = parser.takeOne('binary', 'ascii', 'unicode');
+  const set = attribute === 'ascii' ? 'latin1' : attribute === 'unicode' ? 'ucs2' : named;
+  const cast = inCharacterSet(value, set || 'utf8mb4', name, sizes);
+  return attribute === 'binary' ? call('collate', cast, word('utf8mb4_bin')) : cast;
+}
+
+function inCharacterSet(value: Expression, given: string, type = 'char', sizes = ''): Call {
+  const set = given.toLowerCase();
+  if (/^(utf16|utf32|ucs2)/.test(set))
+    throw notSupported(`converting to the character set ${set.slice(0, 64)}`);
+  const cast = call('cast', value, word((set === 'binary' ? set : type) + sizes));
+  return /^(utf8|binary$)/.test(set) ? cast : call('ascii only', cast);
 }
 
 const after = (parser: Parser, separator: string): Expression => {
@@ -76,10 +87,9 @@ function trim(parser: Parser): Call {
 
 function convert(parser: Parser): Call {
   const value = parseExpression(parser);
-  if (parser.take('using'))
-    return call('cast', value, word(parser.nameOrString().toLowerCase() === 'binary' ? 'binary' : 'char'));
+  if (parser.take('using')) return inCharacterSet(value, parser.nameOrString());
   parser.expectSymbol(',');
-  return call('cast', value, parseType(parser));
+  return castTo(parser, value);
 }
 
 /** Each reads what stands between the parentheses. */
@@ -88,14 +98,13 @@ const keywordCalls: ReadonlyMap<string, (parser: Parser) => Call> = new Map(
     cast(parser: Parser) {
       const value = parseExpression(parser);
       parser.expect('as');
-      return call('cast', value, parseType(parser));
+      return castTo(parser, value);
     },
     convert,
     char(parser: Parser) {
       const codes = call('char', ...parseList(parser));
       const set = parser.take('using') ? parser.name().toLowerCase() : 'binary';
-      if (!/^(utf16|utf32|ucs2)$/.test(set))
-        return set === 'binary' ? codes : call('cast', codes, word('char'));
+      if (!/^(utf16|utf32|ucs2)$/.test(set)) return set === 'binary' ? codes : inCharacterSet(codes, set);
       // In these sets a code is a code point, as SQLite's own function takes it.
       const characters = codes.args.map(code =>
         call(

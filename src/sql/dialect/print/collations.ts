@@ -4,14 +4,13 @@
  * have indexes.
  */
 import {
+  describeCollation,
   collated,
   type CollatedOperation,
   isSingleByte,
-  padsBytes,
   type SingleByteWeights,
   tenantCollations,
   type Weights,
-  weightsOf,
 } from '../../../base/collations.ts';
 import { paddedRangesMax } from '../../limits.ts';
 import { keyPositions, type Value } from '../bind/typed-tree.ts';
@@ -34,22 +33,33 @@ type SqliteCollation = 'BINARY' | 'NOCASE' | 'RTRIM';
 
 /** Maps a MySQL collation to SQLite's: `_bin` compares bytes, and `_ci` ignores ASCII case. */
 export const collationOf = (name: string): SqliteCollation =>
-  /_ci$|^nocase$/i.test(name) ? 'NOCASE' : padsBytes(name) ? 'RTRIM' : 'BINARY';
+  name.toLowerCase() === 'nocase' || describeCollation(name).weights !== undefined
+    ? 'NOCASE'
+    : describeCollation(name).padsBytes
+      ? 'RTRIM'
+      : 'BINARY';
 
 /** The collation that `COLLATE name` chooses. */
 export const chosenCollation = (name: string): Collation => ({
-  name: weightsOf(name) ?? (collationOf(name) === 'NOCASE' ? 'nocase' : 'binary'),
+  name: describeCollation(name).weights ?? (collationOf(name) === 'NOCASE' ? 'nocase' : 'binary'),
   origin: 'clause',
   declared: name.toLowerCase(),
-  pads: padsBytes(name),
+  pads: describeCollation(name).padsBytes,
 });
+
+/** The collation of literals in a connection that has this one, or in a definition that it has created. */
+export const literalCollation = (name: string | undefined): Collation | undefined =>
+  name === undefined
+    ? undefined
+    : { ...(isSingleByte(name) ? { name, declared: name } : chosenCollation(name)), origin: 'connection' };
 
 /** MySQL's name of the collation that compares values of the type, or the nearest that a column can have. */
 export function nameOfCollation({ kind, collation }: SqlType): string {
   if (!/^(text|enum|set|json|unknown)$/.test(kind)) return 'binary';
   const name = collation?.name ?? '';
-  const weights = name === 'nocase' || name.endsWith('_ci') ? 'general' : collation?.name;
-  return tenantCollations.find(each => weightsOf(each) === weights) ?? 'utf8mb4_bin';
+  const weights =
+    name === 'nocase' || describeCollation(name).weights !== undefined ? 'general' : collation?.name;
+  return tenantCollations.find(each => describeCollation(each).weights === weights) ?? 'utf8mb4_bin';
 }
 
 /** Refuses a collation that the server lacks. A column may have one from a dump, which must load. */

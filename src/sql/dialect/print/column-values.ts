@@ -4,6 +4,7 @@
  * computed it.
  */
 import { ObError } from '../../../base/errors.ts';
+import { hasWords, sqliteTokens, tokenName, triggerHead } from '../../../base/sqlite-script.ts';
 import { storedTable } from '../../../base/stored-schema.ts';
 import { storedValue } from '../../../builtins/values/coercion.ts';
 import {
@@ -15,24 +16,8 @@ import {
 } from '../../../builtins/values/value-functions.ts';
 import { isSingle, type ValueType, valueType } from '../../../builtins/values/value-type.ts';
 import type { TableColumn, TableShape } from '../../plan.ts';
-import {
-  called,
-  type Fragment,
-  isParameter,
-  quoteCell,
-  quoteName,
-  quoteText,
-  sql,
-  textOf,
-} from './fragment.ts';
+import { called, type Fragment, isParameter, quoteCell, quoteText, sql, textOf } from './fragment.ts';
 import { checkedInTrigger } from './type-checks.ts';
-
-/** The type of a lenient column. Only an ENUM's members are known, from its CHECK. */
-function earlierType(shape: TableShape, column: TableColumn): string {
-  const [, choices = ''] = shape.sql.split(`CHECK (${quoteName(column.name)} COLLATE BINARY IN (`);
-  const members = /^(?:'(?:[^']|'')*'(?:, )?)+/.exec(choices)?.[0];
-  return members === undefined ? '' : `enum(${members})`;
-}
 
 /** The members of an ENUM or a SET are found by its collation. */
 const withCollationOf = ({ collation }: TableColumn, type: string): string =>
@@ -58,11 +43,12 @@ const typedByShape = new WeakMap<TableShape, ReadonlyMap<string, TypedColumn>>()
 export function typedColumns(shape: TableShape): ReadonlyMap<string, TypedColumn> {
   const known = typedByShape.get(shape);
   if (known !== undefined) return known;
-  const stored = shape.sql.includes('RTRIM') ? storedTable(shape.name, shape.sql).columns : {};
+  const stored = hasWords(shape.sql, 'collate') ? storedTable(shape.name, shape.sql).columns : {};
   const columns = new Map(
     shape.columns.map(column => {
       const strict = column.mysqlType !== undefined;
-      const text = column.mysqlType ?? earlierType(shape, column);
+      // Of a lenient column's type, only an ENUM's members are known, from its CHECK.
+      const text = column.mysqlType ?? stored[column.name]?.type ?? '';
       return [
         column.name.toLowerCase(),
         {
@@ -106,7 +92,14 @@ export function zoned(convert: string, value: Fragment, zone: string | undefined
     : called(convert, value);
 }
 
-export const readsClock = (sql: string): boolean => /current_timestamp|'now'/i.test(sql);
+export const readsClock = (sql: string): boolean =>
+  sqliteTokens(sql).some(token => token.text === 'current_timestamp' || tokenName(sql, token) === 'now');
+
+export const firesBeforeInsert = ({ attached }: TableShape): boolean =>
+  attached.some(({ kind, sql }) => {
+    const head = kind === 'trigger' ? triggerHead(sql) : undefined;
+    return head?.timing === 'BEFORE' && head.event === 'INSERT';
+  });
 
 export const inZone = (typed: TypedColumn, zone: string | undefined): TypedColumn =>
   zone !== undefined && /^(datetime|timestamp)$/.test(typed.type.kind) ? { ...typed, zone } : typed;
@@ -204,7 +197,7 @@ export function omittedValue(shape: TableShape, typed: TypedColumn): string | un
       /^null$/i.test(column.defaultSql) || !('digits' in type || type.kind === 'blob' || isSingle(type));
     return isCanonical ? undefined : textOf(storedDefault(typed));
   }
-  if (!column.notNull || shape.attached.some(({ sql }) => /\bBEFORE INSERT\b/i.test(sql))) return undefined;
+  if (!column.notNull || firesBeforeInsert(shape)) return undefined;
   if (type.kind === 'enum') return quoteText(type.members[0] ?? '');
   throw new ObError('OBS_SQL_NO_DEFAULT', { column: column.name });
 }

@@ -23,10 +23,18 @@ import { server } from '../operations/operation.ts';
 import { changesCase } from '../schema/schema-warnings.ts';
 import { type Fragment, infix, joined, rank, sql, textOf } from './fragment.ts';
 import { Printer } from './printer.ts';
+import { sqliteTokens, tokenName } from '../../../base/sqlite-script.ts';
 
-/** Without comments, quotes around names, qualifiers, parentheses, spaces and letter case. */
-const normalised = (sql: string): string =>
-  sql.replaceAll(/('[^']*')|\/\*[^]*?\*\/|(?:"[^"]*"|\b[a-z_]\w*)\.|["`\s()]/gi, '$1').toLowerCase();
+/** Without comments, qualifiers, parentheses, and the quotes and letter case of names. */
+function normalised(sql: string): string {
+  const tokens = [...sqliteTokens(sql)];
+  const isQualifier = (at: number): boolean =>
+    tokens[at + 1]?.text === '.' && !/^\d/.test(tokens[at]?.text ?? '');
+  return tokens
+    .filter(({ text }, at) => text !== '(' && text !== ')' && !isQualifier(at) && !isQualifier(at - 1))
+    .map(token => (token.text === "'" ? sql.slice(token.start, token.end) : tokenName(sql, token)))
+    .join(' ');
+}
 
 const expressionsByShape = new WeakMap<TableShape, ReadonlySet<string>>();
 

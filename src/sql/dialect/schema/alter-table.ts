@@ -47,9 +47,9 @@ import { draftOf, rebuildTable, sameName, zeroOf } from './table-rebuild.ts';
 import { knownShape, type ShapeLookup } from '../bind/shape-lookup.ts';
 import { existingShape, findKey, loadTableShape } from './table-shape.ts';
 import { TokenCursor } from '../lex/token-cursor.ts';
-import { markStamps, retranslateTriggers, stampsOnActions } from './triggers.ts';
+import { arrangeTriggers, stampsOnActions } from './triggers.ts';
 import { renameKeepingDependents } from './rename.ts';
-import { retranslateViews } from './views.ts';
+import { retranslateDependents } from './views.ts';
 import { constraintsSql } from './generated-names.ts';
 import { Binder } from '../bind/binder.ts';
 import { failingRow, rowChecksOf } from '../differences/row-checks.ts';
@@ -177,11 +177,10 @@ class Alteration {
           shape.columns.map(({ name }) => name),
         ),
       );
-    await markStamps(this.#query, this.#shape);
+    await arrangeTriggers(this.#query, this.#shape.name);
     await this.#refuseLostKeys();
+    await retranslateDependents(this.#query, this.#shape.name);
     if (this.#rebuiltFrom === null) return this.#shape;
-    await retranslateViews(this.#query, this.#shape.name);
-    await retranslateTriggers(this.#query, this.#shape.name);
     const { name, foreignKeys } = this.#shape;
     if (!this.#checksForeignKeys) return this.#shape;
     const known = this.#rebuiltFrom.foreignKeys.map(key => JSON.stringify(key));
@@ -283,7 +282,7 @@ class Alteration {
   async #addColumn(cursor: TokenCursor, ifNotExists: boolean): Promise<void> {
     const column = columnBeforePosition(cursor);
     // A view may be stored with its `*`, which must not gain the column.
-    await retranslateViews(this.#query, this.#shape.name);
+    await retranslateDependents(this.#query, this.#shape.name);
     const { columns } = this.#pending ?? this.#shape;
     if (ifNotExists && columns.some(({ name }) => sameName(name, column.name))) {
       cursor.at = cursor.end;

@@ -1,14 +1,15 @@
 /** Refuses or warns where a table's text would compare differently than in MySQL. */
-import { exactWeightsOf, weightsOf } from '../../../base/collations.ts';
+import { describeCollation } from '../../../base/collations.ts';
 import { ObError } from '../../../base/errors.ts';
 import type { TableDefinition } from './create-table.ts';
 import type { StatementText } from '../lex/statement-text.ts';
 import { remedies } from '../differences/refusal.ts';
 
 export function differenceOf(collation: string): string | undefined {
-  if (/_(cs|ks)$/.test(collation)) return `${collation} compares and sorts as bytes`;
-  if (!collation.endsWith('_ci') || exactWeightsOf(collation) !== undefined) return undefined;
-  const nearest = weightsOf(collation) === 'uca900' ? 'utf8mb4_0900_ai_ci' : 'utf8mb4_0900_as_ci';
+  const { isApproximate, weights } = describeCollation(collation);
+  if (!isApproximate) return undefined;
+  if (weights === undefined) return `${collation} compares and sorts as bytes`;
+  const nearest = weights === 'uca900' ? 'utf8mb4_0900_ai_ci' : 'utf8mb4_0900_as_ci';
   return `${collation} compares as ${nearest} does`;
 }
 

@@ -16,6 +16,7 @@ import type { Collation } from '../bind/types.ts';
 import { copiedColumnLine } from '../session/show-create.ts';
 import { notSupported, StatementText } from '../lex/statement-text.ts';
 import { loadTableShape, withShapes } from './table-shape.ts';
+import { retranslateDependents } from './views.ts';
 import { TokenCursor } from '../lex/token-cursor.ts';
 
 function translated(
@@ -98,6 +99,7 @@ export function planCreateTableAs(
       finish(await withShapes(query, current => translateData(insert, { shapeOf: current, collation }).steps))
         .sql,
     );
+    await retranslateDependents(query, table);
   };
   return { kind: 'alter', alsoNeeds: reading, apply };
 }

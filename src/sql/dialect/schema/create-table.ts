@@ -1,11 +1,12 @@
 /**
  * Translates CREATE TABLE. Keys become indexes (`indexes.ts`), and the declaration is kept in comments
  * (`stored-schema.ts`). An integer primary key is the rowid, and AUTO_INCREMENT never reuses an id. ON UPDATE
- * CURRENT_TIMESTAMP is implemented with triggers. Table options other than COLLATE, COMMENT and
- * AUTO_INCREMENT are ignored.
+ * CURRENT_TIMESTAMP is implemented with triggers. Of the table options, COLLATE, COMMENT and
+ * AUTO_INCREMENT are kept. The others only tune storage, or are refused.
  */
-import { padsBytes, weightsOf } from '../../../base/collations.ts';
-import { type Declaration, declarationComment } from '../../../base/stored-schema.ts';
+import { describeCollation } from '../../../base/collations.ts';
+import { hasWords, sqliteTokens } from '../../../base/sqlite-script.ts';
+import { type Declaration, declarationComment, unquoted } from '../../../base/stored-schema.ts';
 import { valueType } from '../../../builtins/values/value-type.ts';
 import type { TableShape } from '../../plan.ts';
 import { shapeOrThrow } from './alter-table.ts';
@@ -55,10 +56,14 @@ export interface TableDefinition {
 export const stampName = (table: string): string => indexName(table, 'on update');
 
 /** Reads from such a trigger's text which columns it sets. */
-export const stampedColumns = (triggerSql: string): string[] =>
-  [...triggerSql.matchAll(/NEW\."((?:[^"]|"")+)" IS OLD\."(?:[^"]|"")+" AND/g)].map(match =>
-    (match[1] ?? '').replaceAll('""', '"'),
+export function stampedColumns(triggerSql: string): string[] {
+  const tokens = [...sqliteTokens(triggerSql)];
+  return tokens.flatMap(({ start, end }, at) =>
+    tokens[at + 1]?.text === '=' && tokens[at + 2]?.text === 'case'
+      ? unquoted(triggerSql.slice(start, end))
+      : [],
   );
+}
 
 /** The lower-case names of the columns that the actions of the table's foreign keys change. */
 export const actedColumns = ({ foreignKeys }: TableShape): string[] =>
@@ -174,6 +179,9 @@ export function tableOptions(cursor: TokenCursor): Declaration {
   };
   if (valueOf('encryption')?.toLowerCase() === 'y')
     throw notSupported("ENCRYPTION = 'Y'; put the data directory on an encrypted disk");
+  const engine = valueOf('engine') ?? 'innodb';
+  if (!/^(innodb|myisam|aria|memory|heap|csv|archive)$/i.test(engine))
+    throw notSupported(`the engine ${engine.slice(0, 64)}; use InnoDB`);
   const collation =
     valueOf('collate') ?? collationOfCharacterSet(cursor.statement, valueOf('charset') ?? valueOf('set'));
   const comment = valueOf('comment');
@@ -220,10 +228,10 @@ export const isText = (type: string): boolean => /^(?!JSON).*(CHAR|TEXT)/i.test(
 export function withCollation(column: ColumnDefinition, inherited: string | undefined): ColumnDefinition {
   const collation = column.collation === null ? inherited : column.declared.collation;
   if (!isText(column.type) || collation === undefined) return column;
-  const weights = weightsOf(collation);
+  const { weights, padsBytes } = describeCollation(collation);
   const hasWeights = /^\w*(char|text)\b/.test(column.declared.type ?? '');
   const declared = { ...column.declared, collation, weights: hasWeights ? weights : undefined };
-  const ofBytes = hasWeights && padsBytes(collation) ? 'RTRIM' : null;
+  const ofBytes = hasWeights && padsBytes ? 'RTRIM' : null;
   return { ...column, declared, collation: column.collation ?? (weights === undefined ? ofBytes : 'NOCASE') };
 }
 
@@ -428,7 +436,7 @@ export function tableStatements(
     .map(column => column.name);
   if (stamped.length === 0) return statements;
   const acted = constraints.flatMap(({ key, sql }) =>
-    key !== undefined && / ON (DELETE SET|UPDATE (SET|CASCADE))/.test(sql) ? key.columns : [],
+    key !== undefined && (hasWords(sql, 'set') || hasWords(sql, 'update', 'cascade')) ? key.columns : [],
   );
   const others = columns
     .map(({ name }) => name)

@@ -3,6 +3,7 @@
  * consists of several SQLite statements runs as one unit.
  */
 import { ObError } from '../../../base/errors.ts';
+import { triggerHead } from '../../../base/sqlite-script.ts';
 import type { DatabasePlan, DialectContext } from '../../plan.ts';
 import { shapeOrThrow } from './alter-table.ts';
 import { fullTextKey, keyRest, rewriteCreateTable, tableOptions } from './create-table.ts';
@@ -172,7 +173,9 @@ function truncate(cursor: TokenCursor, shapeOf: ShapeLookup, checksForeignKeys: 
   const emptied = `DELETE FROM ${quoteName(shape.name)}`;
   const generates = shape.columns.some(column => column.autoIncrement);
   // TRUNCATE fires no triggers.
-  const triggers = shape.attached.filter(item => item.kind === 'trigger' && /\bDELETE ON\b/i.test(item.sql));
+  const triggers = shape.attached.filter(
+    ({ kind, sql }) => kind === 'trigger' && triggerHead(sql).event === 'DELETE',
+  );
   return [
     ...triggers.map(item => `DROP TRIGGER ${quoteName(item.name)}`),
     emptied,

@@ -2,8 +2,14 @@
  * Preserves SQLite definitions that MySQL's syntax would lose or change in a dump. SHOW CREATE adds the
  * SQLite text after the word SQLITE_DEFINITION, and CREATE runs that text.
  */
-import { sqliteTokens } from '../../../base/sqlite-script.ts';
-import { definitionClause, isNativeTrigger, partsOf, unquoted } from '../../../base/stored-schema.ts';
+import { hasWords, sqliteTokens, tokenName } from '../../../base/sqlite-script.ts';
+import {
+  definitionClause,
+  isNativeTrigger,
+  isWithoutRowid,
+  partsOf,
+  unquoted,
+} from '../../../base/stored-schema.ts';
 import { functionPrefix } from '../../../builtins/functions/definition.ts';
 import type { TableShape } from '../../plan.ts';
 import { ownVersion } from '../lex/lexer.ts';
@@ -12,10 +18,9 @@ import { TokenCursor } from '../lex/token-cursor.ts';
 
 /** Whether MySQL's CREATE TABLE cannot express the table itself. */
 export function isNativeTable({ sql }: TableShape): boolean {
-  const { parts, tail } = partsOf(sql);
   return (
-    /WITHOUT/i.test(tail) ||
-    parts.some(
+    isWithoutRowid(sql) ||
+    partsOf(sql).parts.some(
       ({ words, declaration }) =>
         words.includes('CONFLICT') || (words.includes('RTRIM') && declaration.type === undefined),
     )
@@ -58,7 +63,13 @@ const sqliteSyntax =
 export const isNativeView = ({ sql }: TableShape): boolean =>
   !sql.includes('/*mysql ') &&
   !sql.includes(functionPrefix) &&
-  sqliteSyntax.test(sql.replaceAll(/'[^']*'|"[^"]*"/g, ' '));
+  sqliteSyntax.test(
+    sqliteTokens(sql).reduce(
+      (bare, { text, start }) =>
+        bare + (/\s/.test(sql.charAt(start - 1)) ? ' ' : '') + (sql[start] === '[' ? '[' : text),
+      '',
+    ),
+  );
 
 /** The clause that SHOW CREATE VIEW adds. A dump creates views last, which would drop their triggers. */
 export function nativeViewClause(shape: TableShape): string {
@@ -69,11 +80,12 @@ export function nativeViewClause(shape: TableShape): string {
 
 /** Throws OBS_SQL_NOT_SUPPORTED unless `sql` creates the object that the MySQL statement names. */
 export function mustCreate(kind: 'TABLE' | 'VIRTUAL TABLE' | 'VIEW', name: string, sql = ''): void {
-  const pattern = new RegExp(
-    `^CREATE ${kind}\\s+("(?:[^"]|"")*"|'[^']*'|\`[^\`]*\`|\\[[^\\]]*\\]|[^\\s(]+)`,
-    'i',
-  );
-  if (unquoted(pattern.exec(sql)?.[1]).toLowerCase() !== name.toLowerCase())
+  const head = `create ${kind}`.toLowerCase().split(' ');
+  const tokens = sqliteTokens(sql)
+    .take(head.length + 2)
+    .toArray();
+  const isNamed = tokenName(sql, tokens[head.length]) === name.toLowerCase() && tokens.at(-1)?.text !== '.';
+  if (!isNamed || head.some((word, at) => tokens[at]?.text !== word))
     throw notSupported(`the SQLITE_DEFINITION of another ${kind.toLowerCase()}`);
 }
 
@@ -91,9 +103,7 @@ export function nativeStatements(statement: StatementText, at: number, kinds: Re
     const sql = cursor.string();
     const [verb, kind] = sqliteTokens(sql);
     // A query would need the SELECT privilege, which only triggers and views require.
-    const hasQuery =
-      !/^(trigger|view)$/.test(kind?.text ?? '') &&
-      [...sqliteTokens(sql)].some(({ text }) => text === 'select');
+    const hasQuery = !/^(trigger|view)$/.test(kind?.text ?? '') && hasWords(sql, 'select');
     if (verb?.text !== 'create' || !kinds.test(kind?.text ?? '') || hasQuery)
       throw notSupported('this statement after SQLITE_DEFINITION');
     return sql;

@@ -3,7 +3,7 @@
  * they read the new table after a swap. They are therefore dropped before the rename and restored after it.
  * Those of the SQLite dialect follow the table.
  */
-import { sqliteTokens, tokenName } from '../../../base/sqlite-script.ts';
+import { sqliteTokens, tokenName, triggerHead, withTableRenamed } from '../../../base/sqlite-script.ts';
 import { declarationOf } from '../../../base/stored-schema.ts';
 import type { AlterPlan, SchemaQuery } from '../../plan.ts';
 import { viewSource } from '../bind/view-queries.ts';
@@ -12,7 +12,7 @@ import { TokenCursor } from '../lex/token-cursor.ts';
 import { quoteName } from '../print/fragment.ts';
 import { existingShape, renameTable } from './table-shape.ts';
 import { retranslateTriggers } from './triggers.ts';
-import { retranslateViews } from './views.ts';
+import { retranslateDependents } from './views.ts';
 
 interface Dependent {
   readonly type: string;
@@ -59,21 +59,14 @@ export async function renameKeepingDependents(
   for (const { type, name } of dependents.toReversed()) await query(`DROP ${type} ${quoteName(name)}`);
   const shape = await existingShape(query, table);
   for (const sql of renameTable(shape, newName)) await query(sql);
-  const [before, after] = [quoteName(shape.name), quoteName(newName)];
   for (const { type, sql } of dependents) {
     // A trigger moves with its own table, which the update of SET NEW.column names too.
-    const isOwn =
-      type === 'trigger' && /(?:INSERT|UPDATE|DELETE) ON ("(?:[^"]|"")+") /.exec(sql)?.[1] === before;
-    await query(
-      isOwn
-        ? sql
-            .replace(` ON ${before} `, () => ` ON ${after} `)
-            .replace(`; UPDATE ${before} SET `, () => `; UPDATE ${after} SET `)
-        : sql,
-    );
+    const isOwn = type === 'trigger' && triggerHead(sql).table === shape.name.toLowerCase();
+    await query(isOwn ? withTableRenamed(sql, shape.name, newName) : sql);
   }
-  await retranslateViews(query, newName);
-  await retranslateTriggers(query, newName, shape.name);
+  await retranslateDependents(query, newName);
+  // The triggers of its children name it too.
+  await retranslateTriggers(query, shape.name);
 }
 
 /** Plans RENAME TABLE a TO b, c TO d. Null for any other statement. */

@@ -3,6 +3,7 @@
  */
 import { withoutCollated } from '../../../base/collations.ts';
 import { ObError } from '../../../base/errors.ts';
+import { callsOf } from '../../../base/sqlite-script.ts';
 import { functionPrefix } from '../../../builtins/functions/definition.ts';
 import type { StatementText } from '../lex/statement-text.ts';
 import { remedies } from '../differences/refusal.ts';
@@ -22,7 +23,7 @@ export function checkDroppedOptions(statement: StatementText): void {
   for (const [at, { lower }] of statement.tokens.entries()) {
     if (lower === 'zerofill')
       statement.declaresDifference(
-        'ZEROFILL does not pad the numbers of a result',
+        'ZEROFILL pads only some uses of a number',
         'declare the column UNSIGNED, and use LPAD',
       );
     if (/^json_(set|insert)$/.test(lower) && statement.symbol(at + 1) === '(')
@@ -51,10 +52,10 @@ export function checkCaseChanges(statement: StatementText, from: number, to: num
       );
 }
 
-const serverCall = new RegExp(String.raw`\b${functionPrefix}(\w+)\(`);
-
 /** `sql`: the SQLite text that a view or a trigger stores. */
 export function warnOfServerFunction({ warnings }: StatementText, sql: string): void {
-  const name = serverCall.exec(withoutCollated(sql))?.[1];
+  const name = callsOf(withoutCollated(sql))
+    .find(each => each.startsWith(functionPrefix))
+    ?.slice(functionPrefix.length);
   if (name !== undefined) warnings.push(new ObError('OBS_SQL_SERVER_FUNCTION', { name: name.toUpperCase() }));
 }

@@ -11,7 +11,7 @@ import type { TableColumn } from '../../plan.ts';
 import { Binder, type BindOptions } from '../bind/binder.ts';
 import { outputsOfTable, sourceOf } from '../bind/scope.ts';
 import { contains, isCall, type Outputs, type Value, wordOf } from '../bind/typed-tree.ts';
-import { hasDate, isNumeric, text as textType } from '../bind/types.ts';
+import { hasDate, isNumeric, precisionOf, text as textType } from '../bind/types.ts';
 import { defaultMode } from '../lex/portable-text.ts';
 import { StatementText } from '../lex/statement-text.ts';
 import { parseExpression } from '../parse/expressions.ts';
@@ -60,8 +60,11 @@ export const isDeclared = (value: Value): boolean =>
       : each.kind === 'call' && (each.operation.isNative === true || /^(sqlite .*)?$/.test(each.syntax.name)),
   );
 
-/** Whether SQLite gives MySQL's result for all values, also where it did not know the columns' types. */
-export function isAlwaysExact(value: Value): boolean {
+/**
+ * Whether SQLite gives MySQL's result for all values. `isTranslated`: its text was made for the columns'
+ * types, and so rounds decimals, which a double holds up to 15 digits.
+ */
+export function isAlwaysExact(value: Value, isTranslated = false): boolean {
   if (value.kind !== 'call') return true;
   const args = value.args.filter(({ kind }) => kind !== 'null');
   if (isCall(value, 'is null', 'is not null', 'json_valid')) return args.every(({ kind }) => kind !== 'call');
@@ -72,8 +75,11 @@ export function isAlwaysExact(value: Value): boolean {
       ? type.kind === first.kind && type.length === first.length
       : compares || isCall(value, 'and', 'or', 'not')
         ? isNumeric(type) && type.name !== 'year'
-        : isCall(value, '+', '-', '*', 'negate') && type.kind === 'integer' && value.type.unsigned !== true;
-  return args.length > 0 && args.every(arg => fits(arg) && isAlwaysExact(arg));
+        : isCall(value, '+', '-', '*', 'negate') &&
+          value.type.unsigned !== true &&
+          (type.kind === 'integer' || (isTranslated && type.kind === 'decimal')) &&
+          (value.type.kind === 'integer' || precisionOf(value.type) <= 15);
+  return args.length > 0 && args.every(arg => fits(arg) && isAlwaysExact(arg, isTranslated));
 }
 
 function outputsOfDefinitions(definitions: readonly ColumnDefinition[]): Outputs {
@@ -125,7 +131,7 @@ function generatedValue({ value, printer }: BoundExpression, column: TypedColumn
   return isOtherDate ? storing(given, { ...column, adjusts: true }) : given;
 }
 
-function retranslated(stored: string, outputs: Outputs, column?: TypedColumn): string {
+export function retranslated(stored: string, outputs: Outputs, column?: TypedColumn): string {
   const bound = bindStored(stored, outputs);
   if (bound === undefined || !isDeclared(bound.value) || column?.strict === false) return stored;
   if (column === undefined && isAlwaysExact(bound.value)) return stored;

@@ -5,6 +5,7 @@
  */
 import type { Cell } from '../../../base/cell.ts';
 import { ObError } from '../../../base/errors.ts';
+import { hasWords, withTableRenamed } from '../../../base/sqlite-script.ts';
 import { declarationOf, partsOf, storedTable } from '../../../base/stored-schema.ts';
 import { fullTextSuffix } from '../../../base/virtual-table.ts';
 import { statementError } from '../../../tenant/sqlite-errors.ts';
@@ -27,7 +28,7 @@ const text = (cell: Cell | undefined): string => (typeof cell === 'string' ? cel
  * view that cannot run has no columns, so that it can still be shown and dropped.
  */
 export async function loadTableShape(query: SchemaQuery, name: string): Promise<TableShape | null> {
-  if (/^(__obs_|sqlite_)/i.test(name) || name.endsWith(fullTextSuffix)) return null;
+  if (/^(__obs_|sqlite_(?!sequence$))/i.test(name) || name.endsWith(fullTextSuffix)) return null;
   const found = await query(
     `SELECT name, type, sql, ${isFullTextSql} FROM sqlite_schema WHERE lower(name) = lower(?) AND type IN ('table', 'view') AND ${isNoShadowSql}`,
     [name],
@@ -35,10 +36,7 @@ export async function loadTableShape(query: SchemaQuery, name: string): Promise<
   const row = found.rows[0];
   if (row === undefined) return null;
   const [storedName, type, createSql, fullText] = row;
-  const autoIncrement = partsOf(text(createSql)).parts.some(
-    ({ words, text: part }) =>
-      words.includes('AUTOINCREMENT') || /^PRIMARY KEY.*\bAUTOINCREMENT\b/i.test(part),
-  );
+  const autoIncrement = hasWords(text(createSql), 'autoincrement');
   const [columns, keys, attached, foreign, referencing] = [
     await query(
       'SELECT name, type, "notnull", dflt_value, pk, hidden FROM pragma_table_xinfo(?) WHERE hidden <> 1 ORDER BY cid',
@@ -127,18 +125,13 @@ export async function existingShape(query: SchemaQuery, table: string): Promise<
   return shape;
 }
 
-const staleCodes =
-  /^OBS_SQL_(NO_SUCH_COLUMN|NO_SUCH_TABLE|COLUMN_COUNT|NO_DEFAULT|NOT_SUPPORTED|DATA_T\w+|OUT_OF_RANGE|INCORRECT_\w+)$/;
-
 const invalidViewCodes =
   /^OBS_SQL_(NO_SUCH_(COLUMN|TABLE|FUNCTION)|AMBIGUOUS_COLUMN|COLUMN_COUNT|NOT_SUPPORTED|FAILED)$/;
 
-function hasCode(error: unknown, codes: RegExp): boolean {
+export function hasCode(error: unknown, codes: RegExp): boolean {
   const known = statementError(error, '');
   return known instanceof ObError && codes.test(known.code);
 }
-
-export const isStaleDefinition = (error: unknown): boolean => hasCode(error, staleCodes);
 
 /** Runs a translation with the tables as `query` sees them now. A view that cannot run counts as missing. */
 export async function withShapes<Result>(
@@ -207,15 +200,13 @@ export const findKey = (shape: TableShape, name: string): TableKey | undefined =
 
 /** The shape as it is after `renameTable`. */
 function renamedShape(shape: TableShape, name: string): TableShape {
-  const [before, after] = [quoteName(shape.name), quoteName(name)];
   const attached = shape.attached.map(item => {
     const renamed = item.name.startsWith(`${shape.name}$`)
       ? name + item.name.slice(shape.name.length)
       : item.name;
-    const sql = item.sql
-      .replace(quoteName(item.name), quoteName(renamed))
-      .replaceAll(` ON ${before} `, ` ON ${after} `)
-      .replaceAll(` UPDATE ${before} SET `, ` UPDATE ${after} SET `);
+    const sql = withTableRenamed(item.sql, shape.name, name).replace(quoteName(item.name), () =>
+      quoteName(renamed),
+    );
     return { ...item, name: renamed, sql };
   });
   return { ...shape, name, attached };

@@ -5,15 +5,25 @@
  *
  * A step uses only SQLite's own functions if they give MySQL's result, so that other programs can run it.
  */
+import { usualCollation } from '../../../base/collations.ts';
 import type { ObError } from '../../../base/errors.ts';
+import { hasWords } from '../../../base/sqlite-script.ts';
+import { literalCollation } from '../print/collations.ts';
 import { type Fragment, finish, quoteText } from '../print/fragment.ts';
 import { translateData, translateExpression, type TranslationOptions } from '../data-statements.ts';
+import type { TableUse } from '../differences/refusal.ts';
 import { refuseUnchecked, rowChecksOf } from '../differences/row-checks.ts';
 import { knownShape, portableLookup, type ShapeLookup } from '../bind/shape-lookup.ts';
 import { notSupported, type StatementText } from '../lex/statement-text.ts';
 import { parseExpression } from '../parse/expressions.ts';
 import { Parser } from '../parse/parser.ts';
 import { TokenCursor } from '../lex/token-cursor.ts';
+
+/** A trigger's table, and the collation of its literals. */
+interface TriggerSite {
+  readonly table: string;
+  readonly collation: string | undefined;
+}
 
 export interface TriggerStep {
   readonly conditions: readonly string[];
@@ -54,14 +64,23 @@ export class TriggerBody {
   #assigned: readonly string[] = [];
 
   /**
-   * Reads one statement at the cursor, for a trigger on `table`. With `isForStatement`, only the assignments
-   * become steps, and they can run outside a trigger.
+   * Reads one statement at the cursor, for a trigger. With `isForStatement`, only the assignments become
+   * steps, and they can run outside a trigger.
    */
-  constructor(cursor: TokenCursor, shapeOf: ShapeLookup, table: string, isForStatement = false) {
+  constructor(
+    cursor: TokenCursor,
+    shapeOf: ShapeLookup,
+    { table, collation }: TriggerSite,
+    isForStatement = false,
+  ) {
     this.#cursor = cursor;
     this.#shapeOf = shapeOf;
     this.#isForStatement = isForStatement;
-    this.#options = { shapeOf: portableLookup(shapeOf), triggerTable: table };
+    this.#options = {
+      shapeOf: portableLookup(shapeOf),
+      triggerTable: table,
+      collation: literalCollation(collation ?? usualCollation),
+    };
     this.#statement([]);
   }
 
@@ -97,6 +116,7 @@ export class TriggerBody {
     const cursor = this.#cursor;
     const [before, firstStep] = [this.#assigned, this.steps.length];
     const [after, failed] = [[...before], [...outer]];
+    const reads: TableUse[] = [];
     const branch = (conditions: readonly string[]): void => {
       this.#block(conditions);
       after.push(...this.#assigned);
@@ -107,7 +127,7 @@ export class TriggerBody {
       const parser = new Parser(cursor.statement, from, cursor.end);
       parseExpression(parser);
       cursor.at = parser.at;
-      const condition = this.#expression(from, cursor.at);
+      const condition = this.#expression(from, cursor.at, reads);
       cursor.expect('then');
       branch([...failed, `(${condition})`]);
       failed.push(`(${condition}) IS NOT TRUE`);
@@ -115,17 +135,26 @@ export class TriggerBody {
     if (cursor.take('else')) branch(failed);
     cursor.expect('end', 'if');
     this.#assigned = [...new Set(after)];
+    if (this.steps.slice(firstStep).some(({ assigns }) => assigns !== undefined)) this.#readLate(reads);
     // Each step evaluates the conditions again, and an earlier step may have changed what a query finds.
-    if (this.steps.length > firstStep + 1 && failed.slice(outer.length).some(sql => /\bselect\b/i.test(sql)))
+    if (this.steps.length > firstStep + 1 && failed.slice(outer.length).some(sql => hasWords(sql, 'select')))
       throw refusedInTrigger('a subquery in an IF around several statements');
   }
 
-  #expression(from: number, to: number, column?: string): string {
+  /** Adds the tables that it reads to `reads`. */
+  #expression(from: number, to: number, reads: TableUse[], column?: string): string {
     this.#mustNotReadAssigned(from, to);
     const { statement } = this.#cursor;
-    return storedSql(
-      this.#exactly(options => translateExpression(statement, [from, to], options, column)).fragment,
+    const known = statement.uses.length;
+    const { fragment } = this.#exactly(options =>
+      translateExpression(statement, [from, to], options, column),
     );
+    reads.push(...statement.uses.slice(known));
+    return storedSql(fragment);
+  }
+
+  #readLate(reads: readonly TableUse[]): void {
+    this.#cursor.statement.uses.push(...reads.map(use => ({ ...use, isLate: true })));
   }
 
   #mustNotReadAssigned(from: number, to: number): void {
@@ -155,7 +184,9 @@ export class TriggerBody {
     if (!cursor.takeSymbol(':=')) cursor.expectSymbol('=');
     if (cursor.statement.refusesDifferences)
       refuseUnchecked(rowChecksOf(knownShape(this.#options.triggerTable ?? '', this.#shapeOf), [name]));
-    this.steps.push({ conditions, assigns: name, sql: this.#expression(cursor.at, cursor.end, name) });
+    const reads: TableUse[] = [];
+    this.steps.push({ conditions, assigns: name, sql: this.#expression(cursor.at, cursor.end, reads, name) });
+    this.#readLate(reads);
     this.#assigned = [...this.#assigned, name.toLowerCase()];
   }
 }
@@ -175,7 +206,7 @@ function signal(cursor: TokenCursor): string {
 /** Translates the body that a trigger's declaration keeps. */
 export const storedBody = (
   statement: StatementText,
-  ...rest: [shapeOf: ShapeLookup, table: string, isForStatement?: boolean]
+  ...rest: [shapeOf: ShapeLookup, site: TriggerSite, isForStatement?: boolean]
 ): TriggerBody => new TriggerBody(new TokenCursor(statement, 6), ...rest);
 
 /** A stored body as a statement that the lexer reads as a trigger. */

@@ -11,31 +11,45 @@
  * trigger skips a row without its parent, unless the statement itself changes that row.
  */
 import { ObError } from '../../../base/errors.ts';
-import { declarationComment, declarationOf } from '../../../base/stored-schema.ts';
+import { declarationComment, declarationOf, storedTable } from '../../../base/stored-schema.ts';
+import { namesIn, sqliteTokens } from '../../../base/sqlite-script.ts';
+import { refuseLateAssignments } from '../differences/definitions.ts';
 import type { AlterPlan, Privilege, SchemaQuery, TableShape } from '../../plan.ts';
 import { cascadeFunction } from '../../../builtins/values/condition-functions.ts';
 import { declaredTriggers, type Trigger } from '../writes/fired-triggers.ts';
 import { actedColumns, stampedColumns, stampName } from './create-table.ts';
 import { quoteName, quoteText } from '../print/fragment.ts';
 import { definitionAt, nativeStatements } from './native-definitions.ts';
-import { assigningTable } from './shadow-tables.ts';
-import type { ShapeLookup } from '../bind/shape-lookup.ts';
-import { defaultMode, mysqlName, portableText } from '../lex/portable-text.ts';
+import { assigningTable, isFullTextTrigger } from './shadow-tables.ts';
+import { knownShape, type ShapeLookup } from '../bind/shape-lookup.ts';
+import { defaultMode, portableText } from '../lex/portable-text.ts';
 import { warnOfServerFunction } from './schema-warnings.ts';
 import { notSupported, StatementText } from '../lex/statement-text.ts';
-import { existingShape, isStaleDefinition, withShapes } from './table-shape.ts';
+import { existingShape, hasCode, withShapes } from './table-shape.ts';
 import { TokenCursor } from '../lex/token-cursor.ts';
-import { bodyText, newColumns, refusedInTrigger, TriggerBody, type TriggerStep } from './trigger-body.ts';
+import {
+  bodyText,
+  newColumns,
+  refusedInTrigger,
+  storedBody,
+  TriggerBody,
+  type TriggerStep,
+} from './trigger-body.ts';
 
 /** A trigger runs for every client that writes to its table. */
 export const triggerPrivileges: readonly Privilege[] = ['SELECT', 'INSERT', 'UPDATE', 'DELETE'];
 
 const marks = quoteName(assigningTable);
+const mark = `INSERT INTO ${marks} VALUES (NULL)`;
 const marked = (statement: string): string =>
-  `INSERT INTO ${marks} VALUES (NULL); ${statement}; DELETE FROM ${marks} WHERE rowid = (SELECT max(rowid) FROM ${marks})`;
+  `${mark}; ${statement}; DELETE FROM ${marks} WHERE rowid = (SELECT max(rowid) FROM ${marks})`;
 
 /** Null for any other statement. */
-export function planTrigger(statement: StatementText, shapeOf: ShapeLookup): AlterPlan | null {
+export function planTrigger(
+  statement: StatementText,
+  shapeOf: ShapeLookup,
+  collation: string | undefined,
+): AlterPlan | null {
   const cursor = new TokenCursor(statement);
   if (cursor.take('drop', 'trigger')) return planDrop(cursor);
   if (!cursor.take('create')) return null;
@@ -56,57 +70,82 @@ export function planTrigger(statement: StatementText, shapeOf: ShapeLookup): Alt
     return { kind: 'alter', alsoNeeds: triggerPrivileges, apply };
   }
   const body = portableText(statement, cursor.at, cursor.end);
-  const { steps } = new TriggerBody(cursor, shapeOf, table);
+  const { steps } = new TriggerBody(cursor, shapeOf, { table, collation });
   cursor.expectEnd();
   const assigns = steps.flatMap(step => step.assigns?.toLowerCase() ?? []);
   if (assigns.length > 0 && (timing === 'AFTER' || event === 'DELETE'))
     throw refusedInTrigger(`SET NEW ${timing} ${event}`);
+  const trigger = { timing, event, body, assigns, collation };
+  const known = knownShape(table, shapeOf);
+  if (known !== null) refuseLateAssignments(statement, known, trigger, shapeOf);
+  if (statement.uses.some(({ isLate }) => isLate))
+    statement.uses.push({ table, event: event === 'INSERT' ? event : 'UPDATE' });
   warnOfServerFunction(statement, steps.flatMap(step => [...step.conditions, step.sql]).join(' '));
   const apply = async (query: SchemaQuery): Promise<void> => {
     if ((await storedTriggers(query, name)).length > 0) {
       if (ifNotExists) return;
       throw new ObError('OBS_SQL_TRIGGER_EXISTS', { name });
     }
-    const trigger = { timing, event, body, assigns };
     const shape = await existingShape(query, table);
     mustFitTable(shape, trigger);
     await query(`CREATE TABLE IF NOT EXISTS ${marks} (mark)`);
-    const all = steps.length > 0 ? steps : [{ conditions: [], sql: 'SELECT NULL' }];
-    for (const [at, step] of [...all.entries()].toReversed()) {
-      const [stored, comment] =
-        at === 0 ? [name, `${declarationComment({ trigger })} `] : [`${name}$step ${at + 1}`, ''];
-      await query(`CREATE TRIGGER ${quoteName(stored)} ${comment}${stepSql(shape, trigger, step)}`);
-    }
-    await markStamps(query, await existingShape(query, table));
+    for (const sql of triggerSql(name, shape, trigger, steps)) await query(sql);
+    await arrangeTriggers(query, table);
+    // The writes of other triggers depend on the triggers of their tables.
+    await retranslateTriggers(query, table);
   };
   return { kind: 'alter', alsoNeeds: triggerPrivileges, apply };
 }
 
-/** Retranslates the triggers that name a table, since they depend on its column types and foreign keys. */
-export async function retranslateTriggers(
-  query: SchemaQuery,
-  changed: string,
-  formerName = changed,
-): Promise<void> {
+function triggerSql(
+  name: string,
+  shape: TableShape,
+  trigger: Trigger,
+  steps: readonly TriggerStep[],
+): string[] {
+  return (steps.length > 0 ? steps : [{ conditions: [], sql: 'SELECT NULL' }])
+    .map((step, at) => {
+      const head =
+        at === 0
+          ? `${quoteName(name)} ${declarationComment({ trigger })}`
+          : quoteName(`${name}$step ${at + 1}`);
+      return `CREATE TRIGGER ${head} ${stepSql(shape, trigger, step)}`;
+    })
+    .toReversed();
+}
+
+const staleCodes =
+  /^OBS_SQL_(NO_SUCH_COLUMN|NO_SUCH_TABLE|COLUMN_COUNT|NO_DEFAULT|NOT_SUPPORTED|DATA_T\w+|OUT_OF_RANGE|INCORRECT_\w+)$/;
+
+/** Retranslates the triggers that name a table, since they depend on its columns, keys and triggers. */
+export async function retranslateTriggers(query: SchemaQuery, changed: string): Promise<void> {
   const { rows } = await query(
-    "SELECT name, tbl_name, sql FROM sqlite_schema WHERE type = 'trigger' AND (instr(lower(sql), lower(?)) OR instr(lower(sql), lower(?))) ORDER BY rowid",
-    [changed, formerName],
+    "SELECT name, tbl_name, sql FROM sqlite_schema WHERE type = 'trigger' ORDER BY rowid",
   );
   for (const [name = '', table = '', sql = ''] of rows.map(row => row.map(String))) {
     const { trigger } = declarationOf(sql);
     if (trigger === undefined) continue;
-    const text = `CREATE TRIGGER ${mysqlName(name)} ${trigger.timing} ${trigger.event} ON ${mysqlName(table)} FOR EACH ROW ${trigger.body}`;
-    const statement = new StatementText(text, defaultMode);
-    const stored = await storedTriggers(query, name);
+    const statement = new StatementText(bodyText(trigger.body), defaultMode);
+    const names = [table, ...namesIn(sql), ...statement.tokens.map(({ text }) => text)];
+    if (!names.some(each => each.toLowerCase() === changed.toLowerCase())) continue;
     await query('SAVEPOINT retranslation');
     try {
-      const plan = await withShapes(query, shapeOf => planTrigger(statement, shapeOf));
-      for (const step of stored) await query(`DROP TRIGGER ${quoteName(step)}`);
-      await plan?.apply(query);
-      // After a rename, the declared text names what is gone. Preparing a write finds that out.
-      await query(`EXPLAIN ${firingStatement(await existingShape(query, table), trigger.event)}`);
+      const { steps } = await withShapes(query, shapeOf =>
+        storedBody(statement, shapeOf, { table, collation: trigger.collation }),
+      );
+      const shape = await existingShape(query, table);
+      const renewed = triggerSql(name, shape, trigger, steps);
+      if (!renewed.every(step => shape.attached.some(item => item.sql === step))) {
+        for (const step of await storedTriggers(query, name)) await query(`DROP TRIGGER ${quoteName(step)}`);
+        for (const step of renewed) await query(step);
+        // The declared text may name a column that was renamed. A table may still be created, as in a dump.
+        await query(`EXPLAIN ${firingStatement(shape, trigger.event)}`).catch((error: unknown) => {
+          if (!hasCode(error, /NO_SUCH_TABLE/)) throw error;
+        });
+        await arrangeTriggers(query, table);
+      }
     } catch (error) {
-      if (!isStaleDefinition(error)) throw error;
+      if (!hasCode(error, staleCodes)) throw error;
       // As in MySQL, a change of the table is not refused for a trigger that no longer fits it.
       await query('ROLLBACK TO retranslation');
     }
@@ -139,6 +178,9 @@ function mustFitTable(shape: TableShape, trigger: Trigger): void {
     throw notSupported(`a second ${trigger.timing} ${trigger.event} trigger on one table`);
   const stamped = trigger.event === 'UPDATE' ? stampedOf(shape).map(name => name.toLowerCase()) : [];
   const late = [...stamped, ...[trigger, ...others].flatMap(other => other.assigns)];
+  // SQLite computes a generated column of NEW from the values before their assignment.
+  for (const [name, { generated }] of Object.entries(storedTable(shape.name, shape.sql).columns))
+    if (late.some(other => namesIn(generated ?? '').has(other))) late.push(name.toLowerCase());
   for (const { timing, body } of [trigger, ...others]) {
     const text = new StatementText(bodyText(body), defaultMode);
     for (const column of newColumns(text, 0, text.tokens.length)) {
@@ -202,14 +244,35 @@ function stepSql(
   return `AFTER ${head} BEGIN ${marked(update)}; END`;
 }
 
-/** Makes a table's ON UPDATE triggers mark their updates, if the table has UPDATE triggers of a client. */
-export async function markStamps(query: SchemaQuery, shape: TableShape): Promise<void> {
-  if (!declaredTriggers(shape).some(({ event }) => event === 'UPDATE')) return;
-  for (const { kind, name, sql } of shape.attached) {
-    if (kind !== 'trigger' || !name.startsWith(stampName(shape.name)) || sql.includes(marks)) continue;
-    await query(`DROP TRIGGER ${quoteName(name)}`);
+/** SQLite runs the newest first: those of full-text keys, then those that complete the row, then the rest. */
+function inCreationOrder({ name: table, attached }: TableShape): TableShape['attached'] {
+  const rank = ({ name, sql }: TableShape['attached'][number]): number =>
+    isFullTextTrigger(name) ? 2 : Number(name.startsWith(stampName(table)) || sql.includes(` BEGIN ${mark}`));
+  return attached.filter(({ kind }) => kind === 'trigger').toSorted((a, b) => rank(a) - rank(b));
+}
+
+/** Whether AFTER triggers find the values of SET NEW.column and of ON UPDATE in the table. */
+export const isArranged = (shape: TableShape): boolean =>
+  inCreationOrder(shape).every(
+    (item, at) => item === shape.attached.filter(({ kind }) => kind === 'trigger')[at],
+  );
+
+/** Orders the triggers of a table that has a client's, and makes those of ON UPDATE mark their updates. */
+export async function arrangeTriggers(query: SchemaQuery, table: string): Promise<void> {
+  const shape = await existingShape(query, table);
+  const declared = declaredTriggers(shape);
+  const lacksMark = ({ name, sql }: TableShape['attached'][number]): boolean =>
+    name.startsWith(stampName(shape.name)) &&
+    !sql.includes(mark) &&
+    declared.some(({ event }) => event === 'UPDATE');
+  const triggers = inCreationOrder(shape);
+  if (declared.length === 0 || (isArranged(shape) && !triggers.some(lacksMark))) return;
+  for (const { name } of triggers) await query(`DROP TRIGGER ${quoteName(name)}`);
+  for (const item of triggers) {
+    const { sql } = item;
+    const body = sqliteTokens(sql).find(({ text }) => text === 'begin')?.end ?? 0;
     await query(
-      sql.replace(/ BEGIN (UPDATE .*); END$/s, (_, update: string) => ` BEGIN ${marked(update)}; END`),
+      lacksMark(item) ? `${sql.slice(0, body)} ${marked(sql.slice(body + 1, -'; END'.length))}; END` : sql,
     );
   }
 }

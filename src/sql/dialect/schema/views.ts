@@ -4,7 +4,7 @@
  * As in MySQL, a `*` stands for the columns that exist when the view is created.
  */
 import { allWeights } from '../../../base/collations.ts';
-import { withSource } from '../../../base/stored-schema.ts';
+import { declarationOf, withSource } from '../../../base/stored-schema.ts';
 import type { AlterPlan, SchemaQuery } from '../../plan.ts';
 import { isSystemDatabase } from '../../database-names.ts';
 import { resultValues } from '../bind/queries.ts';
@@ -27,7 +27,8 @@ import { notSupported, StatementText } from '../lex/statement-text.ts';
 import { tableReferences } from '../lex/table-references.ts';
 import { withShapes } from './table-shape.ts';
 import { TokenCursor } from '../lex/token-cursor.ts';
-import { triggerPrivileges } from './triggers.ts';
+import { literalCollation } from '../print/collations.ts';
+import { retranslateTriggers, triggerPrivileges } from './triggers.ts';
 
 const optionsMax = 12;
 
@@ -77,11 +78,14 @@ function keptText(statement: StatementText, from: number, shapeOf: ShapeLookup):
   return portableText(statement, from, end, replaced);
 }
 
-function viewBody(declared: StatementText, from: number, given: ShapeLookup): string {
+function viewBody(declared: StatementText, from: number, given: ShapeLookup, collation?: string): string {
   const shapeOf = portableLookup(given);
   const text = keptText(declared, from, shapeOf);
   const statement = new StatementText(`CREATE VIEW v ${text}`, defaultMode);
-  const { names, sql, query } = translateView(statement, [3, statement.tokens.length], { shapeOf });
+  const { names, sql, query } = translateView(statement, [3, statement.tokens.length], {
+    shapeOf,
+    collation: literalCollation(collation),
+  });
   const columns = isPlaceholder(query) ? [] : definedColumns(query);
   // A view of system tables is left to SQLite.
   if (tableReferences(statement).some(({ database }) => database !== null)) return `${names}AS ${sql}`;
@@ -94,13 +98,18 @@ function viewBody(declared: StatementText, from: number, given: ShapeLookup): st
       .map(known => [name.toLowerCase(), known] as const),
   );
   return withSource(text, `${names}AS ${sql}`, {
+    collation,
     types: Object.fromEntries(types),
     columnWeights: Object.fromEntries(weights),
   });
 }
 
 /** Null for any other statement. */
-export function planCreateView(statement: StatementText, shapeOf: ShapeLookup): AlterPlan | null {
+export function planCreateView(
+  statement: StatementText,
+  shapeOf: ShapeLookup,
+  collation: string | undefined,
+): AlterPlan | null {
   const limit = Math.min(optionsMax, statement.tokens.length);
   const view = statement.find(1, limit, 'view');
   if (
@@ -117,24 +126,24 @@ export function planCreateView(statement: StatementText, shapeOf: ShapeLookup): 
   const isNative = clauseAt === cursor.at && !cursor.done;
   const native = nativeStatements(statement, clauseAt, isNative ? /^(view|trigger)$/ : /^trigger$/);
   if (isNative) mustCreate('VIEW', name, native[0]);
-  else warnOfServerFunction(statement, viewBody(statement, cursor.at, shapeOf));
+  else warnOfServerFunction(statement, viewBody(statement, cursor.at, shapeOf, collation));
   const apply = async (query: SchemaQuery): Promise<void> => {
     const [[old] = []] = (await query('SELECT type FROM sqlite_schema WHERE lower(name) = lower(?)', [name]))
       .rows;
     if (replaces && old === 'view') await query(`DROP VIEW ${quoteName(name)}`);
     else if (ifNotExists && old !== undefined) return;
     if (!isNative) {
-      const body = await withShapes(query, current => viewBody(statement, cursor.at, current));
+      const body = await withShapes(query, current => viewBody(statement, cursor.at, current, collation));
       await query(`CREATE VIEW ${quoteName(name)} ${body}`);
     }
     for (const sql of native) await query(sql);
-    await retranslateViews(query, name);
+    await retranslateDependents(query, name);
   };
   return { kind: 'alter', alsoNeeds: native.length > Number(isNative) ? triggerPrivileges : reading, apply };
 }
 
-/** Translates the views again that read a table or a view, and those that read them. */
-export async function retranslateViews(query: SchemaQuery, table: string, depth = 0): Promise<void> {
+/** Translates the views and triggers again that name a table or a view, and those that name these views. */
+export async function retranslateDependents(query: SchemaQuery, table: string, depth = 0): Promise<void> {
   // Views may read each other in a circle.
   if (depth > dialectNestingMax) return;
   const { rows } = await query(
@@ -146,7 +155,9 @@ export async function retranslateViews(query: SchemaQuery, table: string, depth 
     const text = viewSource({ name, sql });
     if (text === undefined) continue;
     const statement = new StatementText(`CREATE VIEW ${mysqlName(name)} ${text}`, defaultMode);
-    const renewed = head + (await withShapes(query, shapeOf => viewBody(statement, 3, shapeOf)));
+    const renewed =
+      head +
+      (await withShapes(query, shapeOf => viewBody(statement, 3, shapeOf, declarationOf(sql).collation)));
     if (renewed === sql) continue;
     const triggers = await query(
       "SELECT sql FROM sqlite_schema WHERE type = 'trigger' AND lower(tbl_name) = lower(?) ORDER BY rowid",
@@ -154,6 +165,7 @@ export async function retranslateViews(query: SchemaQuery, table: string, depth 
     );
     for (const step of [`DROP VIEW ${quoteName(name)}`, renewed, ...triggers.rows.map(String)])
       await query(step);
-    await retranslateViews(query, name, depth + 1);
+    await retranslateDependents(query, name, depth + 1);
   }
+  await retranslateTriggers(query, table);
 }

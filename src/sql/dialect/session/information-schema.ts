@@ -4,8 +4,9 @@
  * Hidden system tables are omitted.
  */
 import { fullTextSuffix, isVec0Sql } from '../../../base/virtual-table.ts';
-import { listedCollations } from '../../../base/collations.ts';
+import { listedCollations, usualCollation } from '../../../base/collations.ts';
 import { functionPrefix } from '../../../builtins/functions/definition.ts';
+import { knownShape, type ShapeLookup } from '../bind/shape-lookup.ts';
 import { reservedWords } from '../parse/parser.ts';
 import { type Fragment, sql } from '../print/fragment.ts';
 import {
@@ -88,7 +89,8 @@ const textLength =
 const hasLength = `${isTextColumn} OR data_type LIKE '%binary' OR data_type LIKE '%blob'`;
 
 /** The table triggers that clients declared. Native ones fire in `position` order, which a dump must keep. */
-export const triggerRows: string = `(SELECT * FROM (SELECT name, position, tbl_name AS table_name, d ->> 'event' AS event, d ->> 'timing' AS timing, d ->> 'body' AS body FROM (SELECT name, tbl_name, ${functionPrefix}declared_trigger(name, sql) AS d, iif(instr(sql, '/*mysql '), 0, rowid) AS position FROM sqlite_schema AS made WHERE type = 'trigger' AND NOT EXISTS (SELECT 1 FROM sqlite_schema WHERE type = 'view' AND lower(name) = lower(made.tbl_name)))) WHERE body IS NOT NULL)`;
+export const triggerRows: string = `(SELECT * FROM (SELECT name, position, tbl_name AS table_name, d ->> 'event' AS event, d ->> 'timing' AS timing, d ->> 'body' AS body, d ->> 'collation' AS collation FROM (SELECT name, tbl_name, ${functionPrefix}declared_trigger(name, sql) AS d, iif(instr(sql, '/*mysql '), 0, rowid) AS position FROM sqlite_schema AS made WHERE type = 'trigger' AND NOT EXISTS (SELECT 1 FROM sqlite_schema WHERE type = 'view' AND lower(name) = lower(made.tbl_name)))) WHERE body IS NOT NULL)`;
+export const triggerCollation: string = `ifnull(collation, '${usualCollation}')`;
 export const triggerMode = "'STRICT_TRANS_TABLES'";
 
 export const collationRows: readonly (readonly (string | number)[])[] = [
@@ -104,19 +106,8 @@ export const collationRows: readonly (readonly (string | number)[])[] = [
   ['binary', 'binary', 63, 'Yes', 'Yes', 1, 'NO PAD'],
 ];
 
-export const informationSchema = {
-  schemata: tableOf(
-    {
-      CATALOG_NAME: "'def'",
-      SCHEMA_NAME: 'column1',
-      DEFAULT_CHARACTER_SET_NAME: "'utf8mb4'",
-      DEFAULT_COLLATION_NAME: tenantCollation,
-      SQL_PATH: 'NULL',
-      DEFAULT_ENCRYPTION: "'NO'",
-    },
-    sql`(VALUES ('information_schema'), ('oceanbase'), (${schema}))`,
-  ),
-  tables: tableOf(
+const tablesWith = (nextId: string): MetadataTable =>
+  tableOf(
     {
       TABLE_CATALOG: "'def'",
       TABLE_SCHEMA: schema,
@@ -131,7 +122,7 @@ export const informationSchema = {
       MAX_DATA_LENGTH: '0',
       INDEX_LENGTH: '0',
       DATA_FREE: '0',
-      AUTO_INCREMENT: 'NULL',
+      AUTO_INCREMENT: nextId,
       CREATE_TIME: 'NULL',
       UPDATE_TIME: 'NULL',
       CHECK_TIME: 'NULL',
@@ -141,7 +132,22 @@ export const informationSchema = {
       TABLE_COMMENT: tableComment,
     },
     `${objects} AS t`,
+  );
+const countedTables = tablesWith('SELECT max(seq) + 1 FROM sqlite_sequence WHERE name = t.name');
+
+export const informationSchema = {
+  schemata: tableOf(
+    {
+      CATALOG_NAME: "'def'",
+      SCHEMA_NAME: 'column1',
+      DEFAULT_CHARACTER_SET_NAME: "'utf8mb4'",
+      DEFAULT_COLLATION_NAME: tenantCollation,
+      SQL_PATH: 'NULL',
+      DEFAULT_ENCRYPTION: "'NO'",
+    },
+    sql`(VALUES ('information_schema'), ('oceanbase'), (${schema}))`,
   ),
+  tables: tablesWith('NULL'),
   columns: tableOf(
     {
       TABLE_CATALOG: "'def'",
@@ -251,7 +257,7 @@ export const informationSchema = {
       DEFINER: "'root@%'",
       SECURITY_TYPE: "'DEFINER'",
       CHARACTER_SET_CLIENT: "'utf8mb4'",
-      COLLATION_CONNECTION: "'utf8mb4_bin'",
+      COLLATION_CONNECTION: `ifnull(${functionPrefix}view_collation(t.sql), '${usualCollation}')`,
     },
     `${objects} AS t WHERE t.type = 'view'`,
   ),
@@ -300,7 +306,7 @@ export const informationSchema = {
       SQL_MODE: triggerMode,
       DEFINER: "'root@%'",
       CHARACTER_SET_CLIENT: "'utf8mb4'",
-      COLLATION_CONNECTION: tenantCollation,
+      COLLATION_CONNECTION: triggerCollation,
       DATABASE_COLLATION: tenantCollation,
     },
     triggerRows,
@@ -359,8 +365,20 @@ const tablesByName: ReadonlyMap<string, MetadataTable> = new Map([
   ['mysql.columns_priv', emptyTable('Host Db User Table_name Column_name Timestamp Column_priv')],
 ]);
 
-export const metadataTable = (database: string, name: string): MetadataTable | undefined =>
-  tablesByName.get(`${database}.${name}`.toLowerCase());
+/** SQLite creates its table of counters with the first table that needs one. Throws TableNeeded. */
+export const tablesTable = (shapeOf: ShapeLookup | undefined): MetadataTable =>
+  shapeOf === undefined || knownShape('sqlite_sequence', shapeOf) === null
+    ? informationSchema.tables
+    : countedTables;
+
+export function metadataTable(
+  database: string,
+  name: string,
+  shapeOf?: ShapeLookup,
+): MetadataTable | undefined {
+  const table = tablesByName.get(`${database}.${name}`.toLowerCase());
+  return table === informationSchema.tables ? tablesTable(shapeOf) : table;
+}
 
 export const informationSchemaNames: readonly string[] = Object.keys(informationSchema)
   .map(name => name.toUpperCase())

@@ -3,6 +3,8 @@
  * SQLite's schema (class `show`, allowed for any user). Statements about the server are answered here or by
  * the views. LIKE and WHERE filter the result columns, as in MySQL.
  */
+import { usualCollation } from '../../../base/collations.ts';
+import { declarationOf } from '../../../base/stored-schema.ts';
 import type { Cell, Column } from '../../../base/cell.ts';
 import { isSystemDatabase } from '../../database-names.ts';
 import type { DialectContext, EnginePlan, Plan, RowsAnswer } from '../../plan.ts';
@@ -14,6 +16,8 @@ import {
   informationSchema,
   informationSchemaNames,
   tenantCollation,
+  tablesTable,
+  triggerCollation,
   triggerMode,
   triggerRows,
 } from './information-schema.ts';
@@ -61,10 +65,10 @@ export const answer = (names: readonly string[], rows: readonly (readonly Cell[]
 const noRows = (names: readonly string[]): RowsAnswer => answer(names, []);
 
 /**
- * If a trigger's collation differs from the database's, mysqldump writes an ALTER DATABASE, which ties the
- * dump to this database's name.
+ * If a trigger's database collation differs from the current one, mysqldump writes an ALTER DATABASE, which
+ * ties the dump to this database's name.
  */
-const triggerCharsets = sql`'utf8mb4' AS character_set_client, ${tenantCollation} AS collation_connection, ${tenantCollation} AS "Database Collation"`;
+const triggerCharsets = sql`'utf8mb4' AS character_set_client, ${triggerCollation} AS collation_connection, ${tenantCollation} AS "Database Collation"`;
 
 /** Selects the columns of `information_schema` that SHOW has under the same names, in SHOW's spelling. */
 const capitalized = (names: string): string =>
@@ -302,7 +306,14 @@ class ShowPlanner {
     return shape.view
       ? answer(
           ['View', 'Create View', 'character_set_client', 'collation_connection'],
-          [[shape.name, showCreateView(shape), 'utf8mb4', 'utf8mb4_bin']],
+          [
+            [
+              shape.name,
+              showCreateView(shape),
+              'utf8mb4',
+              declarationOf(shape.sql).collation ?? usualCollation,
+            ],
+          ],
         )
       : // as old as the shape may be: one that follows says what it has
         { kind: 'engine', class: 'show', sql: showCreateTable(shape), weak: true };
@@ -323,7 +334,7 @@ class ShowPlanner {
       `${capitalized('Avg_row_length Data_length Max_data_length Index_length Data_free Auto_increment Create_time Update_time Check_time')}, ` +
       `TABLE_COLLATION AS "Collation", ${capitalized('Checksum Create_options')}, TABLE_COMMENT AS "Comment"`;
     return enginePlan(
-      sql`SELECT * FROM (SELECT ${columns} FROM ${informationSchema.tables.sql}${condition} ORDER BY TABLE_NAME COLLATE BINARY)${this.#filter('Name')}`,
+      sql`SELECT * FROM (SELECT ${columns} FROM ${tablesTable(this.#shapeOf).sql}${condition} ORDER BY TABLE_NAME COLLATE BINARY)${this.#filter('Name')}`,
       this.#context,
     );
   }

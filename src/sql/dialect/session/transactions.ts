@@ -47,10 +47,11 @@ export function planTransaction(statement: StatementText): readonly Plan[] | nul
     case 'lock':
     case 'unlock':
       cursor.at++;
-      if (cursor.expectOne('table', 'tables', 'instance') === 'instance') return [{ kind: 'ok' }];
+      if (cursor.expectOne('table', 'tables', 'instance') === 'instance') throw refusedLock('LOCK INSTANCE');
       return [verb === 'lock' ? lockTables(cursor) : { kind: 'unlock' }];
     case 'flush':
-      return [cursor.ahead('with').take('with', 'read', 'lock') ? lockedRead : { kind: 'ok' }];
+      if (cursor.has('lock', 'export')) throw refusedLock('FLUSH TABLES with a lock');
+      return [{ kind: 'ok' }];
     case 'do':
       // The expressions are not evaluated, so none may have an effect.
       if (statement.tokens.some((_, at) => ['(', ':='].includes(statement.symbol(at))))
@@ -61,11 +62,12 @@ export function planTransaction(statement: StatementText): readonly Plan[] | nul
   }
 }
 
-/** A read lock blocks no writer, but its holder, such as a dump, sees one snapshot of all tables. */
-const lockedRead: Plan = { kind: 'begin', readOnly: true, locksTables: true };
+const refusedLock = (what: string): Error =>
+  notSupported(`${what}; dump in one transaction, as mysqldump --single-transaction does`);
 
+/** A read lock blocks no writer, but its holder, such as a dump, sees one snapshot of all tables. */
 const lockTables = (cursor: TokenCursor): Plan =>
-  cursor.has('write') ? { kind: 'lock-tables' } : lockedRead;
+  cursor.has('write') ? { kind: 'lock-tables' } : { kind: 'begin', readOnly: true, locksTables: true };
 
 function startTransaction(cursor: TokenCursor): Plan {
   cursor.expect('start');

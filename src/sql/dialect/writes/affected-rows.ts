@@ -4,6 +4,7 @@
  * rows that an assignment leaves as they were.
  */
 import { countFunction } from '../../../builtins/values/value-functions.ts';
+import { refusingFunction } from '../../../builtins/values/refusal-function.ts';
 import type { TableShape } from '../../plan.ts';
 import { outputsOfTable } from '../bind/scope.ts';
 import type { Value } from '../bind/typed-tree.ts';
@@ -62,11 +63,19 @@ export function countingReplaced(
   return sql`WITH "new rows"(${names.map((_, at) => `c${at}`).join(', ')}) AS MATERIALIZED (${rows}) SELECT * FROM "new rows" AS new WHERE ${countFunction}(${replaced})`;
 }
 
+/** With CLIENT_FOUND_ROWS, a row that UPDATE IGNORE skips has matched all the same. */
+export const countsSkippedRows = ({ binder }: Printer, resolution: string | null): boolean =>
+  resolution === 'IGNORE' && countsRows(binder) && binder.options.countsChangedRows !== true;
+
+/** The SET list then counts each row, and this column of RETURNING takes back SQLite's own count. */
+export const uncountingWritten: Fragment = [`${countFunction}(-1) AS ${refusingFunction}`];
+
 /** The SET list of an UPDATE, which counts as the client asks and sets the ON UPDATE columns. */
 export function updateList(
   printer: Printer,
   shape: TableShape | null,
   given: readonly StoredAssignment[],
+  countsSkipped: boolean,
   table = '',
 ): Fragment {
   const assignments = withStamps(
@@ -77,6 +86,13 @@ export function updateList(
   );
   // Of two assignments to a column, SQLite evaluates only the last.
   const last = assignments.at(-1);
+  if (countsSkipped && last !== undefined)
+    return assignmentList(
+      assignments.with(-1, {
+        ...last,
+        value: sql`CASE WHEN ${countFunction}(1) THEN ${bare(last.value)} END`,
+      }),
+    );
   if (printer.binder.options.countsChangedRows !== true || last?.columns.length !== 1)
     return assignmentList(assignments);
   return assignmentList(

@@ -3,6 +3,7 @@
  * `SET a = a + 1, b = a`, `b` gets the new value of `a`. SQLite evaluates all assignments on the old row, so
  * a column that was assigned before is replaced by its expression.
  */
+import { callsOf } from '../../../base/sqlite-script.ts';
 import { localFunction } from '../../../builtins/values/value-functions.ts';
 import { rememberingFunction } from '../../../tenant/remembered-id.ts';
 import { assignedTextMax } from '../../limits.ts';
@@ -46,9 +47,8 @@ function single({
   return value.values.map((each, at) => ({ columns: names.slice(at, at + 1), value: each }));
 }
 
-const literals = /'(?:[^']|'')*'/g;
 /** Evaluating these twice would give two different values, or store a value twice. */
-const changing = new RegExp(`\\b(?:random|randomblob|${rememberingFunction})\\(`, 'i');
+const changing = new Set(['random', 'randomblob', rememberingFunction]);
 
 /** The condition that the assignments change their row. `table` qualifies the columns, with its point. */
 export function changesRow(assignments: readonly StoredAssignment[], table = ''): Fragment {
@@ -94,23 +94,33 @@ export interface AssignmentOptions {
   readonly ignores: boolean;
   /** All assignments read the old row, as in SQLite's own upsert and in a join. */
   readonly readsOldRow?: true;
+  /** Where MySQL may run a join: whether the statement assigns this column of another table. */
+  readonly isAssignedBeside?: (source: Source, column: string) => boolean;
 }
 
 export function translateAssignments(
   printer: Printer,
   assignments: readonly Assignment[],
-  { target, scope, ignores, readsOldRow }: AssignmentOptions,
+  { target, scope, ignores, readsOldRow, isAssignedBeside }: AssignmentOptions,
 ): StoredAssignment[] {
   const assigned = new Map<string, Fragment>();
   const read = new Set<string>();
   let length = 0;
   const earlierValue: Scope['assigned'] = ({ source, output: { name, type } }, isInSubquery) => {
     if (source === target) read.add(name);
+    if (
+      isAssignedBeside !== undefined &&
+      (source === target ? assigned.has(name) : isAssignedBeside(source, name))
+    )
+      printer.binder.statement.differs(
+        `an UPDATE with a join or a subquery reads '${name}' before or after its assignment, as MySQL's plan decides`,
+        'repeat the assigned expression, or use two statements',
+      );
     const value = source === target && readsOldRow !== true ? assigned.get(name) : undefined;
     if (value === undefined) return undefined;
     if (isInSubquery) throw notSupported(`a subquery that reads '${name}' after its assignment`);
     const text = textOf(value);
-    if (changing.test(text.replaceAll(literals, '')))
+    if (callsOf(text).some(called => changing.has(called)))
       throw notSupported(`reading '${name}' after it was assigned a non-deterministic value`);
     // Each value may contain the previous one twice, so the total length is limited.
     length += text.length;

@@ -1,5 +1,5 @@
 /** Makes a write fire its table's triggers as MySQL does. */
-import { namesIn } from '../../../base/sqlite-script.ts';
+import { hasWords, namesIn } from '../../../base/sqlite-script.ts';
 import { type Declaration, declarationOf, storedTable } from '../../../base/stored-schema.ts';
 import { triggerContextComment } from '../../../builtins/values/trigger-context.ts';
 import type { TableShape } from '../../plan.ts';
@@ -56,7 +56,8 @@ export function contextFor({ binder, zone }: Printer, shape: TableShape | null, 
   const triggers = declaredTriggers(shape);
   if (shape === null || triggers.length === 0 || binder.options.triggerTable !== undefined) return '';
   const replaces =
-    (isReplace && hasDeleteTrigger(shape)) || triggers.some(({ body }) => /\breplace\s+[^(\s]/i.test(body));
+    (isReplace && hasDeleteTrigger(shape)) ||
+    shape.attached.some(({ sql }) => sql.includes('REPLACE') && hasWords(sql, 'replace', 'into'));
   const table = shape.name.toLowerCase();
   return triggerContextComment({
     zone,
@@ -86,7 +87,7 @@ export function assignedBeforeInsert(
   const { steps } = storedBody(
     new StatementText(bodyText(trigger.body), defaultMode),
     shapeOf,
-    shape.name,
+    { table: shape.name, collation: trigger.collation },
     true,
   );
   const row = shape.columns.map(({ name }) => `excluded.${quoteName(name)} AS ${quoteName(name)}`).join(', ');

@@ -75,12 +75,13 @@ export function markSuppliedId(id: GeneratedId, row: number, column: string, val
 }
 
 /**
- * Reports the id of the row that an upsert found. This is an always-true condition, because assigning the id
- * would trigger foreign key checks.
+ * Reports the id of the row that an upsert found, or 0 unless `changes` holds. This is an always-true
+ * condition, because assigning the id would trigger foreign key checks.
  */
-export function foundId(id: GeneratedId | undefined): Fragment {
+export function foundId(id: GeneratedId | undefined, changes: Fragment): Fragment {
   if (id === undefined) return [];
   const name = quoteName(id.column);
-  if (id.isReported === true) return sql` AND ${rememberingFunction}(${name}, NULL, ${name}) IS NOT NULL`;
-  return sql` AND ${rememberingFunction}(${name}, ${areGiven(id) ? 'NULL' : `excluded.${name}`}) IS NOT NULL`;
+  const unused =
+    id.isReported === true ? `NULL, ${name}` : areGiven(id) ? 'NULL' : `nullif(excluded.${name}, ${name})`;
+  return sql` AND ${rememberingFunction}(iif(${changes}, ${name}, 0), ${unused}) IS NOT NULL`;
 }

@@ -257,7 +257,10 @@ export function translateInsert(printer: Printer, given: Insert, scope: Scope, r
   const maySkipIds =
     !isOneRow && id !== undefined && (ignores ? !areGiven(id) : mayBeMixed(id)) && reportsIds && !hasTail;
   const reported = maySkipIds || id?.isReported === true ? id : undefined;
+  const defaulted =
+    shape?.columns.filter(each => each.autoIncrement || !/^null$/i.test(each.defaultSql ?? 'null')) ?? [];
   const tail = checkingRows(printer, shape, {
+    filled: [...names, ...defaulted.map(({ name }) => name)],
     ignores,
     returning,
     reported: reported ? [firstUsedId(reported)] : [],

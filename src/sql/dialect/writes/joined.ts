@@ -5,6 +5,7 @@
  * array as its parameter.
  */
 import { ObError } from '../../../base/errors.ts';
+import { isWithoutRowid } from '../../../base/stored-schema.ts';
 import { packFunction, unpackFunction } from '../../../builtins/values/value-functions.ts';
 import type { TableShape } from '../../plan.ts';
 import { fieldsNamed, lower, type Scope } from '../bind/scope.ts';
@@ -14,13 +15,14 @@ import type { Assignment, Delete, Update } from '../parse/tree.ts';
 import { called, type Fragment, joined, listed, quoteName, sql } from '../print/fragment.ts';
 import type { Printer } from '../print/printer.ts';
 import { clause, printFrom } from '../print/queries.ts';
-import { updateList } from './affected-rows.ts';
+import { countsSkippedRows, uncountingWritten, updateList } from './affected-rows.ts';
 import { contextFor } from './fired-triggers.ts';
 import { checkingRelatives } from '../differences/foreign-keys.ts';
 import { checkingRows } from '../differences/row-checks.ts';
 import { assignedColumns, translateAssignments } from './assignments.ts';
 import type { Write } from './write.ts';
 import { notSupported } from '../lex/statement-text.ts';
+import { mustBeSafe } from './safe-updates.ts';
 import { printCondition } from '../print/filters.ts';
 
 /** What a statement does to one table. */
@@ -33,7 +35,7 @@ interface Change {
 }
 
 const keysOf = (shape: TableShape): readonly string[] =>
-  /\)[^)]*\bWITHOUT\s+ROWID\b[^)]*$/i.test(shape.sql) ? shape.primaryKey.map(quoteName) : ['_rowid_'];
+  isWithoutRowid(shape.sql) ? shape.primaryKey.map(quoteName) : ['_rowid_'];
 
 /** A derived table or a common table expression cannot be a target. */
 function targetOf(
@@ -63,7 +65,7 @@ function deletion(printer: Printer, source: Source | undefined, name: string): C
 
 function update(
   printer: Printer,
-  { resolution }: Update,
+  { resolution, assignments: all }: Update,
   target: Source,
   list: readonly Assignment[],
   scope: Scope,
@@ -74,18 +76,26 @@ function update(
     scope,
     ignores: resolution === 'IGNORE',
     readsOldRow: true,
+    isAssignedBeside: (source, column) =>
+      all.some(
+        each =>
+          assignedTable(each, scope) === source &&
+          each.columns[0]?.at(-1)?.text.toLowerCase() === column.toLowerCase(),
+      ),
   });
   const table = quoteName(shape.name);
   const read = assignments.map((each, at) => ({ ...each, value: [`changed.v${keys.length + at}`] }));
-  const sets = updateList(printer, shape, read, `${table}.`);
+  const countsSkipped = countsSkippedRows(printer, resolution);
+  const sets = updateList(printer, shape, read, countsSkipped, `${table}.`);
   // SQLite computes the assignments for every joined row, and a row must be counted once.
   const once = (rows: Fragment): Fragment =>
-    printer.binder.options.countsChangedRows === true
+    printer.binder.options.countsChangedRows === true || countsSkipped
       ? sql`SELECT * FROM (${rows}) GROUP BY ${keys.map((_, at) => `v${at}`).join(', ')}`
       : rows;
   const checked = checkingRows(printer, shape, {
     assigned: assignedColumns(assignments),
     ignores: resolution === 'IGNORE',
+    reported: countsSkipped ? [uncountingWritten] : [],
   });
   const matches = checkingRelatives(
     printer,
@@ -150,7 +160,9 @@ export function translateJoinedWrite(printer: Printer, statement: Update | Delet
             ),
           ),
         );
-  const join = sql` FROM ${printFrom(printer, tables.from)}${clause('WHERE', printCondition(printer, binder.optional(statement.where, scope)))}`;
+  const condition = binder.optional(statement.where, scope);
+  mustBeSafe(binder, condition);
+  const join = sql` FROM ${printFrom(printer, tables.from)}${clause('WHERE', printCondition(printer, condition))}`;
   const needs = statement.resolution === 'REPLACE' ? (['DELETE'] as const) : [];
   if (changes.length === 1)
     return {

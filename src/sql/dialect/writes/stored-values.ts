@@ -8,7 +8,7 @@ import { holdsBytes } from '../../../tenant/dump-check.ts';
 import type { TableColumn, TableShape } from '../../plan.ts';
 import type { Scope } from '../bind/scope.ts';
 import { asDoubleLiteral, isDouble, type Value } from '../bind/typed-tree.ts';
-import { double, isNumeric, isTemporal, type SqlType, unknown } from '../bind/types.ts';
+import { double, isNumeric, isTemporal, type SqlType, text, unknown } from '../bind/types.ts';
 import type { WrittenValue } from '../parse/tree.ts';
 import {
   inZone,
@@ -27,10 +27,11 @@ import {
   roundedBound,
   unquoted,
 } from '../print/conversions.ts';
-import { called, type Fragment, quoteBytes, quoteCell, quoteName, quoteText } from '../print/fragment.ts';
+import { called, type Fragment, quoteBytes, quoteCell, quoteText } from '../print/fragment.ts';
 import { lenientValue } from '../print/lenient-columns.ts';
 import type { Printer } from '../print/printer.ts';
 import { implicitDefault } from '../schema/column-definition.ts';
+import { withCheckedBytes } from '../differences/operands.ts';
 import { vec0Value } from './vec0-values.ts';
 
 /** A column that a statement writes. */
@@ -86,6 +87,17 @@ export function writtenValue(
 ): Fragment {
   const { typed, column } = destination;
   if (written.kind === 'default') return typed === undefined ? defaultOf(column) : storedDefault(typed);
+  if (
+    holdsBytes(column?.mysqlType ?? column?.declaredType ?? '') &&
+    (written.kind === 'string' || written.kind === 'parameter')
+  ) {
+    const given: Value = {
+      ...written,
+      type: written.kind === 'string' ? text(Number.NaN, printer.binder.collation) : unknown,
+    };
+    const checked = withCheckedBytes(printer.binder, given);
+    if (checked !== given) return convertedValue(printer, { ...checked, type: unknown }, destination);
+  }
   // The column converts whatever is bound, so one translation serves every kind of value.
   if (written.kind === 'parameter')
     return convertedValue(printer, { ...written, type: unknown }, destination);
@@ -174,6 +186,11 @@ function forType(printer: Printer, value: Value, { kind }: ValueType): Fragment 
       'a quotient or an average is stored in a text column with fewer digits than in MySQL',
       'ROUND it to the digits that you want',
     );
+  if (kind === 'blob')
+    return asText(
+      printer,
+      withCheckedBytes(printer.binder, type.name === 'float' ? { ...value, type: double } : value),
+    );
   // MySQL stores a FLOAT in a text with the digits of a DOUBLE.
   if (isText) return asText(printer, type.name === 'float' ? { ...value, type: double } : value);
   const rounded = kind === 'integer' ? roundedBound(printer, value, ['0']) : null;
@@ -222,8 +239,8 @@ function zeroOf(column: TableColumn | undefined, shape: TableShape | null): stri
   const isFilled = column.mysqlType === undefined || column.fillsKey === true;
   if (isFilled && rowIdKey(shape) === column.name) return undefined;
   // An ENUM uses its first value.
-  const [, choices = ''] = shape.sql.split(`CHECK (${quoteName(column.name)} COLLATE BINARY IN (`);
-  return /^'(?:[^']|'')*'/.exec(choices)?.[0] ?? implicitDefault(column.declaredType);
+  const type = typedColumns(shape).get(column.name.toLowerCase())?.type;
+  return type?.kind === 'enum' ? quoteText(type.members[0] ?? '') : implicitDefault(column.declaredType);
 }
 
 /** The primary key that is the row id itself: SQLite keeps an index for every other one. */

@@ -4,12 +4,13 @@ import { bindLimit } from '../bind/queries.ts';
 import type { Scope } from '../bind/scope.ts';
 import { bindTables, storedSource } from '../bind/tables.ts';
 import type { Source } from '../bind/typed-tree.ts';
-import type { Delete, TableName, Update } from '../parse/tree.ts';
+import type { Delete, Expression, TableName, Update } from '../parse/tree.ts';
 import { type Fragment, infix, quoteName, rank, sql } from '../print/fragment.ts';
+import { firesBeforeInsert } from '../print/column-values.ts';
 import { sortKeys } from '../print/keys.ts';
 import type { Printer } from '../print/printer.ts';
 import { clause, printFrom, printLimit } from '../print/queries.ts';
-import { updateList } from './affected-rows.ts';
+import { countsSkippedRows, uncountingWritten, updateList } from './affected-rows.ts';
 import { checkingRelatives } from '../differences/foreign-keys.ts';
 import { checkingRows } from '../differences/row-checks.ts';
 import { checkingOrder, firesTriggers } from '../differences/row-order.ts';
@@ -79,6 +80,19 @@ export function translateDelete(printer: Printer, statement: Delete, table: Tabl
   };
 }
 
+/** MySQL may run these subqueries as joins: EXISTS, IN, and their negations. */
+function mayBecomeJoin(condition: Expression | null): boolean {
+  if (condition?.kind !== 'call') return false;
+  const { name, args } = condition;
+  if (name === 'and' || name === 'not') return args.some(mayBecomeJoin);
+  const operator = args[1]?.kind === 'word' ? args[1].text : '';
+  return (
+    name === 'exists' ||
+    (name === 'any row' && operator === '=') ||
+    (name === 'all rows' && operator === '<>')
+  );
+}
+
 export function translateUpdate(printer: Printer, update: Update, table: TableName, outer: Scope): Write {
   const { binder } = printer;
   const { resolution } = update;
@@ -90,15 +104,26 @@ export function translateUpdate(printer: Printer, update: Update, table: TableNa
     target,
     scope,
     ignores: resolution === 'IGNORE',
+    ...(update.limit === null &&
+      update.order.length === 0 &&
+      mayBecomeJoin(update.where) && { isAssignedBeside: () => false }),
   });
   const { shape } = target;
   // SQLite's UPDATE … FROM computes the values for every joined row, and keeps SQLite's count.
-  const list = others === null ? updateList(printer, shape, assignments) : assignmentList(assignments);
+  const countsSkipped =
+    others === null && update.returning.length === 0 && countsSkippedRows(printer, resolution);
+  const list =
+    others === null ? updateList(printer, shape, assignments, countsSkipped) : assignmentList(assignments);
   const context = contextFor(printer, shape);
   const [assigned, ignores] = [assignedColumns(assignments), resolution === 'IGNORE'];
   if (ignores) refuseLateKeys(printer, shape, 'UPDATE');
   const checked = (returning: Fragment): Fragment =>
-    checkingRows(printer, shape, { assigned, ignores, returning });
+    checkingRows(printer, shape, {
+      assigned,
+      ignores,
+      returning,
+      reported: countsSkipped ? [uncountingWritten] : [],
+    });
   const isOrdered =
     update.order.length > 0 && resolution === null && others === null && update.returning.length === 0;
   if (isOrdered && shape !== null && dependsOnOrder(shape, assignments)) {
@@ -138,12 +163,9 @@ function dependsOnOrder(shape: TableShape, assignments: readonly StoredAssignmen
       rowIdKey(shape) === column.name ||
       !shape.primaryKey.includes(column.name),
   );
-  const firesOnInsert = shape.attached.some(
-    ({ kind, sql }) => kind === 'trigger' && /(?<!AFTER\s+)\bINSERT\s+ON\b/i.test(sql),
-  );
   return (
     isIdentified &&
-    !firesOnInsert &&
+    !firesBeforeInsert(shape) &&
     (firesTriggers(shape, 'UPDATE') ||
       assignments.some(({ columns, readsItself }) => readsItself && keyed.has(columns.join().toLowerCase())))
   );

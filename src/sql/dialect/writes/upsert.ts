@@ -8,7 +8,7 @@ import { sortKeys } from '../print/keys.ts';
 import { Printer } from '../print/printer.ts';
 import { clause } from '../print/queries.ts';
 import { countingChanged, countsRows } from './affected-rows.ts';
-import { assignmentList, translateAssignments, withStamps } from './assignments.ts';
+import { assignmentList, changesRow, translateAssignments, withStamps } from './assignments.ts';
 import { refusingRespelledParents } from '../differences/foreign-keys.ts';
 import { assignedBeforeInsert } from './fired-triggers.ts';
 import { foundId, type GeneratedId } from './generated-ids.ts';
@@ -38,7 +38,7 @@ export function upsertClauses(
   if (onDuplicate.length === 0) return onConflict.map(each => conflictClause(printer, each, target, scope));
   const assignments = translateAssignments(printer, onDuplicate, { target, scope, ignores: false });
   const conditions = countsRows(printer.binder)
-    ? sql` WHERE ${countingChanged(printer.binder, assignments)}${foundId(id)}`
+    ? sql` WHERE ${countingChanged(printer.binder, assignments)}${foundId(id, changesRow(assignments))}`
     : [];
   return sql` ON CONFLICT DO UPDATE SET ${assignmentList(withStamps(printer, target.shape, refusingRespelledParents(printer, target.shape, assignments, '')))}${conditions}`;
 }

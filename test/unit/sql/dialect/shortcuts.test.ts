@@ -137,7 +137,7 @@ test('no shortcut hides an index or is stored', async () => {
   await session.run(`CREATE TRIGGER g AFTER INSERT ON u FOR EACH ROW DELETE FROM t WHERE ${where}`);
   const stored = session.database.prepare('SELECT group_concat(sql) FROM sqlite_schema').pluck().get();
   expect(stored).toContain('obs_mysql_like_uca900');
-  expect(stored).not.toMatch(/octet_length|rtrim\(doc ->>/);
+  expect(stored).not.toMatch(/octet_length|coalesce/);
 });
 
 test.each(encodings)(

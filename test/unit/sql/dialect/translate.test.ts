@@ -5,12 +5,11 @@ import { sessionVariableBytesMax } from '../../../../src/sql/limits.ts';
 import { DialectSession } from '../../../support/dialect-session.ts';
 import { prepared, preparedLenient } from '../../../support/dialect-tables.ts';
 
-const counts = (changed: string): string => ` WHERE obs_mysql_count_changes(${changed})`;
+/** Ends an upsert into t. `unusedId`: the id that was generated for a row that exists. */
+const counts = (changed: string, unusedId = 'NULL'): string =>
+  ` WHERE obs_mysql_count_changes(${changed}) AND __obs_last_insert_id(iif(${changed}, "id", 0), ${unusedId}) IS NOT NULL`;
 const changesA = '"a" COLLATE BINARY IS NOT (excluded.a)';
-/** Behind each upsert into t that gives the ids itself. */
-const tellsId = ' AND __obs_last_insert_id("id", NULL) IS NOT NULL';
-/** Behind one that may leave them to t. */
-const tellsMadeId = tellsId.replace('NULL', 'excluded."id"');
+const madeId = 'nullif(excluded."id", "id")';
 
 /** MySQL text, SQLite text. SQLite must prepare the second. */
 test.each([
@@ -89,15 +88,15 @@ test.each([
   ["REPLACE t (b) VALUES ('y')", `REPLACE INTO "t" ("b") VALUES ('y')`],
   [
     'INSERT INTO t (id, a) VALUES (1, 2) ON DUPLICATE KEY UPDATE a = VALUES(a) + t.a, b = DEFAULT',
-    `INSERT INTO "t" ("id", "a") VALUES (1, 2) ON CONFLICT DO UPDATE SET "a" = excluded.a + t.a, "b" = ('x')${counts(`"a" COLLATE BINARY IS NOT (excluded.a + t.a) OR "b" COLLATE BINARY IS NOT (('x'))`)}${tellsId}`,
+    `INSERT INTO "t" ("id", "a") VALUES (1, 2) ON CONFLICT DO UPDATE SET "a" = excluded.a + t.a, "b" = ('x')${counts(`"a" COLLATE BINARY IS NOT (excluded.a + t.a) OR "b" COLLATE BINARY IS NOT (('x'))`)}`,
   ],
   [
     'INSERT INTO t (id, a) VALUES (1, 2) AS n ON DUPLICATE KEY UPDATE a = n.a',
-    `INSERT INTO "t" ("id", "a") VALUES (1, 2) ON CONFLICT DO UPDATE SET "a" = excluded.a${counts(changesA)}${tellsId}`,
+    `INSERT INTO "t" ("id", "a") VALUES (1, 2) ON CONFLICT DO UPDATE SET "a" = excluded.a${counts(changesA)}`,
   ],
   [
     'INSERT INTO t (a) SELECT a FROM u ON DUPLICATE KEY UPDATE a = VALUES(a)',
-    `INSERT INTO "t" ("a") SELECT * FROM (SELECT a FROM u) WHERE true ON CONFLICT DO UPDATE SET "a" = excluded.a${counts(changesA)}${tellsMadeId}`,
+    `INSERT INTO "t" ("a") SELECT * FROM (SELECT a FROM u) WHERE true ON CONFLICT DO UPDATE SET "a" = excluded.a${counts(changesA, madeId)}`,
   ],
   [
     'INSERT INTO t (a) VALUES (1) ON CONFLICT DO NOTHING RETURNING id',
@@ -156,7 +155,7 @@ test.each([
   ],
   [
     'INSERT INTO t (a) VALUES (1) ON DUPLICATE KEY UPDATE id = LAST_INSERT_ID(id)',
-    `INSERT INTO "t" ("a") VALUES (1) ON CONFLICT DO UPDATE SET "id" = __obs_last_insert_id(CAST(id AS INTEGER))${counts('"id" COLLATE BINARY IS NOT (__obs_last_insert_id(CAST(id AS INTEGER)))')}${tellsMadeId}`,
+    `INSERT INTO "t" ("a") VALUES (1) ON CONFLICT DO UPDATE SET "id" = __obs_last_insert_id(CAST(id AS INTEGER))${counts('"id" COLLATE BINARY IS NOT (__obs_last_insert_id(CAST(id AS INTEGER)))', madeId)}`,
   ],
 ])('an assignment may give a value to remember: %s', async (text, expected) => {
   const session = preparedLenient();
@@ -255,7 +254,7 @@ test.each([
     'LOCK TABLES `t` READ /*!32311 LOCAL */, u AS v READ',
     [{ kind: 'begin', readOnly: true, locksTables: true }],
   ],
-  ['FLUSH TABLES WITH READ LOCK', [{ kind: 'begin', readOnly: true, locksTables: true }]],
+  ['LOCK TABLES t READ', [{ kind: 'begin', readOnly: true, locksTables: true }]],
   ['FLUSH /*!40101 LOCAL */ TABLES', [{ kind: 'ok' }]],
   ['UNLOCK TABLES', [{ kind: 'unlock' }]],
   [

@@ -1,0 +1,78 @@
+/** Refuses the operands for which a call would give another result than in MySQL. */
+import type { Cell } from '../../../base/cell.ts';
+import { describeCollation } from '../../../base/collations.ts';
+import type { Binder } from '../bind/binder.ts';
+import { resultValues, roundsItems } from '../bind/queries.ts';
+import { constantOf, isCall, isPlaceholder, type Value, wordOf } from '../bind/typed-tree.ts';
+import type { Arguments } from '../operations/operation.ts';
+import { operationOf } from '../operations/table.ts';
+import { call } from '../parse/expressions.ts';
+
+const comparisons = /^([<=>]+|between|in|any row|all rows)$/;
+
+/** MySQL rounds the quotients of a subquery if its plan stores them, which is not certain in these cases. */
+function hasUncertainDigits(value: Value, isMembership: boolean): boolean {
+  const body = value.kind === 'query' ? value.query.body : undefined;
+  if (body?.kind !== 'select' || body.from === null || roundsItems(body) === isMembership) return false;
+  return resultValues(body.items).some(item => item.value.type.unrounded === true);
+}
+
+const isRelevance = (value: Value): boolean =>
+  isCall(value.kind === 'item' ? value.value : value, 'match against');
+
+export function refuseInexactOperands({ statement }: Binder, name: string, args: readonly Value[]): void {
+  if (!comparisons.test(name)) return;
+  const isMembership = args[1]?.kind === 'word' && wordOf(args[1]) === (name === 'all rows' ? '<>' : '=');
+  if (args.some(arg => hasUncertainDigits(arg, isMembership)))
+    statement.differs(
+      "the digits of this subquery's quotient or average depend on MySQL's plan",
+      'ROUND both sides',
+    );
+  if (args.some(isRelevance) && !args.every(arg => isRelevance(arg) || constantOf(arg) === 0))
+    statement.differs("MATCH has another relevance than MySQL's", 'compare it with 0, or sort by it');
+}
+
+/** Whether MySQL holds the texts of this character set in other bytes than those of UTF-8. */
+export const isConverted = (characterSet: Cell | undefined): boolean =>
+  typeof characterSet === 'string' && !/^(utf8\w*|binary|ascii)$/.test(characterSet);
+
+/** The same value, which fails if it is used as bytes that are not those of its character set. */
+export function withCheckedBytes({ options }: Binder, value: Value): Value {
+  const { kind, collation, holds } = value.type;
+  const isText =
+    kind === 'text' || kind === 'enum' || kind === 'set' || (isPlaceholder(value) && holds !== 'bytes');
+  if (
+    !isText ||
+    options.shapeOf === undefined ||
+    (value.kind === 'string' && /^[\0-\x7f]*$/.test(value.text))
+  )
+    return value;
+  const isOfClient = value.kind === 'string' || isPlaceholder(value);
+  const ofClient = isOfClient ? options.setting?.('character_set_connection') : undefined;
+  if (
+    !isConverted(
+      collation?.declared === undefined ? ofClient : describeCollation(collation.declared).characterSet,
+    )
+  )
+    return value;
+  const syntax = call('ascii only', { kind: 'null' });
+  return {
+    kind: 'call',
+    operation: operationOf(syntax),
+    args: [value] as readonly Value[] as Arguments<Value>,
+    clauses: undefined,
+    syntax,
+    type: value.type,
+  };
+}
+
+const readsBytes = /^(binary|(octet_|bit_)?length|md5|sha[12]?|crc32|hex|to_base64|ascii|ord)$/;
+
+/** The arguments of a call, with a check of each text whose bytes decide the result. */
+export function checkingBytes(binder: Binder, name: string, args: readonly Value[]): readonly Value[] {
+  const usesBytes =
+    readsBytes.test(name) ||
+    args.some(arg => arg.type.kind === 'binary') ||
+    (name === 'cast' && /binary|blob/.test(wordOf(args[1])));
+  return usesBytes ? args.map(arg => withCheckedBytes(binder, arg)) : args;
+}
