@@ -7,6 +7,8 @@
  */
 import { counterNotesMax } from '../limits.ts';
 import type { Connection } from '../pages/connection.ts';
+import { isSqliteError } from '../sqlite-errors.ts';
+import type { SqlConnection } from './sql-connection.ts';
 
 /** The last id of each table that generates ids, or 0. */
 type Counters = ReadonlyMap<string, bigint>;
@@ -29,6 +31,16 @@ export function readCounters(database: Connection): Counters {
   return new Map(database.prepare<[], [string, bigint]>(sql).raw().safeIntegers().all());
 }
 
+/** If `work` fails, as on a full disk, the client's own statement reports the cause. */
+function unlessFileFails(writer: SqlConnection, work: (database: Connection) => void): void {
+  try {
+    work(writer.connection);
+  } catch (error) {
+    if (!isSqliteError(error)) throw error;
+    writer.commitFailed();
+  }
+}
+
 /**
  * The counters of the MySQL dialect's tables that a rollback has lowered. A rollback commits nothing, so they
  * stay in memory until the next write stores them. SQLite's own tables issue such ids again, as in a file.
@@ -37,7 +49,11 @@ export class RolledBackIds {
   readonly #lastIds = new Map<string, bigint>();
 
   /** Call before a rollback. */
-  note(database: Connection): void {
+  note(writer: SqlConnection): void {
+    unlessFileFails(writer, database => this.#note(database));
+  }
+
+  #note(database: Connection): void {
     if (!hasTable(database, 'sqlite_sequence')) return;
     const sql = `SELECT name, CAST(seq AS INTEGER) FROM sqlite_sequence
       WHERE name IN (SELECT name FROM sqlite_schema WHERE type = 'table' AND instr(sql, '/*mysql '))`;
@@ -46,8 +62,11 @@ export class RolledBackIds {
   }
 
   /** Call before a write. That may be rolled back too, so a counter is kept until it is found raised. */
-  restore(database: Connection): void {
-    if (this.#lastIds.size === 0) return;
+  restore(writer: SqlConnection): void {
+    if (this.#lastIds.size > 0) unlessFileFails(writer, database => this.#restore(database));
+  }
+
+  #restore(database: Connection): void {
     const counters = readCounters(database);
     for (const [name, lastId] of this.#lastIds)
       if ((counters.get(name) ?? lastId) >= lastId) this.#lastIds.delete(name);

@@ -30,10 +30,11 @@ import {
 import { RolledBackIds } from './id-counters.ts';
 import { ReadSet } from './read-set.ts';
 import { type RowCursor, sampleValues } from './row-cursor.ts';
+import { translated, undoneTransaction, unknownStatement } from './runner-errors.ts';
 import { SchemaTraits } from './schema-traits.ts';
 import { conflict, runWhole, ShortTransaction } from './short-transaction.ts';
 import type { SqlConnection } from './sql-connection.ts';
-import { isSqliteError, statementError } from '../sqlite-errors.ts';
+import { isSqliteError } from '../sqlite-errors.ts';
 import { storeOutcome } from '../stored-outcomes.ts';
 import { cachingGuard } from './statement-cache.ts';
 import { firstWord, mayNameTable, type StatementKind } from '../statement-guard.ts';
@@ -151,7 +152,7 @@ export class StatementRunner {
     assert(this.#writerServes && this.#writing === undefined, 'the writer is free');
     this.#setForeignKeys(foreignKeys);
     if (!batch.every(({ kind }) => changesSchema(kind))) this.#writer.checkTriggers();
-    this.#keepIds('restore');
+    this.#rolledBackIds.restore(this.#writer);
     const together = batch.length > 1 && !(foreignKeys && this.#traits.defersForeignKeys);
     const outcome = together ? runBatch(this.#writer, batch) : runOneByOne(this.#writer, batch);
     this.#writer.usePragmas(0);
@@ -186,17 +187,7 @@ export class StatementRunner {
     this.#writer.checkTriggers();
     translated('BEGIN', () => this.#writer.beginWrite());
     this.#writing = session;
-    this.#keepIds('restore');
-  }
-
-  /** If this fails, as on a full disk, the client's own statement reports the cause. */
-  #keepIds(step: 'note' | 'restore'): void {
-    try {
-      this.#rolledBackIds[step](this.#writer.connection);
-    } catch (error) {
-      if (!isSqliteError(error)) throw error;
-      this.#writer.commitFailed();
-    }
+    this.#rolledBackIds.restore(this.#writer);
   }
 
   /**
@@ -370,9 +361,9 @@ export class StatementRunner {
         if (kind === 'unknown') throw unknownStatement();
         this.#hasWritten ||= !prepared.readOnly && kind !== 'savepoint';
         const undoes = kind === 'savepoint' && firstWord(statement.sql) === 'ROLLBACK';
-        if (undoes) this.#keepIds('note');
+        if (undoes) this.#rolledBackIds.note(this.#writer);
         const result = runUndoable(writer, prepared, statement);
-        if (undoes) this.#keepIds('restore');
+        if (undoes) this.#rolledBackIds.restore(this.#writer);
         return result;
       } catch (error) {
         const explained = explainedError(error, writer, { statement, kind });
@@ -464,7 +455,7 @@ export class StatementRunner {
     this.#optimistic.delete(session);
     this.#endRead(session);
     if (this.#writing !== session) return;
-    if (this.#hasWritten) this.#keepIds('note');
+    if (this.#hasWritten) this.#rolledBackIds.note(this.#writer);
     this.#rollbackWriter();
   }
 
@@ -601,22 +592,4 @@ export class StatementRunner {
   }
 }
 
-const undoneTransaction = (): ObError =>
-  new ObError('OBS_TENANT_TRANSACTION_ENDED', { why: 'the tenant undid its most recent changes' });
-
 const changesSchema = (kind: BatchMember['kind']): boolean => kind === 'schema' || kind === 'alone';
-
-/** The error for an unrecognised statement that SQLite nevertheless prepared. Such a statement never runs. */
-const unknownStatement = (): ObError =>
-  new ObError('OBS_SQL_FORBIDDEN', {
-    what: 'this statement',
-    instead: 'Use the data, schema and transaction statements of SQLite.',
-  });
-
-function translated<Result>(sql: string, work: () => Result): Result {
-  try {
-    return work();
-  } catch (error) {
-    throw statementError(error, sql);
-  }
-}
