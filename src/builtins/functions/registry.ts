@@ -5,6 +5,7 @@
  */
 import type { Database } from 'better-sqlite3';
 import type { Cell } from '../../base/cell.ts';
+import { ObError } from '../../base/errors.ts';
 import { decimalFunctions } from '../values/decimal-arithmetic.ts';
 import { shortcutFunctions } from '../values/shortcut-operands.ts';
 import { collationFunctions } from '../values/sort-keys.ts';
@@ -36,6 +37,24 @@ const tables: readonly FunctionTable[] = [
   textSearchFunctions,
 ];
 
+/**
+ * A client in the SQLite dialect can call any function with any values, although some expect only those that
+ * the translator gives them. An error that is not catalogued would end the server as a broken invariant.
+ */
+function refusingFaults<Arguments extends unknown[], Result>(
+  name: string,
+  body: (...args: Arguments) => Result,
+): (...args: Arguments) => Result {
+  return (...args) => {
+    try {
+      return body(...args);
+    } catch (error) {
+      if (error instanceof ObError || (error as Error).name === 'SqliteError') throw error;
+      throw new ObError('OBS_SQL_ARGUMENT', { what: name }, error);
+    }
+  };
+}
+
 export function registerFunctions(connection: Database): void {
   registerVectorFunctions(connection);
   registerVectorSearch(connection);
@@ -43,19 +62,20 @@ export function registerFunctions(connection: Database): void {
   for (const [name, definition] of tables.flatMap(table => Object.entries(table))) {
     if ('scalar' in definition) {
       const deterministic = definition.volatile !== true;
-      connection.function(functionPrefix + name, { ...options, deterministic }, definition.scalar);
+      const scalar = refusingFaults(name, definition.scalar);
+      connection.function(functionPrefix + name, { ...options, deterministic }, scalar);
       continue;
     }
-    const inverse = (state: Accumulator, ...args: unknown[]): Accumulator => {
+    const inverse = refusingFaults(name, (state: Accumulator, ...args: unknown[]): Accumulator => {
       state.remove?.(...(args as Cell[]));
       return state;
-    };
+    });
     connection.aggregate<Accumulator>(functionPrefix + name, {
       ...options,
       start: definition.aggregate,
-      step: (state: Accumulator, ...args: unknown[]) => state.add(...(args as Cell[])),
+      step: refusingFaults(name, (state: Accumulator, ...args: unknown[]) => state.add(...(args as Cell[]))),
       ...(definition.aggregate().remove === undefined ? {} : { inverse }),
-      result: state => state.result(),
+      result: refusingFaults(name, (state: Accumulator) => state.result()),
     });
   }
 }
