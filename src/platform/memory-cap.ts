@@ -83,6 +83,14 @@ export async function watchMemory(work: WorkCounter): Promise<string> {
   }
 }
 
+/** For a child whose parent needs no reason: kills it when the work that is counted takes too much memory. */
+export function capMemory(): WorkCounter {
+  const work = new WorkCounter();
+  yieldMemoryFirst();
+  void watchMemory(work).then(() => process.kill(process.pid, 'SIGKILL'));
+  return work;
+}
+
 function residentBytes(): number | undefined {
   try {
     return process.memoryUsage.rss();

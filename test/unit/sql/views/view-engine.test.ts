@@ -503,6 +503,16 @@ test('queries without an end are ended, however many, and whoever waits behind t
   impatient.close();
 });
 
+test('a query that takes too much memory ends only the process', async () => {
+  const copies = Array.from({ length: 8 }, (_, at) => `zeroblob(200000000 + ${at}) || 'a'`);
+  const greedy = `WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 10000000)
+    SELECT length(max(${copies.join()})), (SELECT count(*) FROM n)`;
+  await expect(engine.run(greedy, [], { sys: true, rowsMax: 1 } as ViewContext)).rejects.toMatchObject({
+    code: 'OBS_SQL_VIEW_BUSY',
+  });
+  expect((await ask('copy', 'SELECT TENANT_NAME FROM oceanbase.DBA_OB_TENANTS')).rows).toEqual([['copy']]);
+});
+
 test('the process stays while it is used, and ends when nobody asks for a while', async () => {
   const clock = new ManualClock();
   const rested = new ViewEngine({ clock, timeoutMs: 5_000, server: () => null });
