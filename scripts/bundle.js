@@ -24,6 +24,7 @@ export const entries = [
   'platform/lookup-process',
   'replica/rejoin/report-thread',
   'server/proxy-process',
+  'server/sqlite/template-process',
   'server/sqlite/template-thread',
   'sql/translation/thread',
   'sql/views/view-process',

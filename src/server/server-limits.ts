@@ -79,5 +79,7 @@ function rejectionWarnings({ listener, rejection = [] }: Renewable, address: str
   ];
 }
 
-/** The copy of a template up to this size is rewritten in less time than a thread needs to start. */
+/** The copy of a template up to this size is rewritten in less time than a process needs to start. */
 export const templateInlineBytesMax = 1_048_576;
+/** How long a process may take to rewrite such a copy: two minutes, and a second for each megabyte. */
+export const templateRewriteMsMax = (bytes: number): number => 120_000 + Math.ceil(bytes / 1_000);

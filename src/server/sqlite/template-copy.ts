@@ -4,10 +4,12 @@
  *
  * Must never leave a credential of the template in the copy, or anything that was deleted from it.
  */
-import { once } from 'node:events';
 import { statSync } from 'node:fs';
 import type { TemplateCopy, TemplateStager } from '../../api/sign-up.ts';
-import { startThread } from '../../platform/thread.ts';
+import { virtualTableOf } from '../../base/virtual-table.ts';
+import { type Clock, nodeClock, within } from '../../platform/clock.ts';
+import { JobPool } from '../../platform/job-pool.ts';
+import { processRunner, startProcess } from '../../platform/process.ts';
 import type { TenantHost } from '../../replica/host.ts';
 import type { TenantRegistry } from '../../replica/lifecycle/tenant-registry.ts';
 import { copyApplied } from '../../replica/transfer/database-copy.ts';
@@ -16,7 +18,8 @@ import type { Staging } from '../../replica/transfer/staging.ts';
 import type { UserTenant } from '../../replica/user-tenant.ts';
 import { tokenUser } from '../../sql/libsql/tokens.ts';
 import { credentialsOf, rootWith, rowOfUser } from '../../sql/users.ts';
-import { templateInlineBytesMax } from '../server-limits.ts';
+import { templateInlineBytesMax, templateRewriteMsMax } from '../server-limits.ts';
+import { schemaOf, withDatabase } from './closed-database.ts';
 import { finishTemplateCopy, type TemplateFile } from './sqlite-files.ts';
 
 export function templateStager(host: TenantHost, registry: TenantRegistry, staging: Staging): TemplateStager {
@@ -49,14 +52,30 @@ export function templateStager(host: TenantHost, registry: TenantRegistry, stagi
   };
 }
 
-/** Runs `finishTemplateCopy`, in a thread unless the file is small. */
-export async function finishCopy(workerData: TemplateFile, bytes: number): Promise<void> {
-  if (bytes <= templateInlineBytesMax) return finishTemplateCopy(workerData);
-  const thread = startThread('./template-thread', import.meta.url, { workerData });
+const hasVirtualTable = (path: string): boolean =>
+  withDatabase(path, database => schemaOf(database).some(({ sql }) => virtualTableOf(sql) !== null));
+
+/**
+ * Runs `finishTemplateCopy`, in a process unless the file is small and has no virtual table. Rebuilding a
+ * full-text index reads its content, which may be a tenant's view that crashes SQLite or never ends.
+ */
+export async function finishCopy(file: TemplateFile, bytes: number, clock: Clock = nodeClock): Promise<void> {
+  if (bytes <= templateInlineBytesMax && !hasVirtualTable(file.path)) return finishTemplateCopy(file);
+  const msMax = templateRewriteMsMax(bytes);
+  const pool = new JobPool<TemplateFile, { readonly failure: string | null }>({
+    clock,
+    runnersMax: 1,
+    runnersPerOwnerMax: 1,
+    idleMs: msMax,
+    start: events => processRunner(startProcess('./template-process', import.meta.url), events),
+    lost: why => new Error(`the copy could not be rewritten: ${why}`),
+  });
+  const late = new Error(`the copy was not rewritten after ${msMax} ms`);
   try {
-    const [failure] = (await once(thread, 'message')) as [string | null];
-    if (failure !== null) throw new Error(failure);
+    const reply = await within(clock, msMax, pool.run('copy', file).answer);
+    if (reply === undefined) throw late;
+    if (reply.failure !== null) throw new Error(reply.failure);
   } finally {
-    await thread.terminate();
+    await pool.close(late);
   }
 }

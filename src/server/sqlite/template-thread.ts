@@ -1,11 +1,13 @@
-/** Finishes the copy of a large template, which would keep the main thread from renewing leases. */
-import { parentPort, workerData } from 'node:worker_threads';
+/** The working thread of `template-process.ts`. It finishes each copy that it is sent. */
+import { parentPort } from 'node:worker_threads';
 import { finishTemplateCopy, type TemplateFile } from './sqlite-files.ts';
 
-try {
-  finishTemplateCopy(workerData as TemplateFile);
-  parentPort?.postMessage(null);
-} catch (error) {
-  // SQLite's errors lose their message on the way to another thread.
-  parentPort?.postMessage((error as Error).message);
-}
+parentPort?.on('message', (file: TemplateFile) => {
+  try {
+    finishTemplateCopy(file);
+    parentPort?.postMessage({ failure: null });
+  } catch (error) {
+    // SQLite's errors lose their message on the way to another thread.
+    parentPort?.postMessage({ failure: (error as Error).message });
+  }
+});
