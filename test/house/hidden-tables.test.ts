@@ -8,7 +8,7 @@ const namesIn = (paths: readonly string[]): Set<string> =>
 
 /** Savepoints, functions, aliases and prefixes, and tables that are never committed to a tenant. */
 const otherNames =
-  'check last_insert_id other probe requote rows seen session_ state statement token_ transaction vector_ view';
+  'check last_insert_id list other probe requote rows seen session_ state statement token_ transaction vector_ view';
 
 test('the list of hidden tables has exactly those that the source uses in a user tenant', () => {
   const ofSysTenant = namesIn([...filesBelow('src/sys'), ...filesBelow('src/cluster/root')]);
