@@ -42,7 +42,7 @@ test.for([
       const world = new ObserverWorld(new Sim(1, undefined), { servers, tenants: 1, usesArchive: true });
       world.sim.runFor(1_000);
       const settings = { others: 'leave', intervalMs: 0, reinstates: true, observeOnly: false };
-      world.enable(world.site('A'), { ...settings, thresholdMs: undefined, ...given });
+      world.enable(world.site('A'), { ...settings, thresholdMs: undefined, ...(given as object) });
       world.sim.runFor(1_000);
       return world.site('B').stored.state.enrolment;
     });

@@ -127,7 +127,7 @@ test('replies arrive as they were sent, in their order, with every byte of a bod
   );
 });
 
-test('frames give what a structured clone does, however their stream is cut', () => {
+test('frames give what a structured clone does, however their stream is cut', async () => {
   const large = fc
     .nat(200_000)
     .chain(length => fc.constantFrom('é'.repeat(length), new Uint8Array(length).fill(7)));
@@ -139,8 +139,8 @@ test('frames give what a structured clone does, however their stream is cut', ()
   });
   const messages = fc.array(fc.array(fc.oneof(any, unusual, large), { maxLength: 3 }), { maxLength: 4 });
   const cuts = fc.array(fc.oneof(fc.nat(5), fc.nat(100_000)));
-  fc.assert(
-    fc.property(messages, cuts, (sent, lengths) => {
+  await fc.assert(
+    fc.asyncProperty(messages, cuts, async (sent, lengths) => {
       let rest = Buffer.concat(sent.map(encodeFrame));
       const [reader, arrived] = [new FrameReader(), []];
       for (const length of [...lengths, rest.length]) {

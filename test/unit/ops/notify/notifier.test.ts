@@ -48,7 +48,7 @@ async function notifying(given = {}) {
   const pass = async seconds => {
     for (let count = 0; count < seconds; count++) {
       await new Promise(setImmediate);
-      await clock.advance(1_000);
+      clock.advance(1_000);
     }
     await new Promise(setImmediate);
   };

@@ -32,7 +32,7 @@ function pair(tenants: number, msEach: number) {
   const settle = async work => {
     let result;
     void work.then(value => (result = { value, ms: elapsedMs(), ...counts }));
-    for (await turn(); result === undefined; await turn()) await clock.advance(50);
+    for (await turn(); result === undefined; await turn()) clock.advance(50);
     return result;
   };
   return { a, b, clock, counts, elapsedMs, settle, toB: poll => b.take(poll) };

@@ -8,9 +8,11 @@ import { postWebhook } from '../../../../src/server/network/webhook.ts';
 
 async function receiver(respond) {
   const requests = [];
-  const server = createServer(async (request, response) => {
-    requests.push({ url: request.url, headers: request.headers, body: await text(request) });
-    respond(response);
+  const server = createServer((request, response) => {
+    void text(request).then(body => {
+      requests.push({ url: request.url, headers: request.headers, body });
+      respond(response);
+    });
   }).listen(0, '127.0.0.1');
   await once(server, 'listening');
   onTestFinished(() => void server.close().closeAllConnections());

@@ -62,7 +62,7 @@ test('a crash fails its statement, the neighbour continues, and the next crash c
     await run(session, 'INSERT INTO t VALUES (3)');
   }
   const second = await start(culprit, `SELECT ${search}`, doomed);
-  expect(pool.processes.map(({ owner }) => owner).toSorted()).toEqual(['culprit', null]);
+  expect(pool.processes.map(({ owner }) => owner ?? 'shared').toSorted()).toEqual(['culprit', 'shared']);
   clock.advance(1.2 * stuckMs);
   expect(await second.outcome).toBe('OBS_SQL_ENGINE_ENDED');
   await open.commit();
