@@ -4,7 +4,7 @@
  *
  * An established connection never throws. Any failure is reported once, through `onClose`.
  */
-import { connect as connectTcp, createServer, isIP, type Server, type Socket } from 'node:net';
+import { connect as connectTcp, isIP, type Server, type Socket } from 'node:net';
 import {
   connect as connectTls,
   createSecureContext,
@@ -15,6 +15,7 @@ import {
 } from 'node:tls';
 import { isLoopback, type NetAddress } from '../base/address.ts';
 import { tlsHandshakeMs, tlsHandshakesMax } from '../base/limits.ts';
+import { openAcceptors } from './acceptors.ts';
 import type { PinnedKey } from './pinned-key.ts';
 import { currentPin, hasPin, type PeerService, pinnedOptions, wrongKeyText } from './pinned-tls.ts';
 import { onChunk } from './socket-reading.ts';
@@ -94,6 +95,8 @@ export class TlsRefusal extends Error {
 
 export interface ListenOptions {
   readonly connectionsMax: number;
+  /** How many connections can be accepted in one turn of the event loop. The default is 1. */
+  readonly acceptors?: number;
   readonly tls?: ServerTls;
   /** A client that pins one of these keys gets it, and any other client gets `tls` or else the first. */
   readonly keys?: readonly PinnedKey[];
@@ -319,22 +322,19 @@ function tlsServer(
   return server;
 }
 
-function listen(
+async function listen(
   address: NetAddress,
   options: ListenOptions,
   accept: (connection: Connection) => void,
 ): Promise<Listener> {
-  const { tls, keys = [] } = options;
-  const strangers = new TlsStrangers(options.connectionsMax);
+  const { tls, keys = [], connectionsMax, acceptors = 1 } = options;
+  const strangers = new TlsStrangers(connectionsMax);
   const served = new Set<Socket>();
+  let openCount = 0;
   const serve = (socket: TLSSocket): void => {
     if (served.size >= serviceConnectionsMax) return void socket.destroy();
     served.add(socket);
-    server.maxConnections += 1;
-    socket.once('close', () => {
-      served.delete(socket);
-      server.maxConnections -= 1;
-    });
+    socket.once('close', () => served.delete(socket));
     options.services?.[socket.alpnProtocol as PeerService](socket.setNoDelay(true));
   };
   const accepted = (socket: Socket): void => {
@@ -343,29 +343,22 @@ function listen(
     else accept(new SocketConnection(socket));
   };
   const own = tls ?? keys[0];
-  const server: Server =
-    own === undefined
-      ? createServer(accepted)
-      : tlsServer(own, options, accepted).on('connection', socket => strangers.came(socket));
-  server.maxConnections = options.connectionsMax;
-  return new Promise((resolve, reject) => {
-    server.once('error', reject);
-    server.listen(address.port, address.host, () => {
-      server.removeListener('error', reject);
-      // Errors of a listening socket concern single connections that were gone before they were accepted.
-      server.on('error', () => {});
-      const bound = server.address();
-      const port = bound !== null && typeof bound === 'object' ? bound.port : address.port;
-      resolve({
-        address: { host: address.host, port },
-        close: () => {
-          strangers.close();
-          for (const socket of served) socket.destroy();
-          return new Promise<void>(done => server.close(() => done()));
-        },
-      });
-    });
+  const secure = own && tlsServer(own, options, accepted).on('connection', socket => strangers.came(socket));
+  const { port, close } = await openAcceptors(address, acceptors, socket => {
+    if (openCount - served.size >= connectionsMax) return void socket.destroy();
+    openCount += 1;
+    socket.once('close', () => (openCount -= 1));
+    if (secure === undefined) accepted(socket);
+    else secure.emit('connection', socket);
   });
+  return {
+    address: { host: address.host, port },
+    close: () => {
+      strangers.close();
+      for (const socket of served) socket.destroy();
+      return close();
+    },
+  };
 }
 
 export const nodeNet: Net = { connect, listen };

@@ -5,6 +5,8 @@
 export const peerHandshakeTimeoutMs = 10_000;
 /** Unauthenticated connections; any further one is closed immediately. */
 export const peerHandshakesMax = 64;
+/** A TLS handshake takes a few turns of the event loop, so a burst stays below `tlsHandshakesMax`. */
+export const peerAcceptors = 8;
 /** Total connections from remote sites. */
 export const peerConnectionsMax = 1_024;
 /** Outstanding requests per connection. */

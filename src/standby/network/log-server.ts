@@ -26,6 +26,7 @@ import type { Connection, Listener, ListenOptions, Net, ServerTls } from '../../
 import type { Random } from '../../platform/random.ts';
 import {
   followerHoldBytesDefault,
+  peerAcceptors,
   peerConnectionsMax,
   peerHandshakesMax,
   peerHandshakeTimeoutMs,
@@ -103,6 +104,7 @@ export class LogServer {
       // The extra capacity lets connections beyond the limit receive an error.
       {
         connectionsMax: peerConnectionsMax + peerHandshakesMax,
+        acceptors: peerAcceptors,
         ...(tls === undefined ? {} : { tls }),
         ...invited,
       },
