@@ -70,7 +70,8 @@ const needsVite = /\bvi\s*\.(mock|doMock|resetModules)\b/;
 const loaders = {
   unit: { ...inProcess, isolate: false },
   isolated: inProcess,
-  mocked: { ...inProcess, experimental: {} },
+  // What a setup file loads could not be mocked.
+  mocked: { ...inProcess, experimental: {}, setupFiles: [] },
 };
 
 function unitProjectOf(path: string): string {

@@ -6,6 +6,7 @@ import Database from 'better-sqlite3';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { databasePath } from '../../../src/tenant/database-path.ts';
 import type { EngineSession } from '../../../src/tenant/engine.ts';
+import { FrameReader } from '../../../src/tenant/frames.ts';
 import { readsGatheredMax } from '../../../src/tenant/limits.ts';
 import { outcomeOf, rows, run, TenantSite } from '../../support/tenant-site.ts';
 import { until } from '../../support/wait.ts';
@@ -68,8 +69,13 @@ test('a COMMIT reaches the worker in the same turn, with the first statement of 
   await run(one, 'UPDATE t SET a = 7 WHERE id = 1');
   const sql = 'UPDATE t SET a = a + 1 WHERE id = 1';
   const next = two.begin('write', { pipelined: true }).then(() => run(two, sql));
-  const post = vi.spyOn(MessagePort.prototype, 'postMessage');
-  const inThisTurn = new Promise(resolve => setImmediate(() => resolve(post.mock.calls[0]?.[0])));
+  const posted = [];
+  const { postMessage } = MessagePort.prototype;
+  vi.spyOn(MessagePort.prototype, 'postMessage').mockImplementationOnce(function (frame, transferred) {
+    posted.push(...new FrameReader().read(Buffer.from(frame.slice(0))));
+    postMessage.call(this, frame, transferred);
+  });
+  const inThisTurn = new Promise(resolve => setImmediate(() => resolve(posted[0])));
   const committing = one.commit();
   expect(await inThisTurn).toEqual(
     expect.arrayContaining([expect.objectContaining({ kind: 'commit' }), sql]),
