@@ -1,4 +1,5 @@
 /** Reads a virtual table's module and options from the CREATE text that SQLite keeps. */
+import { sqliteTokens, tokenName } from './sqlite-script.ts';
 import { partsOf, unquoted } from './stored-schema.ts';
 
 export interface VirtualTable {
@@ -11,8 +12,6 @@ export interface VirtualTable {
   readonly options: ReadonlyMap<string, string>;
 }
 
-const headPattern =
-  /^CREATE VIRTUAL TABLE (?:"[^"]*"|'[^']*'|`[^`]*`|\[[^\]]*\]|[^"'`[])+?\bUSING\W+(\w+)[^(]*/i;
 const storingModules: ReadonlySet<string> = new Set([
   'fts3',
   'fts4',
@@ -24,8 +23,10 @@ const storingModules: ReadonlySet<string> = new Set([
 ]);
 
 export function virtualTableOf(sql: string): VirtualTable | null {
-  const [head, module] = headPattern.exec(sql) ?? [];
-  if (head === undefined || module === undefined) return null;
+  if (!/^CREATE VIRTUAL TABLE /i.test(sql)) return null;
+  const using = sqliteTokens(sql).find(({ text }) => text === 'using');
+  const [module, list] = sqliteTokens(sql, using?.end ?? sql.length);
+  if (module === undefined) return null;
   const columns: string[] = [];
   const options = new Map<string, string>();
   for (const { tokens, text } of partsOf(sql).parts) {
@@ -33,7 +34,7 @@ export function virtualTableOf(sql: string): VirtualTable | null {
     if (operator === '=') options.set(unquoted(name).toLowerCase(), unquoted(value));
     else if (name !== undefined) columns.push(text);
   }
-  return { module: module.toLowerCase(), head, columns, options };
+  return { module: tokenName(sql, module), head: sql.slice(0, list?.start), columns, options };
 }
 
 /** False for a table that is computed from others, such as one of `fts5vocab`. */

@@ -1,7 +1,7 @@
 /** Gives `information_schema` the declarations in SQLite's CREATE texts, as JSON. */
 import type { Cell } from '../../base/cell.ts';
 import { shortestSingle } from '../../base/decimal.ts';
-import { sqliteTokens, triggerHead } from '../../base/sqlite-script.ts';
+import { backquoted, sqliteTokens, triggerHead } from '../../base/sqlite-script.ts';
 import {
   declarationOf,
   definitionClause,
@@ -40,12 +40,23 @@ function columnOf(name: string, sql: string, column: string): object {
 
 /** The text after a view's AS, in MySQL's spelling if that was kept. */
 function viewQuery(stored: string): string {
-  const { text, sql } = splitSource(stored.slice(Math.max(0, stored.indexOf('/*mysql '))));
+  const declaration = sqliteTokens(stored, 0, true).find(({ start }) => stored.startsWith('/*mysql ', start));
+  const { text, sql } = splitSource(stored.slice(declaration?.start));
   const definition = text ?? sql;
   for (const token of sqliteTokens(definition))
     if (token.text === 'as') return definition.slice(token.end).trim();
   return definition;
 }
+
+/** Programs look for MySQL's quotes to find the columns that a check reads. */
+const withBackquotes = (sql: string): string =>
+  [...sqliteTokens(sql)].reduceRight(
+    (text, { start, end }) =>
+      sql[start] === '"'
+        ? text.slice(0, start) + backquoted(unquoted(sql.slice(start, end))) + text.slice(end)
+        : text,
+    sql,
+  );
 
 /** MySQL shows a DECIMAL's default with all its fraction digits, a FLOAT's with few, and a BIT's as bits. */
 function shownDefault(declared: string, value: Cell): Cell {
@@ -84,10 +95,7 @@ export const schemaFunctions: FunctionTable = {
   declared_text: {
     scalar: stored => {
       const { text, sql } = splitSource(String(stored ?? ''));
-      // Programs look for MySQL's quotes to find the columns that a check reads.
-      const requoted = (found: string): string =>
-        found.startsWith('"') ? `\`${unquoted(found).replaceAll('`', '``')}\`` : found;
-      return text ?? sql.replaceAll(/'[^']*'|"(?:[^"]|"")*"/g, requoted);
+      return text ?? withBackquotes(sql);
     },
   },
   declared_prefix: {

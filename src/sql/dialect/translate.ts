@@ -289,7 +289,8 @@ function modeOf(context: DialectContext): string {
     (context.refusesDifferences === true ? 64 : 0) +
     (context.countsChangedRows === true ? 128 : 0);
   const { schema, timeZone } = context;
-  const collation = connectionCollation(context)?.declared;
+  const chosen = context.variable('collation_connection');
+  const collation = typeof chosen === 'string' ? chosen : undefined;
   if (timeZone !== undefined || collation !== undefined)
     return `${lexical} ${timeZone} ${collation} ${schema}`;
   return schema === 'oceanbase' || schema === 'information_schema'

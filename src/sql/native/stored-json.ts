@@ -4,7 +4,7 @@
  */
 import { isObError, unlessFailed } from '../../base/errors.ts';
 import { doubleQuoted } from '../../base/sqlite-script.ts';
-import { isNativeTrigger } from '../../base/stored-schema.ts';
+import { declarationOf, isNativeTrigger } from '../../base/stored-schema.ts';
 import type { EngineSession } from '../../tenant/engine.ts';
 import type { TenantAccess } from '../directory.ts';
 import { firstRow, withInternalSession, writeInternally } from '../internal-session.ts';
@@ -17,7 +17,7 @@ export const mayNestJsonSql = "type IN ('view', 'trigger') AND sql LIKE '%json%s
 type Definition = readonly [type: string, name: string, table: string, sql: string];
 
 function nested([type, name, , sql]: Definition): string {
-  if (type === 'view' ? sql.includes('/*mysql {') : !isNativeTrigger(name, sql)) return sql;
+  if (type === 'view' ? declarationOf(sql).source !== undefined : !isNativeTrigger(name, sql)) return sql;
   try {
     return withNestedJson(sql);
   } catch (error) {

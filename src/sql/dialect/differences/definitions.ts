@@ -22,7 +22,8 @@ import { StatementText } from '../lex/statement-text.ts';
 import { reservedWords } from '../parse/parser.ts';
 import { textOf } from '../print/fragment.ts';
 import { bodyText, newColumns, storedBody } from '../schema/trigger-body.ts';
-import { cascadeGuards, isArranged, stampsOnActions } from '../schema/triggers.ts';
+import { cascadeGuards, isArranged, stampedOf, stampsOnActions } from '../schema/triggers.ts';
+import { sameName } from '../schema/table-rebuild.ts';
 import { declaredTriggers, type Trigger } from '../writes/fired-triggers.ts';
 import { rowIdKey } from '../writes/stored-values.ts';
 import { literalCollation } from '../print/collations.ts';
@@ -31,8 +32,12 @@ import { refusal, remedies, type TableUse } from './refusal.ts';
 
 /** What a statement does to a table, itself or through a trigger or a foreign key's action. */
 interface Use extends TableUse {
-  readonly by?: 'trigger' | 'action';
+  /** True for a use by an AFTER trigger, which runs once the row has the values of SET NEW.column. */
+  readonly isAfterRow?: boolean;
 }
+
+/** The uses that each use causes directly, by its JSON. */
+type Effects = ReadonlyMap<string, readonly Use[]>;
 
 const checkedText = (text: string): StatementText =>
   new StatementText(text, { ...defaultMode, refusesDifferences: true });
@@ -115,6 +120,34 @@ export function refuseLateAssignments(
 const storedTriggers = ({ attached }: TableShape): string =>
   attached.flatMap(({ kind, sql }) => (kind === 'trigger' ? sql : [])).join(';');
 
+/** Whether an AFTER trigger may read from its own table what other triggers still have to add for the row. */
+function readsUnfinishedRow(
+  statement: StatementText,
+  shape: TableShape,
+  { timing, event }: Trigger,
+): boolean {
+  if (timing !== 'AFTER' || !statement.uses.some(({ table }) => sameName(table, shape.name))) return false;
+  const assigned = [
+    ...(event === 'UPDATE' ? stampedOf(shape) : []),
+    ...declaredTriggers(shape).flatMap(other => (other.event === event ? other.assigns : [])),
+  ];
+  const unfinished = [
+    ...assigned,
+    ...shape.columns.flatMap(({ name, generated }) => (generated ? name : [])),
+  ];
+  const isEveryColumn = (at: number): boolean =>
+    statement.word(at) === 'natural' ||
+    (statement.symbol(at) === '*' && (statement.word(at + 1) === 'from' || statement.symbol(at + 1) === ','));
+  return statement.tokens.some(
+    ({ text }, at) =>
+      statement.word(at) === 'match' ||
+      (assigned.length > 0 && (isEveryColumn(at) || unfinished.some(name => sameName(name, text)))),
+  );
+}
+
+const outdatedTrigger = (table: string): Error =>
+  refusal('a trigger was translated for other tables, or by an earlier release', remedies.retranslate(table));
+
 function checkTrigger(
   shape: TableShape,
   trigger: Trigger,
@@ -133,13 +166,9 @@ function checkTrigger(
     outdatedFor(statement).length === 0 ? [] : outdatedFor(new StatementText(statement.text, defaultMode));
   if (followsRename(statement, outdated.join(';'), stored))
     throw refusal('a trigger has followed a rename of what it names', remedies.again);
-  const readsOwnRows = statement.uses.some(({ table }) => table.toLowerCase() === shape.name.toLowerCase());
-  if (outdated.length > 0 || (readsOwnRows && !isArranged(shape)))
-    throw refusal(
-      'a trigger was translated for other tables, or by an earlier release',
-      remedies.retranslate(shape.name),
-    );
-  return byTrigger(statement);
+  if (outdated.length > 0 || (!isArranged(shape) && readsUnfinishedRow(statement, shape, trigger)))
+    throw outdatedTrigger(shape.name);
+  return byTrigger(statement).map(use => ({ ...use, isAfterRow: trigger.timing === 'AFTER' }));
 }
 
 /** Returns what the actions of foreign keys do to the children of the rows. */
@@ -206,14 +235,16 @@ export function checkDefinitions(
 ): void {
   if (uses.length === 0) return;
   const pending: Use[] = [...uses];
-  const [seen, needed] = [new Set<string>(), new Set<string>()];
+  const [effects, needed] = [new Map<string, readonly Use[]>(), new Set<string>()];
   for (const use of pending) {
     const key = JSON.stringify(use);
-    if (seen.has(key)) continue;
-    seen.add(key);
+    if (effects.has(key)) continue;
+    effects.set(key, []);
     try {
       const shape = knownShape(use.table, shapeOf);
-      if (shape !== null) pending.push(...checkOnce(shape, use, timeZone === undefined, shapeOf));
+      const caused = shape === null ? [] : checkOnce(shape, use, timeZone === undefined, shapeOf);
+      effects.set(key, caused);
+      pending.push(...caused);
     } catch (error) {
       if (isObError(error, 'OBS_SQL_DIFFERENCE_REFUSED'))
         throw refusal(
@@ -226,13 +257,42 @@ export function checkDefinitions(
     }
   }
   knownShapes([...needed], shapeOf);
-  const written = new Set(
-    pending.flatMap(({ table, event }) => (event === 'SELECT' ? [] : table.toLowerCase())),
-  );
-  const late = pending.find(({ table, isLate }) => isLate === true && written.has(table.toLowerCase()));
-  if (late !== undefined)
-    throw refusal(
-      `SET NEW in a trigger reads '${late.table}' only after the write has changed it`,
-      'compute the value in the statement instead of the trigger',
-    );
+  if (pending.some(({ isLate }) => isLate)) refuseLateReads(uses, effects, shapeOf);
+}
+
+/** These uses and all that they cause, except through those in `skipped`. */
+function reachedFrom(uses: readonly Use[], effects: Effects, skipped: readonly Use[] = []): Use[] {
+  const reached = new Set(uses);
+  for (const use of reached)
+    for (const caused of effects.get(JSON.stringify(use)) ?? [])
+      if (!skipped.includes(caused)) reached.add(caused);
+  return [...reached];
+}
+
+/**
+ * Refuses a SET NEW.column that reads a table which the statement changes. The AFTER trigger of the same
+ * write may change it, since that runs later, as in MySQL.
+ */
+function refuseLateReads(uses: readonly Use[], effects: Effects, shapeOf: ShapeLookup): void {
+  // The statement's own late reads are those of CREATE TRIGGER.
+  for (const write of [undefined, ...reachedFrom(uses, effects).filter(({ event }) => event !== 'SELECT')]) {
+    const caused = write === undefined ? uses : (effects.get(JSON.stringify(write)) ?? []);
+    const lateReads = caused.filter(({ isLate }) => isLate);
+    if (lateReads.length === 0) continue;
+    const changedRead = (skipped: readonly Use[]): Use | undefined => {
+      const writes = reachedFrom(uses, effects, skipped).filter(({ event }) => event !== 'SELECT');
+      return reachedFrom(lateReads, effects).find(read =>
+        writes.some(({ table }) => sameName(table, read.table)),
+      );
+    };
+    const read = changedRead(caused.filter(({ isAfterRow }) => isAfterRow));
+    if (read !== undefined)
+      throw refusal(
+        `SET NEW in a trigger reads '${read.table}' only after the write has changed it`,
+        'compute the value in the statement instead of the trigger',
+      );
+    const shape = write === undefined ? null : knownShape(write.table, shapeOf);
+    if (shape !== null && !isArranged(shape) && changedRead([]) !== undefined)
+      throw outdatedTrigger(shape.name);
+  }
 }

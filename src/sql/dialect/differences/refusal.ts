@@ -21,4 +21,6 @@ export interface TableUse {
   readonly columns?: readonly string[];
   /** True if SET NEW.column reads the table, which it does only after its row is written. */
   readonly isLate?: boolean;
+  /** Undefined for the statement's own use. A foreign key's action fires no triggers. */
+  readonly by?: 'trigger' | 'action';
 }

@@ -40,12 +40,11 @@ export const collationOf = (name: string): SqliteCollation =>
       : 'BINARY';
 
 /** The collation that `COLLATE name` chooses. */
-export const chosenCollation = (name: string): Collation => ({
-  name: describeCollation(name).weights ?? (collationOf(name) === 'NOCASE' ? 'nocase' : 'binary'),
-  origin: 'clause',
-  declared: name.toLowerCase(),
-  pads: describeCollation(name).padsBytes,
-});
+export function chosenCollation(given: string): Collation {
+  const [{ weights, padsBytes }, declared] = [describeCollation(given), given.toLowerCase()];
+  const name = weights ?? (declared === 'nocase' ? 'nocase' : 'binary');
+  return { name, origin: 'clause', declared, pads: padsBytes };
+}
 
 /** The collation of literals in a connection that has this one, or in a definition that it has created. */
 export const literalCollation = (name: string | undefined): Collation | undefined =>

@@ -2,11 +2,12 @@
  * Preserves SQLite definitions that MySQL's syntax would lose or change in a dump. SHOW CREATE adds the
  * SQLite text after the word SQLITE_DEFINITION, and CREATE runs that text.
  */
-import { hasWords, sqliteTokens, tokenName } from '../../../base/sqlite-script.ts';
+import { callsOf, firstToken, hasWords, sqliteTokens, tokenName } from '../../../base/sqlite-script.ts';
 import {
   definitionClause,
   isNativeTrigger,
   isWithoutRowid,
+  type Part,
   partsOf,
   unquoted,
 } from '../../../base/stored-schema.ts';
@@ -27,14 +28,20 @@ export function isNativeTable({ sql }: TableShape): boolean {
   );
 }
 
+const hasDeclaration = (sql: string): boolean =>
+  sqliteTokens(sql, 0, true).some(({ start }) => sql.startsWith('/*mysql ', start));
+
+const isSpelledAsTranslated = ({ tokens: [first = '', second = ''], text }: Part): boolean =>
+  first.startsWith('"')
+    ? text.startsWith(`${first} ${second}`) && /^[A-Z]{2}/.test(second)
+    : /^(CONSTRAINT |[A-Z]+ (KEY )?\()/.test(text);
+
 /**
  * The MySQL dialect declares each column in a comment. A stored table of that dialect may instead be one
  * line, with quoted names and upper-case types.
  */
 const isFromMysql = (sql: string): boolean =>
-  sql.includes('/*mysql ') ||
-  (!sql.includes('\n') &&
-    partsOf(sql).parts.every(({ text }) => /^(".*?" [A-Z]{2}|CONSTRAINT |[A-Z]+ (KEY )?\()/.test(text)));
+  hasDeclaration(sql) || (!sql.includes('\n') && partsOf(sql).parts.every(isSpelledAsTranslated));
 
 /** An adopted table may name a collation of its application, which CREATE would refuse. */
 const hasForeignCollation = (sql: string): boolean =>
@@ -50,7 +57,7 @@ export function nativeTableClause(shape: TableShape): string {
   const isNeeded =
     !isFromMysql(shape.sql) ||
     isNativeTable(shape) ||
-    [shape.sql, ...indexes].some(sql => /^(STRICT|WHERE)\b/i.test(partsOf(sql).tail));
+    [shape.sql, ...indexes].some(sql => /^(strict|where)$/.test(firstToken(partsOf(sql).tail) ?? ''));
   return isNeeded && !hasForeignCollation(shape.sql)
     ? ` /*!${ownVersion} ${definitionClause([shape.sql, ...indexes])} */`
     : '';
@@ -61,8 +68,8 @@ const sqliteSyntax =
   /[[|/%]|==|\b(notnull|isnull|glob|like|is(?!( not)? null)|collate|indexed|materialized|nulls|values|filter)\b|\b(?!(count|sum|avg|min|max|coalesce|ifnull)\()\w+\(/i;
 
 export const isNativeView = ({ sql }: TableShape): boolean =>
-  !sql.includes('/*mysql ') &&
-  !sql.includes(functionPrefix) &&
+  !hasDeclaration(sql) &&
+  !callsOf(sql).some(name => name.startsWith(functionPrefix)) &&
   sqliteSyntax.test(
     sqliteTokens(sql).reduce(
       (bare, { text, start }) =>

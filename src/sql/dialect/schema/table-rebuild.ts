@@ -5,6 +5,7 @@
  * transaction with foreign keys off.
  */
 import { ObError } from '../../../base/errors.ts';
+import { hasWords } from '../../../base/sqlite-script.ts';
 import { partsOf, storedTable } from '../../../base/stored-schema.ts';
 import { virtualTableOf } from '../../../base/virtual-table.ts';
 import { localFunction, utcFunction } from '../../../builtins/values/value-functions.ts';
@@ -145,7 +146,7 @@ export async function rebuildTable(
   const sequence = generates
     ? (await query(`SELECT seq FROM sqlite_sequence WHERE name = ${stored}`)).rows
     : [];
-  const isStrict = /STRICT/i.test(partsOf(shape.sql).tail);
+  const isStrict = hasWords(partsOf(shape.sql).tail, 'strict');
   const [create = '', ...attached] = tableStatements(
     `CREATE TABLE ${table}`,
     shape.name,

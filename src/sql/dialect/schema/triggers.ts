@@ -78,8 +78,9 @@ export function planTrigger(
   const trigger = { timing, event, body, assigns, collation };
   const known = knownShape(table, shapeOf);
   if (known !== null) refuseLateAssignments(statement, known, trigger, shapeOf);
+  // A late read follows the write of the row and the actions of foreign keys, but no other trigger.
   if (statement.uses.some(({ isLate }) => isLate))
-    statement.uses.push({ table, event: event === 'INSERT' ? event : 'UPDATE' });
+    statement.uses.push({ table, event: event === 'INSERT' ? event : 'UPDATE', by: 'action' });
   warnOfServerFunction(statement, steps.flatMap(step => [...step.conditions, step.sql]).join(' '));
   const apply = async (query: SchemaQuery): Promise<void> => {
     if ((await storedTriggers(query, name)).length > 0) {
@@ -162,8 +163,15 @@ function firingStatement({ name, columns }: TableShape, event: string): string {
   return event === 'UPDATE' ? `UPDATE ${table} SET ${column} = ${column}` : `DELETE FROM ${table}`;
 }
 
-export const stampedOf = (shape: TableShape): readonly string[] =>
-  stampedColumns(shape.attached.find(item => item.name === stampName(shape.name))?.sql ?? '');
+const stampedByShape = new WeakMap<TableShape, readonly string[]>();
+
+export function stampedOf(shape: TableShape): readonly string[] {
+  const stamped =
+    stampedByShape.get(shape) ??
+    stampedColumns(shape.attached.find(item => item.name === stampName(shape.name))?.sql ?? '');
+  stampedByShape.set(shape, stamped);
+  return stamped;
+}
 
 /** Whether the stored trigger sets the table's ON UPDATE columns also at a foreign key's action. */
 export function stampsOnActions(shape: TableShape): boolean {
