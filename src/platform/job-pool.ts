@@ -14,7 +14,8 @@ export interface Runner<Order> {
 
 export interface RunnerEvents<Reply> {
   readonly onReply: (reply: Reply) => void;
-  readonly onExit: (why: string) => void;
+  /** `signal` is the one that ended a process. */
+  readonly onExit: (why: string, signal?: string) => void;
 }
 
 export interface JobPoolOptions<Order, Reply> {
@@ -24,7 +25,7 @@ export interface JobPoolOptions<Order, Reply> {
   readonly idleMs: number;
   readonly start: (events: RunnerEvents<Reply>) => Runner<Order>;
   /** The error of a job whose runner could not start, or has exited. */
-  readonly lost: (why: string) => Error;
+  readonly lost: (why: string, signal?: string) => Error;
 }
 
 export interface Cancellable<Value> {
@@ -126,10 +127,10 @@ export class JobPool<Order, Reply> {
         slot.idleTimer = clock.after(idleMs, () => kill(slot));
         this.#assign();
       },
-      onExit: why => {
+      onExit: (why, signal) => {
         if (!this.#slots.delete(slot)) return;
         slot.idleTimer?.cancel();
-        slot.job?.reject(lost(why));
+        slot.job?.reject(lost(why, signal));
         exit.resolve();
         this.#assign();
       },

@@ -83,11 +83,14 @@ export async function watchMemory(work: WorkCounter): Promise<string> {
   }
 }
 
-/** For a child whose parent needs no reason: kills it when the work that is counted takes too much memory. */
+/** It ends a process at once, as SIGKILL does, and tells the parent why. */
+export const memoryCapSignal = 'SIGUSR2';
+
+/** Ends this child process when the work that is counted takes too much memory. */
 export function capMemory(): WorkCounter {
   const work = new WorkCounter();
   yieldMemoryFirst();
-  void watchMemory(work).then(() => process.kill(process.pid, 'SIGKILL'));
+  void watchMemory(work).then(() => process.kill(process.pid, memoryCapSignal));
   return work;
 }
 

@@ -71,7 +71,9 @@ export function processRunner<Reply>(
     if (child.pid !== undefined) child.kill('SIGKILL');
   };
   child.on('message', reply => onReply(reply as Reply));
-  child.on('exit', (code, signal) => onExit(`its process exited with ${signal ?? code}`));
+  child.on('exit', (code, signal) =>
+    onExit(`its process exited with ${signal ?? code}`, signal ?? undefined),
+  );
   // A process that could not be started reports no exit.
   child.on('error', error => (child.pid === undefined ? onExit(error.message) : kill()));
   // One that started without file descriptors has no channel.

@@ -13,8 +13,25 @@ export const workerDescriptors = { requests: 3, replies: 4, signals: 5 } as cons
 /** `killed`: something outside the server ended the process, or kept it from starting. */
 export type LossCause = 'crash' | 'memory' | 'stuck' | 'killed';
 
+export interface ProcessLoss {
+  readonly cause: LossCause;
+  readonly why: string;
+}
+
 export interface WorkerEnd {
   /** `fatal` is a failed disk or a broken invariant, which must end the server. */
   readonly cause: LossCause | 'fatal';
   readonly why: string;
+}
+
+/** A statement can exhaust JavaScript's heap or stack too, or build a value beyond its limits. */
+export function endOfError(error: unknown): WorkerEnd {
+  const { code, message, name } = error as NodeJS.ErrnoException;
+  if (code === 'ERR_WORKER_OUT_OF_MEMORY') return { cause: 'memory', why: 'it ran out of memory' };
+  if (code === 'ERR_STRING_TOO_LONG' || (name === 'RangeError' && code === undefined))
+    return { cause: 'crash', why: message };
+  // `worker/statement-faults.ts` sets the mark. The message may have the statement's values.
+  if (Object.hasOwn(Object(error) as object, 'isStatementFault'))
+    return { cause: 'crash', why: `it met an internal ${name}` };
+  return { cause: 'fatal', why: message ?? String(error) };
 }

@@ -8,9 +8,11 @@ import { WalIndexHeader } from '../pages/wal-index-header.ts';
 import { bindable } from '../worker/cells.ts';
 import type { LongReadAnswer, LongReadOrder, SeenWal } from './long-reads.ts';
 import { SqlConnection } from '../worker/sql-connection.ts';
+import { markFault } from '../worker/statement-faults.ts';
 import { statementError } from '../sqlite-errors.ts';
 import { guardStatement } from '../statement-guard.ts';
 import { errorMessage } from '../worker-messages.ts';
+import { endOfError } from '../worker-start.ts';
 
 const port = must(parentPort, 'this file runs in a thread');
 
@@ -46,8 +48,11 @@ function answerTo(order: LongReadOrder): LongReadAnswer {
     return { kind: 'answer', result: statement.run(bound, rowsMax, bytesMax), seen };
   } catch (error) {
     const known = statementError(error, sql);
-    if (!(known instanceof ObError)) throw error;
-    return { kind: 'failure', error: errorMessage(known) };
+    if (known instanceof ObError) return { kind: 'failure', error: errorMessage(known) };
+    const { cause, why } = endOfError(markFault(error));
+    if (cause === 'fatal') throw error;
+    // No state outlives a read, so this process can continue.
+    return { kind: 'fault', loss: { cause, why } };
   } finally {
     // The files must not stay open, because their tenant may be closed or dropped at any time.
     connection?.close();

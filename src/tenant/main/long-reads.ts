@@ -10,6 +10,7 @@
 import { ObError, reviveError } from '../../base/errors.ts';
 import { type Clock, nodeClock } from '../../platform/clock.ts';
 import { type Cancellable, JobPool } from '../../platform/job-pool.ts';
+import { memoryCapSignal } from '../../platform/memory-cap.ts';
 import { processRunner, startProcess } from '../../platform/process.ts';
 import type { BusyTime } from '../busy-time.ts';
 import type { Parameter, PlannedSchema, StatementDescription, StatementResult } from '../engine.ts';
@@ -20,6 +21,8 @@ import {
   longReadsWaitingMax,
 } from '../limits.ts';
 import type { ErrorMessage } from '../worker-messages.ts';
+import type { ProcessLoss } from '../worker-start.ts';
+import { lossBySignal } from './worker-loss.ts';
 
 export interface LongReadOrder {
   readonly path: string;
@@ -52,15 +55,38 @@ export interface LongReadResult {
 }
 
 export type LongReadAnswer =
-  ({ readonly kind: 'answer' } & LongReadResult) | { readonly kind: 'failure'; readonly error: ErrorMessage };
+  | ({ readonly kind: 'answer' } & LongReadResult)
+  | { readonly kind: 'failure'; readonly error: ErrorMessage }
+  | { readonly kind: 'fault'; readonly loss: ProcessLoss };
 
 export type LongRead = Cancellable<LongReadResult>;
 
+/** Called for each read that has ended its process, or met an internal error. */
+type OnEnded = (loss: ProcessLoss, tenant: string, sql: string) => void;
+
+/** A read that has crashed its process, or taken too much memory, would do so again anywhere. */
+class EndingRead extends Error {
+  readonly loss: ProcessLoss;
+
+  constructor(loss: ProcessLoss) {
+    super(loss.why);
+    this.loss = loss;
+  }
+}
+
+function errorOfLoss(why: string, signal?: string): Error {
+  if (signal === memoryCapSignal) return new EndingRead({ cause: 'memory', why: 'it took too much memory' });
+  const loss = signal === undefined ? undefined : lossBySignal(signal);
+  return loss?.cause === 'crash' ? new EndingRead(loss) : new ObError('OBS_SQL_READ_LOST', { why });
+}
+
 export class LongReads {
+  readonly #onEnded: OnEnded;
   readonly #clock: Clock;
   readonly #pool: JobPool<LongReadOrder, LongReadAnswer>;
 
-  constructor(clock: Clock = nodeClock) {
+  constructor(clock: Clock = nodeClock, onEnded: OnEnded = () => {}) {
+    this.#onEnded = onEnded;
     this.#clock = clock;
     this.#pool = new JobPool<LongReadOrder, LongReadAnswer>({
       clock,
@@ -68,7 +94,7 @@ export class LongReads {
       runnersPerOwnerMax: longReadProcessesPerTenantMax,
       idleMs: longReadRestMs,
       start: events => processRunner(startProcess('./long-read-process', import.meta.url), events),
-      lost: why => new ObError('OBS_SQL_READ_LOST', { why }),
+      lost: errorOfLoss,
     });
   }
 
@@ -89,7 +115,15 @@ export class LongReads {
         timer.cancel();
         endCount?.();
       })
-      .then(reply => (reply.kind === 'answer' ? reply : Promise.reject(reviveError(reply.error))));
+      .then(reply => {
+        if (reply.kind === 'answer') return reply;
+        throw reply.kind === 'fault' ? new EndingRead(reply.loss) : reviveError(reply.error);
+      })
+      .catch((error: unknown) => {
+        if (!(error instanceof EndingRead)) throw error;
+        this.#onEnded(error.loss, tenant, order.sql);
+        throw new ObError('OBS_SQL_ENGINE_ENDED', { why: error.loss.why });
+      });
     return { ...job, answer };
   }
 

@@ -262,7 +262,9 @@ export class SuspendableChannel implements WorkerChannel {
     const losses = this.#losses;
     this.#waiting = [];
     try {
-      await pauseAfter(this.#options.clock, this.#lossesInARow);
+      const { clock, pool, tenant } = this.#options;
+      // A culprit recovers between its statements, so its losses are never in a row.
+      await pauseAfter(clock, Math.max(this.#lossesInARow, pool.endedWork(tenant)?.times ?? 0));
       await this.#options.recover(() => this.#pin(this.#attach()));
     } catch (error) {
       if (losses === this.#losses && this.#worker !== undefined) await this.#detach(this.#worker);

@@ -13,6 +13,7 @@ import { encodeFrame, FrameReader } from '../frames.ts';
 import { failedStartMs } from '../isolation/limits.ts';
 import { WorkerSignals } from '../isolation/worker-signals.ts';
 import { workerDescriptors, type WorkerEnd, type WorkerStart } from '../worker-start.ts';
+import { lossBySignal } from './worker-loss.ts';
 
 export interface WorkerLink {
   readonly signals: WorkerSignals;
@@ -54,15 +55,9 @@ export const startWorkerThread: StartWorker = ({ onMessage, onEnd }) => {
   };
 };
 
-/** These come from outside the process, so they say nothing about what it was running. */
-const sentSignals: ReadonlySet<string> = new Set(['SIGKILL', 'SIGTERM', 'SIGINT', 'SIGHUP', 'SIGQUIT']);
-
 function endOfProcess(report: string, code: number | null, signal: string | null): WorkerEnd {
   if (report !== '') return JSON.parse(report) as WorkerEnd;
-  if (signal === null) return { cause: 'fatal', why: `exit code ${code}` };
-  return sentSignals.has(signal)
-    ? { cause: 'killed', why: `its process was killed with ${signal}` }
-    : { cause: 'crash', why: `its process crashed with ${signal}` };
+  return signal === null ? { cause: 'fatal', why: `exit code ${code}` } : lossBySignal(signal);
 }
 
 /** Its end is reported after a pause, so that the attempts to replace it are spaced. */

@@ -35,7 +35,7 @@ import {
   type WriteRequest,
 } from './worker-line.ts';
 import { type StartWorker, startWorkerProcess, startWorkerThread } from './worker-link.ts';
-import { blamesTurn, isMaintenance, runsStatements, shownStatementOf } from './worker-loss.ts';
+import { blamesTurn, isMaintenance, runsStatements, shownStatementOf, withoutValues } from './worker-loss.ts';
 import type {
   CommitEvent,
   OperationName,
@@ -46,7 +46,7 @@ import type {
   WorkerReply,
   WorkerRequest,
 } from '../worker-messages.ts';
-import type { LossCause, WorkerEnd } from '../worker-start.ts';
+import type { LossCause, ProcessLoss, WorkerEnd } from '../worker-start.ts';
 
 export interface WorkerPoolOptions {
   readonly workers: number;
@@ -61,15 +61,13 @@ export interface WorkerPoolOptions {
   readonly lockPath?: string | undefined;
   /** Starts the workers of all tenants but the vital one. A simulation runs them in its own process. */
   readonly startWorker?: StartWorker | undefined;
-  /** Called for each worker process that is lost, after its tenants were told. */
+  /** Called for each worker process that is lost, after its tenants were told, and for a long read's. */
   readonly onLost?: (loss: WorkerLoss) => void;
   /** Called once, when a worker meets a failed disk or a broken invariant, or cannot be ended. */
   readonly onFatal: (error: Error) => void;
 }
 
-export interface WorkerLoss {
-  readonly cause: LossCause;
-  readonly why: string;
+export interface WorkerLoss extends ProcessLoss {
   /** The number of tenants whose databases it had open. */
   readonly tenants: number;
   /** The tenant whose work ended it. */
@@ -143,7 +141,10 @@ interface Turn {
 }
 
 export class WorkerPool {
-  readonly longReads = new LongReads();
+  readonly longReads = new LongReads(nodeClock, (loss, culprit, sql) => {
+    this.lostProcesses[loss.cause] += 1;
+    this.#options.onLost?.({ ...loss, tenants: 0, culprit, statement: withoutValues(sql) });
+  });
   readonly budget: ResourceBudget | undefined;
   readonly lostProcesses: Record<LossCause, number> = { crash: 0, memory: 0, stuck: 0, killed: 0 };
   readonly #options: WorkerPoolOptions;

@@ -8,7 +8,7 @@ import { flushCompileCache } from 'node:module';
 import { watchMemory, WorkCounter, yieldMemoryFirst } from '../../platform/memory-cap.ts';
 import { tuneRuntime } from '../../platform/runtime-settings.ts';
 import { startThread } from '../../platform/thread.ts';
-import type { WorkerEnd, WorkerStart } from '../worker-start.ts';
+import { endOfError, type WorkerEnd, type WorkerStart } from '../worker-start.ts';
 
 // A terminal or a service manager signals all of a server's processes. It needs this one to stop in order.
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT'] as const) process.on(signal, () => {});
@@ -22,18 +22,10 @@ function end(reason?: WorkerEnd): void {
   }
 }
 
-/** A statement can exhaust JavaScript's heap or stack too, or build a value beyond its limits. */
-function endOf(error: unknown): WorkerEnd {
-  const { code, message, name } = error as NodeJS.ErrnoException;
-  if (code === 'ERR_WORKER_OUT_OF_MEMORY') return { cause: 'memory', why: 'it ran out of memory' };
-  const isTooLarge = code === 'ERR_STRING_TOO_LONG' || (name === 'RangeError' && code === undefined);
-  return { cause: isTooLarge ? 'crash' : 'fatal', why: message ?? String(error) };
-}
-
 tuneRuntime();
 const work = new WorkCounter();
 const workerData: WorkerStart = { kind: 'process', work: work.memory, lockPath: process.argv[2] };
-startThread('./thread', import.meta.url, { workerData }).on('error', error => end(endOf(error)));
+startThread('./thread', import.meta.url, { workerData }).on('error', error => end(endOfError(error)));
 process.stdin
   .on('error', () => end())
   .on('close', () => end())

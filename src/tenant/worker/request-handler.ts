@@ -2,8 +2,8 @@
  * Handles one tenant's requests in its worker: translates them into `TenantCore` calls, batches the writes of
  * a message, and replies. Every reply carries the newest commit that its session may have seen.
  *
- * Catalogued errors and SQLite errors are returned as replies. Any other error is a broken invariant and
- * ends the worker, and with it the server.
+ * Catalogued errors and SQLite errors are returned as replies. Any other error ends the worker. Unless it
+ * comes from a tenant's SQL (`statement-faults.ts`), it is a broken invariant and ends the server too.
  */
 import { assert, must, unreachable } from '../../base/assert.ts';
 import { isObError, ObError, reviveError } from '../../base/errors.ts';
@@ -20,6 +20,7 @@ import {
 import { isSqliteError, statementError } from '../sqlite-errors.ts';
 import { resultBytes } from './cells.ts';
 import { beginsWrite, HeldRequests } from './held-requests.ts';
+import { asStatement, markFault } from './statement-faults.ts';
 import { type NumberedCommit, TenantCore } from './tenant-core.ts';
 import {
   type CopiedState,
@@ -164,7 +165,7 @@ export class TenantRequestHandler {
     foreignKeys: boolean,
   ): void {
     const core = must(this.#core, 'an open tenant');
-    const { outcomes, transactions } = core.runner.write(batch, foreignKeys);
+    const { outcomes, transactions } = asStatement(() => core.runner.write(batch, foreignKeys));
     const succeed = (): void => this.#answerBatch(outcomes, owners, ending);
     this.#capture(Math.max(1, transactions), { ids: owners, isCommit: false, succeed });
     if (outcomes.some(({ kind }) => kind === 'failed')) core.shrinkWal();
@@ -182,7 +183,7 @@ export class TenantRequestHandler {
     for (let index = 0; index < outcomes.length; index++) {
       const outcome = must(outcomes[index], 'an outcome');
       const id = must(owners[index], 'the request of an outcome');
-      if (outcome.kind === 'failed') this.#fail(id, outcome.error);
+      if (outcome.kind === 'failed') this.#fail(id, markFault(outcome.error));
       else if (outcome.kind === 'committed')
         this.#answer(id, ending.some(each => each.id === id) ? [] : outcome.results);
       else if (!isPlainDone(outcome.result)) this.#answer(id, outcome.result);
@@ -203,7 +204,7 @@ export class TenantRequestHandler {
     const core = must(this.#core, 'an open tenant');
     try {
       core.refuseIfDamaged();
-      const kind = core.runner.guard(sql, internal);
+      const kind = asStatement(() => core.runner.guard(sql, internal));
       const count = parameters.length / ids.length;
       for (let index = 0; index < ids.length; index++) {
         const own = parameters.slice(index * count, (index + 1) * count);
@@ -290,7 +291,7 @@ export class TenantRequestHandler {
         if (!request.statement.internal) core.refuseIfDamaged();
         return core.read(request.statement, request.mayLeave);
       case 'describe':
-        return core.runner.describe(request);
+        return asStatement(() => core.runner.describe(request));
       case 'begin':
         return begin(core, request);
       case 'beginOptimistic':
@@ -302,10 +303,12 @@ export class TenantRequestHandler {
           : this.#stepInChain(core, request, request.chain);
       case 'openCursor':
         if (!request.inTransaction) core.beginRead(request.session);
-        return core.runner.openCursor(request.session, request.statement, !request.inTransaction);
+        return asStatement(() =>
+          core.runner.openCursor(request.session, request.statement, !request.inTransaction),
+        );
       case 'fetch':
         core.refuseIfDamaged();
-        return core.runner.fetch(request.session);
+        return asStatement(() => core.runner.fetch(request.session));
       case 'closeCursor':
         core.runner.closeCursor(request.session);
         return null;
@@ -492,7 +495,11 @@ export class TenantRequestHandler {
     sequence = this.#core?.visibleSequence ?? 0,
   ): void {
     const known = error instanceof ObError ? error : statementError(error, '');
-    if (!(known instanceof ObError)) throw known;
+    if (!(known instanceof ObError)) {
+      // A batch has run other statements since this one.
+      showRequest(id);
+      throw known;
+    }
     this.#reply({
       kind: 'failure',
       id,
@@ -514,14 +521,15 @@ function begin(core: TenantCore, request: WorkerOperations['begin']['request']):
     core.beginRead(session, access);
     return { mayRefuseCommit: false };
   }
-  if (access === 'upgrade') core.runner.upgrade(session, foreignKeys, core.visibleSequence);
-  else core.runner.beginWrite(session, foreignKeys);
+  if (access === 'upgrade')
+    asStatement(() => core.runner.upgrade(session, foreignKeys, core.visibleSequence));
+  else asStatement(() => core.runner.beginWrite(session, foreignKeys));
   return { mayRefuseCommit: core.runner.mayRefuseCommit };
 }
 
 function step(core: TenantCore, { session, statement, hidesRowid }: StepRequest): StatementResult | null {
   if (!statement.internal) core.refuseIfDamaged();
-  return core.runner.step(session, statement, core.visibleSequence, hidesRowid);
+  return asStatement(() => core.runner.step(session, statement, core.visibleSequence, hidesRowid));
 }
 
 /** At the WAL limit, a leader's copy waits for readers. Snapshots in this thread cannot end meanwhile. */

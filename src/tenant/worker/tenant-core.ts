@@ -42,6 +42,7 @@ import { openReadOnly, SqlConnection } from './sql-connection.ts';
 import { isSqliteError } from '../sqlite-errors.ts';
 import { hasOutcomeRows } from '../stored-outcomes.ts';
 import { StagedWriter } from './staged-writer.ts';
+import { asStatement } from './statement-faults.ts';
 import { StatementRunner } from './statement-runner.ts';
 import { isWorthShrinking, TransactionLimit } from './transaction-limit.ts';
 import { UndoMarks } from './undo-marks.ts';
@@ -222,7 +223,7 @@ export class TenantCore {
   /** Runs a read outside transactions. With `mayLeave`, a long one is left to a separate process. */
   read(statement: Statement, mayLeave: boolean, isNested = false): WorkerOperations['read']['answer'] {
     const { readMarks, runner } = this.#served();
-    const answer = runner.read(statement, mayLeave, isNested);
+    const answer = asStatement(() => runner.read(statement, mayLeave, isNested));
     if (answer.kind === 'runs-long') readMarks.beforeLongReader();
     return answer;
   }

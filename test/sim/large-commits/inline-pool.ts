@@ -113,6 +113,7 @@ export const inlinePool = (isFatal: WorkerFault = () => false): WorkerPool =>
   ({
     attach: (...listeners: Parameters<WorkerPool['attach']>) => attach(isFatal, ...listeners),
     tenants: 1,
+    endedWork: () => undefined,
     isolate: async () => {},
     longReads: { end: async () => {} },
   }) as never;

@@ -2,8 +2,9 @@
 import { closeSync, openSync, writeSync } from 'node:fs';
 import { afterEach, expect, test, vi } from 'vitest';
 import type { ObError } from '../../../../src/base/errors.ts';
+import { nodeClock } from '../../../../src/platform/clock.ts';
 import { databasePath } from '../../../../src/tenant/database-path.ts';
-import { workerLossesMax } from '../../../../src/tenant/limits.ts';
+import { workerLossesMax, workerRetryStepMs } from '../../../../src/tenant/limits.ts';
 import type { TenantEngineOptions } from '../../../../src/tenant/main/sqlite-engine.ts';
 import type { OperationName } from '../../../../src/tenant/worker-messages.ts';
 import { inlinePool } from '../../../sim/large-commits/inline-pool.ts';
@@ -107,4 +108,14 @@ test('a follower whose applied log was removed does not come back with less than
   await loseWorker();
   vi.spyOn(site.log, 'read').mockResolvedValue({ start: end, end, bytes: new Uint8Array(0) });
   expect(await outcomeOf(stored())).toBe('OBS_TENANT_NOT_OPEN');
+});
+
+test('a tenant that has ended workers before waits longer for the next one', async () => {
+  const after = vi.fn(nodeClock.after);
+  await open({ clock: { ...nodeClock, after } });
+  vi.spyOn(site.pool, 'endedWork').mockReturnValue({ why: 'a crash', statement: null, agoMs: 0, times: 4 });
+  after.mockClear();
+  await loseWorker();
+  expect(await stored()).toEqual([1]);
+  expect(after.mock.calls.map(([ms]) => ms)).toContain(3 * workerRetryStepMs);
 });

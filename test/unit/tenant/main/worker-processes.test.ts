@@ -1,48 +1,12 @@
 /** A statement ends only its worker process. It alone fails, and its tenant then runs apart. */
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { expect, onTestFinished, test, vi } from 'vitest';
-import { WorkerPool } from '../../../../src/tenant/main/worker-pool.ts';
-import { awaitOldWorkers, workerLockPath } from '../../../../src/tenant/worker-lock.ts';
+import { readFileSync } from 'node:fs';
+import { expect, test, vi } from 'vitest';
+import { ObError } from '../../../../src/base/errors.ts';
+import { awaitOldWorkers } from '../../../../src/tenant/worker-lock.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
-import { outcomeOf, rows, run, runOnce, TenantSite } from '../../../support/tenant-site.ts';
+import { outcomeOf, run, runOnce } from '../../../support/tenant-site.ts';
 import { until } from '../../../support/wait.ts';
-
-const stuckMs = 60_000;
-/** One function call, which takes minutes. */
-const search = "hex(zeroblob(2000000)) LIKE '%' || hex(zeroblob(20000)) || 'secret%'";
-const shown = 'hex(zeroblob(?)) LIKE ? || hex(zeroblob(?)) || ?';
-
-async function server(...names: string[]) {
-  const directory = mkdtempSync(join(tmpdir(), 'obs-workers-'));
-  const [clock, losses, fatal] = [new ManualClock(), [], []];
-  const pool = new WorkerPool({
-    workers: 1,
-    stuckMs,
-    clock,
-    lockPath: workerLockPath(directory),
-    onLost: loss => losses.push(loss),
-    onFatal: error => fatal.push(error),
-  });
-  const sites = await Promise.all(names.map(tenant => TenantSite.open({ pool, engine: { tenant } })));
-  onTestFinished(async () => {
-    for (const site of sites) await site.close();
-    await pool.close();
-    rmSync(directory, { recursive: true });
-    expect([...fatal, ...sites.flatMap(site => site.fatal)]).toEqual([]);
-  });
-  for (const site of sites) await runOnce(site, 'CREATE TABLE t AS SELECT 1 AS n');
-  return { directory, clock, losses, pool, sites };
-}
-
-async function start(site: TenantSite, sql: string, session = site.engine.openSession()) {
-  const outcome = outcomeOf(run(session, sql));
-  await until(() => site.engine.running?.sql === sql);
-  return { outcome };
-}
-
-const numbers = async (site: TenantSite) => (await rows(site.engine.openSession(), 'SELECT n FROM t')).flat();
+import { numbers, search, server, shown, start, stuckMs } from '../../../support/worker-processes.ts';
 
 test('a crash fails its statement, the neighbour continues, and the next crash concerns nobody else', async () => {
   const { clock, losses, pool, sites } = await server('culprit', 'neighbour');
@@ -75,7 +39,7 @@ test('a crash fails its statement, the neighbour continues, and the next crash c
 
 test('maintenance is left to finish while it has a process to itself, but an operator can end it', async () => {
   const { clock, losses, pool, sites } = await server('acme');
-  const { outcome } = await start(sites[0], `CREATE TABLE u AS SELECT ${search}`);
+  const { outcome } = await start(sites[0], `CREATE INDEX u ON t (${search})`);
   clock.advance(3 * stuckMs);
   await until(() => sites[0].engine.running.turnMs >= 2_000);
   expect(sites[0].engine.running.isStuck).toBe(true);
@@ -103,4 +67,18 @@ test("a worker has no secret, outlives the server's signals, holds up a start, a
   expect(losses).toMatchObject([{ cause: 'killed', culprit: null }]);
   await awaitOldWorkers(directory, clock);
   expect(await numbers(sites[1])).toEqual([1]);
+});
+
+test('a table made by a query is no maintenance, and maintenance ends if it is asked to', async () => {
+  const { clock, losses, sites } = await server('acme');
+  const creating = await start(sites[0], `CREATE TABLE u AS SELECT ${search}`);
+  clock.advance(1.2 * stuckMs);
+  expect(await creating.outcome).toBe('OBS_SQL_ENGINE_ENDED');
+
+  const session = sites[0].engine.openSession();
+  const indexing = await start(sites[0], `CREATE INDEX u ON t (${search})`, session);
+  session.interrupt(new ObError('OBS_SQL_INTERRUPTED'));
+  clock.advance(1.2 * stuckMs);
+  expect(await indexing.outcome).toBe('OBS_SQL_ENGINE_ENDED');
+  expect(losses.map(({ cause }) => cause)).toEqual(['stuck', 'stuck']);
 });
