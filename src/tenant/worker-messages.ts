@@ -226,7 +226,8 @@ export interface WorkerOperations {
     request: { session: SessionHandle; isFinal: boolean; outcome?: CommitOutcome | undefined };
     answer: null;
   };
-  rollback: { request: { session: SessionHandle }; answer: null };
+  /** Unless the client has asked for it, a proxy may replay the transaction, which must get the same ids. */
+  rollback: { request: { session: SessionHandle; usesUpIds?: boolean }; answer: null };
   /** Follower: shows committed groups to readers. */
   apply: { request: { chunk: LogChunk; listsPages?: boolean }; answer: AppliedState };
   promote: { request: Record<never, never>; answer: StorageState };

@@ -237,7 +237,7 @@ export class TenantSession implements EngineSession {
   }
 
   rollback(): Promise<void> {
-    return this.#inOrder(() => this.#transaction.rollback());
+    return this.#inOrder(() => this.#transaction.rollback(true));
   }
 
   get owesNotice(): boolean {

@@ -441,10 +441,10 @@ export class EngineTransaction {
     });
   }
 
-  async rollback(): Promise<void> {
+  async rollback(usesUpIds: boolean = false): Promise<void> {
     const open = this.#open;
     if (open === undefined) throw stateError('an open transaction');
-    const request = { session: this.#session };
+    const request = { session: this.#session, usesUpIds };
     if (open.kind !== 'write') {
       this.#host.channel.send('rollback', request, ignored);
       return this.#ended(open);

@@ -318,7 +318,7 @@ export class TenantRequestHandler {
         return undefined;
       case 'rollback': {
         const wasWriting = core.runner.inWriteTransaction;
-        core.runner.rollback(request.session);
+        core.runner.rollback(request.session, request.usesUpIds);
         if (wasWriting) core.shrinkWal();
         return null;
       }

@@ -451,11 +451,11 @@ export class StatementRunner {
     return true;
   }
 
-  rollback(session: SessionHandle): void {
+  rollback(session: SessionHandle, usesUpIds: boolean = false): void {
     this.#optimistic.delete(session);
     this.#endRead(session);
     if (this.#writing !== session) return;
-    if (this.#hasWritten) this.#rolledBackIds.note(this.#writer);
+    if (usesUpIds && this.#hasWritten) this.#rolledBackIds.note(this.#writer);
     this.#rollbackWriter();
   }
 

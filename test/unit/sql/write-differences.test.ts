@@ -88,9 +88,10 @@ test.each([
   expect((await client.query(sql))[0]).toMatchObject({ affectedRows });
 });
 
-test('an id is not generated again after its client has gone', async () => {
+test('an id is used up by a ROLLBACK, but not by a lost connection, whose transaction a proxy may replay', async () => {
+  await client.query('BEGIN; INSERT INTO t (n) VALUES (3); ROLLBACK');
   const other = await connect(answeringClient);
-  await other.query('BEGIN; INSERT INTO t (n) VALUES (3)');
+  await other.query('BEGIN; INSERT INTO t (n) VALUES (4)');
   other.destroy();
   expect((await client.query('INSERT INTO t (n) VALUES (4)'))[0]).toMatchObject({ insertId: 4 });
 });
