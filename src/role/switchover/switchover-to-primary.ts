@@ -7,7 +7,7 @@
  * never seal a primary whose log is not reaching this standby, or for a standby whose disks are full.
  */
 import { must } from '../../base/assert.ts';
-import { ObError } from '../../base/errors.ts';
+import { isObError, ObError } from '../../base/errors.ts';
 import type { LogPosition } from '../../base/log-access.ts';
 import { roleEpoch, scnUnlimited } from '../../base/scalars.ts';
 import { onBehalfOf } from '../group/membership.ts';
@@ -19,6 +19,7 @@ import { newOperation, type RoleRow, type SealRecord, type SiteAddress } from '.
 import { hearObjection, isJudge, obtainGrant } from './seal-grant.ts';
 import { enrolmentToPromiseIn, withPromiseOn } from './seal-promise.ts';
 import { describeSource, findSeal, unexpected } from './seal-search.ts';
+import type { ControlReply } from '../protocol/control-ops.ts';
 import { askLeader, searchLeader } from '../protocol/site-request.ts';
 import {
   advance,
@@ -207,15 +208,22 @@ export function* sealPrimary(context: RoleContext, row: RoleRow): Procedure<Role
   const archiveName = yield* call('archive', 'configured');
   // Opening the store for the claim at O4 tests it with many requests, which must precede the pause.
   if (archiveName !== null && promisedIn !== undefined) yield* call('archive', 'head', true);
-  const reply = yield* askLeader(context, address, {
+  const request = {
     op: 'seal',
     operationId: operation.id,
     epoch: row.epoch,
     target: { site: row.site, address: context.settings.address },
     archiveName,
-    ...(promisedIn && { promisedIn }),
     ...onBehalfOf(row),
-  });
+  } as const;
+  let reply: ControlReply;
+  try {
+    reply = yield* askLeader(context, address, { ...request, ...(promisedIn && { promisedIn }) });
+  } catch (error) {
+    // Until 0.10: a primary of 0.8.0 refuses the field. This site then opens with a promise that it ignores.
+    if (promisedIn === undefined || !isObError(error, 'OBS_ROLE_REQUEST_INVALID')) throw error;
+    reply = yield* askLeader(context, address, request);
+  }
   if (reply.kind !== 'sealed') throw unexpected(address, reply.kind, 'sealed');
   // A repeat of the request may still arrive, so this site is bound whatever the reply says.
   const seal = { ...reply.seal, ...(promisedIn && { promisedIn }) };
