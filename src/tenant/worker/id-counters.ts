@@ -82,6 +82,15 @@ export class RolledBackIds {
   }
 }
 
+/** Runs `ROLLBACK TO`. The counters stay raised only in the transaction, which a proxy may yet replay. */
+export function keepingIds<Result>(writer: SqlConnection, undo: () => Result): Result {
+  const ids = new RolledBackIds();
+  ids.note(writer);
+  const result = undo();
+  ids.restore(writer);
+  return result;
+}
+
 /** Notes the counters that the last statement has lowered, removed or renamed. */
 export function noteLostCounters(database: Connection, before: Counters): void {
   const after = readCounters(database);

@@ -27,7 +27,7 @@ import {
   streamFromBytes,
   upgradableTransactionsMax,
 } from '../limits.ts';
-import { RolledBackIds } from './id-counters.ts';
+import { keepingIds, RolledBackIds } from './id-counters.ts';
 import { ReadSet } from './read-set.ts';
 import { type RowCursor, sampleValues } from './row-cursor.ts';
 import { translated, undoneTransaction, unknownStatement } from './runner-errors.ts';
@@ -360,11 +360,10 @@ export class StatementRunner {
         const prepared = writer.statement(statement.sql, kind, statement.plannedFor);
         if (kind === 'unknown') throw unknownStatement();
         this.#hasWritten ||= !prepared.readOnly && kind !== 'savepoint';
-        const undoes = kind === 'savepoint' && firstWord(statement.sql) === 'ROLLBACK';
-        if (undoes) this.#rolledBackIds.note(this.#writer);
-        const result = runUndoable(writer, prepared, statement);
-        if (undoes) this.#rolledBackIds.restore(this.#writer);
-        return result;
+        const run = (): ReturnType<typeof runUndoable> => runUndoable(writer, prepared, statement);
+        return kind === 'savepoint' && firstWord(statement.sql) === 'ROLLBACK'
+          ? keepingIds(writer, run)
+          : run();
       } catch (error) {
         const explained = explainedError(error, writer, { statement, kind });
         writer.rolledBack();
