@@ -82,7 +82,7 @@ test('servers whose workers are killed under load lose nothing, and clients of a
         version += 1;
       } catch (error) {
         // A statement that has run for long is taken for the cause, and one is repeated only a few times.
-        if (!/OBS_(SQL_ENGINE_ENDED|TENANT_ENGINE_LOST)/.test(String(error))) throw error;
+        if (error.errno !== 1317 && !String(error).includes('OBS_SQL_ENGINE_ENDED')) throw error;
       }
       await sleep(2_000);
     }

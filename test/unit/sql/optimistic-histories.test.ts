@@ -18,10 +18,15 @@ const schema = `DROP TABLE IF EXISTS ${tables.join()};
   CREATE TABLE account (id INT PRIMARY KEY, balance INT NOT NULL, code INT UNIQUE);
   CREATE TABLE entry (id INT PRIMARY KEY, account INT, FOREIGN KEY (account) REFERENCES account (id) ON DELETE CASCADE);
   CREATE TABLE audit (account INT, balance INT);
-  CREATE TABLE note (id INT AUTO_INCREMENT PRIMARY KEY, account INT);
   CREATE TABLE history (name VARCHAR(20));
   CREATE TRIGGER audited AFTER UPDATE ON account FOR EACH ROW INSERT INTO audit VALUES (NEW.id, NEW.balance);
   INSERT INTO account (id, balance) VALUES ${Array.from({ length: 8 }, (_, id) => `(${id}, 5)`).join()}`;
+/** In SQLite's own table a rollback leaves no gap, so its ids follow from the commit order. */
+const noteTable = [
+  "SET ob_sql_dialect = 'sqlite'",
+  'CREATE TABLE note (id INTEGER PRIMARY KEY AUTOINCREMENT, account INTEGER)',
+  "SET ob_sql_dialect = 'mysql'",
+];
 /** Duplicate key, missing parent, missing savepoint: the transaction goes on. */
 const statementErrors = new Set([1062, 1452, 1305]);
 
@@ -103,7 +108,7 @@ async function changeLeader({ engine, log, stream }: TenantSite): Promise<void> 
 test.each([1, 2])('history %i equals serial execution in commit order', async seed => {
   const open = () => tested.connect({ multipleStatements: true });
   const [admin, serial] = [await open(), await oracle.connect({ multipleStatements: true })];
-  for (const each of [admin, serial]) await each.query(schema);
+  for (const each of [admin, serial]) for (const sql of [schema, ...noteTable]) await each.query(sql);
   const site = tested.site();
   const connections = await Promise.all(Array.from({ length: clients }, open));
   const transactions: Transaction[] = [];

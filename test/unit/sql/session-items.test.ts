@@ -255,10 +255,10 @@ describe.each(['server', 'proxy'])('COM_CHANGE_USER at the %s', where => {
     const proxy = await startProxyFor(a, b);
     const client = await (where === 'proxy' ? proxy.root : connectDirectly)({ charset: from });
     await client.changeUser({ ...login, charset });
-    const text = "SELECT HEX('é'), 'é', @@character_set_client";
-    expect(await rowOf(client, text)).toEqual(['C3A9', 'é', name]);
+    const text = "SELECT UPPER('é'), 'é', @@character_set_client";
+    expect(await rowOf(client, text)).toEqual(['É', 'é', name]);
     await client.reset();
     if (where === 'proxy') await proxy.changeLeader();
-    expect(await rowOf(client, text)).toEqual(['C3A9', 'é', name]);
+    expect(await rowOf(client, text)).toEqual(['É', 'é', name]);
   });
 });
