@@ -10,7 +10,7 @@ import type { NetAddress } from '../base/address.ts';
 export interface Acceptors {
   readonly port: number;
   /** Resolves when the accepted connections have closed too. */
-  close(): Promise<void>;
+  readonly close: () => Promise<void>;
 }
 
 /** Rejects with the system's error. Only Linux spreads connections over several sockets; others get one. */

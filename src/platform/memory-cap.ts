@@ -19,7 +19,7 @@ const looksPerBaseline = 10;
 const growthBytesMin = 64 * 2 ** 20;
 
 /** What one piece of work may take on a server with that memory limit. */
-export const memoryGrowthMax = (limitBytes: number): number => Math.min(2 ** 30, limitBytes / 2);
+const memoryGrowthMax = (limitBytes: number): number => Math.min(2 ** 30, limitBytes / 2);
 
 /** Returns why work that has grown its process by that much must end, or null. */
 export function memoryExcess(grownBytes: number, measure: () => Usage): string | null {

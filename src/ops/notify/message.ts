@@ -27,7 +27,7 @@ export interface SiteLook {
   readonly autoFailover: string | null;
 }
 
-export interface RoleChange {
+interface RoleChange {
   readonly role: Role;
   readonly tenants: number;
   /** The first of them. */

@@ -23,7 +23,7 @@ export interface WorkerLink {
   stop(): void;
 }
 
-export interface LinkEvents {
+interface LinkEvents {
   readonly onMessage: (message: unknown) => void;
   /** Called once, when the worker is gone and all its complete messages have been delivered. */
   readonly onEnd: (end: WorkerEnd) => void;

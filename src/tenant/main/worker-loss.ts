@@ -34,7 +34,7 @@ const statementOf = ({ request }: ChannelRequest): Statement | undefined =>
   'statement' in request ? request.statement : undefined;
 
 /** The request's SQL. That of a batch is joined, up to the length that is shown. */
-export function sqlOf(sent: ChannelRequest): string | undefined {
+function sqlOf(sent: ChannelRequest): string | undefined {
   const { request } = sent;
   if ('sql' in request) return request.sql;
   if (!('whole' in request)) return statementOf(sent)?.sql;

@@ -37,7 +37,7 @@ async function mustTakeAtMost(world: SiteRoles, ms: number, what: string, work: 
 }
 
 /** The link stalls for a few seconds. One tenant is busy, and one is idle. */
-export const stalledLink = (seed = 1, trace?: (line: string) => void) =>
+const stalledLink = (seed = 1, trace?: (line: string) => void) =>
   armedPair({ tenants: 2, seed, trace }, 'leave', async world => {
     const { a, b, network, scheduler } = world;
     const levelOf = async (name: string) =>
@@ -126,7 +126,7 @@ export const archiveAhead = (trace?: (line: string) => void) =>
   });
 
 /** Both sites are lost, a third one takes a tenant from the archive, and the standby's site returns. */
-export const overtakenStandby = () =>
+const overtakenStandby = () =>
   armedPair({ tenants: 2 }, 'leave', async world => {
     const { a, b, scheduler } = world;
     world.kill(b);
