@@ -77,8 +77,9 @@ export function policyTasks(
       .flatMap(({ standby, protection: policy }) => (policy === undefined ? [] : { standby, policy }))
       .sort((one, other) => rank(other) - rank(one));
     if (strongest !== undefined && originOf(stored) === 'policy') return strongest;
-    const heir = offers.find(({ lost }) => lost?.some(site => site === chosen?.site));
-    if (heir !== undefined) return canProtect(heir) ? { standby: heir.standby, lost: heir.lost } : undefined;
+    const replacement = offers.find(({ lost }) => lost?.some(site => site === chosen?.site));
+    if (replacement !== undefined)
+      return canProtect(replacement) ? { standby: replacement.standby, lost: replacement.lost } : undefined;
     // A lost site may also have been unfollowed, and a new one paired, which has another id.
     const isReplaced = sites.length === 1 && !info.followers.some(({ site }) => site === chosen?.site);
     return isReplaced && offers[0] ? { standby: offers[0].standby } : undefined;

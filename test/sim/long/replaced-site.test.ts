@@ -37,12 +37,12 @@ async function replace(world, survivor, name) {
       if (error.code !== 'OBS_INVITATION_USED') throw error;
     });
   stored.mockRestore();
-  const heir = world.addSite('c');
-  await heir.bootstrap();
-  await world.start(heir);
-  const follow = () => world.call(heir, 'standby-follow', { from: invitation.addresses, secret });
+  const newSite = world.addSite('c');
+  await newSite.bootstrap();
+  await world.start(newSite);
+  const follow = () => world.call(newSite, 'standby-follow', { from: invitation.addresses, secret });
   await world.eventually('the new site follows', async () => !!(await follow()));
-  return heir;
+  return newSite;
 }
 
 const untilReady = (world, site, count) =>
@@ -74,11 +74,11 @@ test.for([
     const [lost, survivor] = role === 'primary' ? [world.a, world.b] : [world.b, world.a];
     world.kill(lost);
     await world.scheduler.sleep(60_000);
-    const heir = await replace(world, survivor, lost.name);
+    const newSite = await replace(world, survivor, lost.name);
     await signUp(world, survivor, 'acme');
     await untilBackedUp(world, survivor, 'acme');
     await untilReady(world, survivor, 3);
-    expect((await world.call(heir, 'site-status', {})).autoFailover).toMatchObject({
+    expect((await world.call(newSite, 'site-status', {})).autoFailover).toMatchObject({
       thresholdMs: 8_000,
       intervalMs: 1_000,
     });
@@ -90,11 +90,11 @@ test.for([
     await world.start(survivor);
     await world.scheduler.sleep(60_000);
     const names = [...world.names, 'acme'];
-    const primary = (await show(world, heir, 't0')).role === 'PRIMARY' ? heir : survivor;
+    const primary = (await show(world, newSite, 't0')).role === 'PRIMARY' ? newSite : survivor;
     for (const name of names) await world.mustWrite(primary, name);
     await untilReady(world, primary, 3);
     world.kill(primary);
-    const last = primary === heir ? survivor : heir;
+    const last = primary === newSite ? survivor : newSite;
     for (const name of names) {
       await world.mustWrite(last, name);
       expect(await world.missing(last, name), name).toEqual([]);
