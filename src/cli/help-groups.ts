@@ -1,25 +1,18 @@
-/** Groups the commands of `obstandby --help` by task, with the first steps first. */
+/** Groups the commands of `obstandby --help` by task, from the first steps to the optional parts. */
 import type { Command } from 'commander';
 
+const otherGroup = 'Other:';
 const groups: Readonly<Record<string, readonly string[]>> = {
   'First steps:': ['init', 'server', 'adopt', 'status', 'dashboard', 'doctor', 'dev', 'demo'],
   'Use tenants:': ['tenant', 'sql', 'token', 'proxy'],
-  'Add sites and servers:': ['invite', 'join', 'standby', 'protection', 'cluster', 'arbiter', 'observer'],
-  'Change roles:': [
-    'switchover',
-    'failover',
-    'auto-failover',
-    'resume',
-    'rollback',
-    'reinstate',
-    'drill',
-    'group',
-  ],
+  'Add sites and servers:': ['invite', 'join', 'standby', 'protection', 'cluster', 'observer'],
+  'Change roles:': ['switchover', 'failover', 'auto-failover', 'resume', 'rollback', 'reinstate', 'drill'],
   'Back up and restore:': ['archive', 'backup', 'restore', 'jobs', 'verify'],
   'Investigate:': ['events', 'history', 'dump', 'bench'],
+  [otherGroup]: ['completion'],
+  'Optional, for tenant groups and arbiters:': ['group', 'arbiter'],
 };
 const order = Object.values(groups).flat();
-const otherGroup = 'Other:';
 
 export function groupCommands(program: Command): void {
   program.commandsGroup(otherGroup).helpCommand(true);

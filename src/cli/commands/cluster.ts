@@ -86,7 +86,6 @@ export function addCluster(program: CliCommand): void {
       output.result({ ok: true, server }, `Server ${server} added`);
     });
 
-  addArbiterOf(cluster);
   addRecover(cluster);
   addResetPassword(cluster);
   addSet(cluster);
@@ -120,6 +119,9 @@ export function addCluster(program: CliCommand): void {
         output.result({ ok: true, server }, `Server ${server} ${done}`);
       });
   }
+
+  cluster.commandsGroup('Optional, for arbiters:');
+  addArbiterOf(cluster);
 }
 
 function addAcceptClock(cluster: CliCommand): void {

@@ -109,6 +109,8 @@ export function addProxyFleet(proxy: CliCommand): void {
     ),
     forget,
   );
+  // The help lists all later commands under this heading. `list` and `forget` need no fleet.
+  proxy.commandsGroup('Optional, for proxy fleets:');
   addFleetCommands(proxy.command('fleet').description('Create and delete fleets, and choose their clusters'));
   addMemberCommands(proxy);
   addParameterCommands(proxy);

@@ -98,14 +98,6 @@ export function addProxy(program: CliCommand): void {
     .description('Create a read token at each site and write the configuration of a proxy')
     .examples('proxy init --site rome-1.yaml --site oslo.yaml --out proxy.yaml')
     .run(init);
-  const joinCommand = proxy
-    .command('join')
-    .requiredOption('--server <url>', 'API address of a server of the site that manages the fleet')
-    .requiredOption('--token-file <file>', 'file that contains the join token from proxy add');
-  withFileOptions(joinCommand)
-    .description('Exchange a join token for the configuration of a proxy in a fleet')
-    .examples('proxy join --server http://rome-1:2886 --token-file join.token --out proxy.yaml')
-    .run(join);
   withProgramOptions(proxy.command('run'), 'proxy')
     .option('--json', 'print one line of JSON when ready')
     .description('Run a proxy in the foreground')
@@ -115,6 +107,15 @@ export function addProxy(program: CliCommand): void {
     )
     .run(runProxyCommand);
   addProxyFleet(proxy);
+  // It is for fleets only, so the help lists it with their commands.
+  const joinCommand = proxy
+    .command('join')
+    .requiredOption('--server <url>', 'API address of a server of the site that manages the fleet')
+    .requiredOption('--token-file <file>', 'file that contains the join token from proxy add');
+  withFileOptions(joinCommand)
+    .description('Exchange a join token for the configuration of a proxy in a fleet')
+    .examples('proxy join --server http://rome-1:2886 --token-file join.token --out proxy.yaml')
+    .run(join);
 }
 
 export async function runProxyCommand(output: Output, options: ProgramOptions): Promise<undefined> {

@@ -49,6 +49,21 @@ test('the help groups the commands by task, with the first steps first', async (
 });
 
 test.each([
+  { name: 'obstandby', optional: 'group arbiter' },
+  { name: 'cluster', optional: 'arbiter' },
+  {
+    name: 'proxy',
+    optional: 'fleet add take-over delete parameters set refresh restart upgrade performance requests join',
+  },
+])('the help of $name lists the optional parts last and apart', ({ name, optional }) => {
+  const whole = new CliCommand('obstandby');
+  addEveryCommand(whole);
+  const command = whole.commands.find(each => each.name() === name) ?? whole;
+  const [, last] = /^Optional, for [\w ]+:$(.*)/ms.exec(command.helpInformation());
+  expect(last.match(/(?<=^ {2})[a-z][a-z-]*/gm).join(' ')).toBe(optional);
+});
+
+test.each([
   { parameters: ['statsu'], typo: "command 'statsu'", meant: 'status', help: 'obstandby' },
   { parameters: ['token', 'lsit'], typo: "command 'lsit'", meant: 'list', help: 'obstandby token' },
   { parameters: ['statsu', '--help'], typo: "command 'statsu'", meant: 'status', help: 'obstandby' },
