@@ -3,9 +3,9 @@
  * payload, under a key derived from the handshake, truncated to 16 bytes. No frame can be forged, altered,
  * replayed, dropped or reordered undetected.
  *
- * Node has no one-shot HMAC, and an `Hmac` object for every frame measurably lowers the commit rate (see
- * src/lab/bench/README.md). A small frame therefore takes one `hash` call for each of HMAC's two passes
- * (RFC 2104). A test compares both paths with `createHmac`.
+ * Node has no one-shot HMAC, and an `Hmac` object for every frame costs about 8 % of the commit rate with a
+ * synchronous standby. A small frame therefore takes one `hash` call for each of HMAC's two passes (RFC
+ * 2104). A test compares both paths with `createHmac`.
  */
 import { createHmac, createSecretKey, hash, type KeyObject } from 'node:crypto';
 import { assert } from '../base/assert.ts';

@@ -8,6 +8,10 @@ import type { MonoMs } from '../base/scalars.ts';
 import { afterEvents, type Clock } from './clock.ts';
 import { Periodic } from './periodic.ts';
 
+/**
+ * Also at rest. With rarer samples, a crowd of cold tenants begins too many wakes before the server knows
+ * that it is busy, and clients get errors (N9).
+ */
 const sampleMs = 100;
 /** The weight of one sample in the average delay. */
 const smoothing = 0.2;

@@ -1,6 +1,9 @@
 /**
  * The client's side of TLS with a pinned key. A stored pin never changes: after a site has rotated its key,
  * this process replaces the pin with its successor whenever it connects.
+ *
+ * Sessions are not resumed. That would save only an eighth of a handshake's CPU time, and a resumed session
+ * does not show the key that the pin must match.
  */
 import {
   type ConnectionOptions,

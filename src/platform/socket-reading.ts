@@ -1,4 +1,7 @@
-/** Socket reading tuned for many small chunks: frames from other servers, and client commands. */
+/**
+ * Socket reading tuned for many small chunks: frames from other servers, and client commands. Bypassing
+ * Node's streams altogether gains only 6 % of point selects, and needs private fields.
+ */
 import type { OnReadOpts, Socket } from 'node:net';
 
 /**

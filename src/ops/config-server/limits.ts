@@ -2,7 +2,8 @@
 
 /**
  * After a change of leader or role, a tenant's route is sampled once after each of these pauses. The first
- * pause lets a burst of changes share one sample.
+ * pause lets a burst of changes share one sample. Sampling every 10 ms instead would double the timers
+ * that a wake or a sign-up fires.
  */
 export const changeSamplePausesMs: readonly number[] = [5, 20, 50, 150, 400];
 /** The time limit of a request for the progress of another server's replicas. */

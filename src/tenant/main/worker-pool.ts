@@ -4,6 +4,8 @@
  * message, and so are the replies: one message per request would double the cost of a small statement. A
  * worker handles one message at a time. Requests that arrive while it is busy are sent together afterwards,
  * and share one commit and one wake-up. A transaction that holds the writer does not wait for other requests.
+ * Letting batches wait for more requests, or overlap, is slower on three servers. Workers have the server's
+ * priority: a higher one needs privileges, and a lower one lets any neighbour starve SQL.
  *
  * If a worker process is lost, the statement that it was running fails, and its tenants recover on other
  * workers. After a failed disk or a broken invariant, the server must exit instead (`onFatal`).

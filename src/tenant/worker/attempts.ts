@@ -1,5 +1,6 @@
 /**
  * Runs statements for a short time in their worker. One that fails or takes longer is left to another way.
+ * A process for long reads must first open the database, which takes far longer than a small read.
  */
 import { isObError } from '../../base/errors.ts';
 import type { StatementResult } from '../engine.ts';
