@@ -31,13 +31,15 @@ import { isPresent } from '../support/requirement.ts';
 import { coolDown, settingsOfInit, type Temperature } from '../support/temperature.ts';
 import { until } from '../support/wait.ts';
 
-const page = readFileSync(new URL('../../docs/emergencies/runbooks.md', import.meta.url), 'utf8');
+const sections = ['runbooks', 'replicas', 'archive'].flatMap(page =>
+  readFileSync(new URL(`../../docs/emergencies/${page}.md`, import.meta.url), 'utf8').split(/^## /m),
+);
 
 /** `next` runs the section's next block, and expects an exit code. Every block must have run at the end. */
 function follow(title: string) {
   const directory = mkdtempSync(join(tmpdir(), 'obstandby-runbook-'));
   onTestFinished(() => rmSync(directory, { recursive: true, force: true, maxRetries: 5 }));
-  const section = page.split(/^## /m).find(text => text.startsWith(title)) ?? '';
+  const section = sections.find(text => text.startsWith(title)) ?? '';
   const blocks = [...section.matchAll(/^```(bash|console)\n(.*?)^```$/gms)].map(([, kind, text]) =>
     kind === 'bash' ? text : text.match(/(?<=^\$ ).*/gm).join('\n'),
   );
@@ -129,7 +131,7 @@ test('Most servers are gone, with warm tenants', () => mostServersAreGone('warm'
 test('Most servers are gone, with cold tenants', () => mostServersAreGone('cold'));
 
 async function mostServersAreGone(temperature: Temperature): Promise<void> {
-  const { directory, blocks, next } = follow('Most servers are gone');
+  const { directory, blocks, next } = follow('Recover a cluster from one server');
   const cluster = await LocalCluster.make('server', directory, { settings: settingsOfInit(temperature) });
   onTestFinished(() => cluster.kill());
   await cluster.start();
@@ -173,7 +175,7 @@ async function mostServersAreGone(temperature: Temperature): Promise<void> {
 }
 
 test('a stale survivor continues without its arbiter, and takes a new one', async () => {
-  const { directory } = follow('Most servers are gone');
+  const { directory } = follow('Recover a cluster from one server');
   await using both = await ArbitratedCluster.make('server', directory, '2F1A');
   const { cluster, arbiter, locality } = both;
   const [survivor, lost] = cluster.servers;
