@@ -53,8 +53,6 @@ export interface Vec0Column {
   /** The function that marks a blob as a vector of this type. Without one, sqlite-vec reads floats. */
   readonly marker: string | undefined;
   readonly isPartitionKey: boolean;
-  /** It is no vector, key or auxiliary column. */
-  readonly isMetadata: boolean;
 }
 
 const vec0Aliases: Readonly<Record<string, string>> = { f32: 'float', i8: 'int8' };
@@ -72,7 +70,6 @@ export function vec0Columns(sql: string): ReadonlyMap<string, Vec0Column> {
       dimensions: size === undefined ? undefined : Number(size),
       marker: size === undefined || type === 'float' ? undefined : `vec_${type}`,
       isPartitionKey: /^\s*partition\b/.test(rest),
-      isMetadata: size === undefined && !text.startsWith('+') && !/^\s*(partition|primary)\b/.test(rest),
     });
   }
   return columns;

@@ -231,6 +231,12 @@ export class SqlConnection {
     this.#pragmas = pragmas;
   }
 
+  /** Call outside transactions. */
+  useForeignKeys(areOn: boolean): void {
+    this.connection.pragma(`foreign_keys = ${areOn ? 'ON' : 'OFF'}`);
+    this.#statements.foreignKeysSwitched();
+  }
+
   exec(sql: string): void {
     this.connection.exec(sql);
   }

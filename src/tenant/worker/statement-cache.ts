@@ -464,6 +464,11 @@ export class StatementCache {
     return statement;
   }
 
+  /** Call when foreign keys are switched. A cascade may fire triggers whose searches were not checked. */
+  foreignKeysSwitched(): void {
+    if (this.#nullFilters.maySearch) this.clear();
+  }
+
   clear(): void {
     this.#kept.clear();
     this.#last = undefined;

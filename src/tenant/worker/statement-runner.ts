@@ -568,7 +568,7 @@ export class StatementRunner {
   #setForeignKeys(on: boolean): void {
     if (this.#foreignKeys === on) return;
     assert(!this.#writer.inTransaction, 'foreign keys are switched outside transactions');
-    this.#writer.connection.pragma(`foreign_keys = ${on ? 'ON' : 'OFF'}`);
+    this.#writer.useForeignKeys(on);
     this.#foreignKeys = on;
   }
 

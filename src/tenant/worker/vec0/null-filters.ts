@@ -4,26 +4,19 @@
  *
  * Each value that may be NULL is wrapped in an expression that fails for NULL. A wrapper stays only if the
  * bytecode shows that it guards such a value and changes no search, so other comparisons are left alone. The
- * text of a view or a trigger is out of reach. Its statement is refused if the value could cause the crash.
+ * text of a view or a trigger is out of reach. Its statement is refused if the value may be NULL.
  */
 import { ObError } from '../../../base/errors.ts';
 import { sqliteTokens } from '../../../base/sqlite-script.ts';
-import { isVec0Sql, vec0Columns } from '../../../base/virtual-table.ts';
+import { isVec0Sql } from '../../../base/virtual-table.ts';
 import type { Connection } from '../../pages/connection.ts';
 import { isSqliteError } from '../../sqlite-errors.ts';
 import { firstWord } from '../../statement-guard.ts';
 import { comparedValues, type Insertion, withInsertions } from './compared-values.ts';
-import {
-  type Instruction,
-  nullFilterFunction,
-  orderedColumnOf,
-  type SearchValues,
-  searchValuesOf,
-} from './search-values.ts';
+import { type Instruction, nullFilterFunction, type SearchValues, searchValuesOf } from './search-values.ts';
 
 interface Schema {
-  /** For each `vec0` table, the types of its metadata columns. */
-  readonly tables: readonly (readonly string[])[];
+  readonly hasTable: boolean;
   /** A view or a trigger may search. */
   readonly maySearch: boolean;
 }
@@ -42,38 +35,52 @@ export class NullFilters {
     });
   }
 
+  /** True if a statement that was guarded may search in a view or a trigger. */
+  get maySearch(): boolean {
+    return this.#schema?.maySearch === true;
+  }
+
   /** Returns the text to prepare. Throws OBS_SQL_LIBSQL_VECTOR, and SQLite's errors of reading the schema. */
   guarded(sql: string): string {
-    if (!mayHaveQuery.test(firstWord(sql))) return sql;
-    const { tables, maySearch } = (this.#schema ??= this.#readSchema());
-    if (tables.length === 0 || !(maySearch || /match/i.test(sql))) return sql;
-    const nulls = Array.from(
-      sqliteTokens(sql).filter(({ text }) => text === '?'),
-      () => null,
-    );
-    let values = this.#valuesOf(sql, nulls);
-    if (values === undefined || values.nullable.length === 0) return sql;
-    let kept: Insertion[] = [];
-    for (const insertions of comparedValues(sql)) {
-      const tried = [...kept, ...insertions];
-      const after = this.#valuesOf(withInsertions(sql, tried), nulls);
-      if (after?.plans !== values.plans || after.nullable.length >= values.nullable.length) continue;
-      [kept, values] = [tried, after];
-      if (values.nullable.length === 0) break;
+    const verb = firstWord(sql);
+    if (!mayHaveQuery.test(verb)) return sql;
+    const { hasTable, maySearch } = (this.#schema ??= this.#readSchema());
+    if (!maySearch) return hasTable && /match/i.test(sql) ? this.#withGuards(sql) : sql;
+    const connection = this.#connection;
+    // With this setting, which may be on in a later run, REPLACE also fires the triggers of DELETE.
+    const switches = verb !== 'SELECT' && connection.pragma('recursive_triggers', { simple: true }) === 0;
+    if (switches) connection.pragma('recursive_triggers = ON');
+    try {
+      return this.#withGuards(sql);
+    } finally {
+      if (switches) connection.pragma('recursive_triggers = OFF');
     }
-    // The bytecode does not name the table.
-    const columns = values.nullable.flatMap(filter => orderedColumnOf(filter) ?? []);
-    if (columns.some(column => tables.some(types => types[column] === 'text')))
-      throw new ObError('OBS_SQL_LIBSQL_VECTOR', {
-        what: 'a range filter on a text column whose value comes from a view, a trigger or a row value',
-        instead: "write that value as coalesce(VALUE, '')",
-      });
-    return withInsertions(sql, kept);
   }
 
   /** Call after a schema change. */
   forget(): void {
     this.#schema = undefined;
+  }
+
+  #withGuards(sql: string): string {
+    const nulls = Array.from(
+      sqliteTokens(sql).filter(({ text }) => text === '?'),
+      () => null,
+    );
+    let values = this.#valuesOf(sql, nulls);
+    if (values === undefined || values.nullable === 0) return sql;
+    let kept: Insertion[] = [];
+    for (const insertions of comparedValues(sql)) {
+      const tried = [...kept, ...insertions];
+      const after = this.#valuesOf(withInsertions(sql, tried), nulls);
+      if (after?.plans !== values.plans || after.nullable >= values.nullable) continue;
+      if (after.nullable === 0) return withInsertions(sql, tried);
+      [kept, values] = [tried, after];
+    }
+    throw new ObError('OBS_SQL_LIBSQL_VECTOR', {
+      what: 'a filter whose value may be NULL, and comes from a view, a trigger, a row value or USING',
+      instead: "compare the column with coalesce(VALUE, LITERAL), such as coalesce(new.owner, '')",
+    });
   }
 
   /** Undefined if SQLite rejects the text, or its parameters. */
@@ -88,13 +95,9 @@ export class NullFilters {
   }
 
   #readSchema(): Schema {
-    const texts = (condition: string): string[] =>
-      this.#connection.prepare<[], string>(`SELECT sql FROM sqlite_schema WHERE ${condition}`).pluck().all();
-    const tables = texts(`rootpage = 0 AND ${isVec0Sql}`).map(sql =>
-      [...vec0Columns(sql).values()].filter(({ isMetadata }) => isMetadata).map(({ type }) => type),
-    );
-    const maySearch =
-      tables.length > 0 && texts("type IN ('view', 'trigger') AND sql LIKE '%match%'").length > 0;
-    return { tables, maySearch };
+    const has = (condition: string): boolean =>
+      this.#connection.prepare(`SELECT 1 FROM sqlite_schema WHERE ${condition}`).get() !== undefined;
+    const hasTable = has(`rootpage = 0 AND ${isVec0Sql}`);
+    return { hasTable, maySearch: hasTable && has("type IN ('view', 'trigger') AND sql LIKE '%match%'") };
   }
 }

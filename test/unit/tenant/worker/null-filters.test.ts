@@ -30,12 +30,7 @@ writer.exec(`
   CREATE TABLE wish (since, doc);
   CREATE TABLE found (id);
   CREATE VIEW nearest AS SELECT id, written AS day FROM passage WHERE ${near};
-  CREATE VIEW recent AS SELECT id FROM passage WHERE ${near} AND written >= (SELECT since FROM wish);
-  CREATE VIEW guarded AS SELECT id FROM passage WHERE ${near} AND written > coalesce((SELECT since FROM wish), '');
-  CREATE VIEW fixed AS SELECT id FROM passage WHERE ${near} AND written > '${early}' AND n > (SELECT 0 FROM wish);
-  CREATE TABLE asked (since);
-  CREATE TRIGGER searching AFTER INSERT ON asked BEGIN
-    INSERT INTO found SELECT id FROM passage WHERE ${near} AND written >= new.since; END`);
+  CREATE TABLE asked (since)`);
 
 /** The sorted values of the first column, or the code of the error. */
 function run(sql: string, ...parameters: (string | number | null)[]): unknown {
@@ -82,6 +77,8 @@ test.each([
   search("written >= (SELECT '2026' FROM wish WHERE since NOT NULL)"),
   search("written >= (SELECT since FROM wish) || '' ORDER BY distance"),
   search("written>=CASE WHEN (SELECT since FROM wish) IS NULL THEN NULL ELSE '2026' END"),
+  search("written >= CASE WHEN (SELECT since FROM wish) IS NULL THEN NULL ELSE coalesce(NULL, '2026') END"),
+  search(`n >= ((SELECT since FROM wish) IN ('${early}', '${late}'))`),
   search("written BETWEEN (SELECT since FROM wish) AND '2027'"),
   search("written BETWEEN '2026' AND (SELECT '2027' || since FROM wish)"),
   search('(CAST((SELECT since FROM wish) AS TEXT) <= written) -- a comment'),
@@ -129,11 +126,76 @@ test('other comparisons may have NULL', () => {
   expect(run('SELECT id FROM passage WHERE written >= ?', null)).toEqual([]);
 });
 
-test('a value out of reach is refused only if it could crash sqlite-vec', () => {
+const unsupported = 'OBS_SQL_LIBSQL_VECTOR';
+
+function change(sql: string): void {
+  writer.exec(sql);
+  writer.schemaMayHaveChanged();
+}
+
+/** The results of a query in a view, and in a trigger. */
+function storedResults(query: string): unknown[] {
+  change(`
+    CREATE VIEW stored AS ${query};
+    CREATE TRIGGER searching AFTER INSERT ON asked BEGIN INSERT INTO found ${query}; END;
+    DELETE FROM found`);
+  const inserted = run('INSERT INTO asked VALUES (NULL)');
+  const results = [run('SELECT * FROM stored'), inserted === 1 ? run('SELECT * FROM found') : inserted];
+  change('DROP VIEW stored; DROP TRIGGER searching');
+  return results;
+}
+
+const since = '(SELECT since FROM wish)';
+
+test.each([
+  ...['written >=', 'written =', 'written !=', 'n =', 'n >=', 'score <', 'seen =', 'distance >'].map(
+    comparison => search(`${comparison} ${since}`),
+  ),
+  search(`n IN ${since}`),
+  search(`id IN ${since}`),
+  search(`n IN (1, ${since})`),
+  search('n IN (SELECT since FROM wish UNION ALL SELECT 1 UNION SELECT 2 ORDER BY 1 LIMIT 9)'),
+  search('id IN (SELECT plain.id FROM wish LEFT JOIN plain ON plain.owner = since)'),
+  search(`n = (${since} IN (1, 2))`),
+  search(`n = CASE WHEN ${since} IS NULL THEN NULL ELSE coalesce(${since}, 1) END`),
+  `SELECT id FROM wish CROSS JOIN passage ON n = since WHERE ${near}`,
+  `SELECT id FROM wish LEFT JOIN (SELECT 1 AS one FROM asked) ON 0 CROSS JOIN passage ON n = one WHERE ${near}`,
+])('a value in a view or a trigger is refused if it may be NULL: %s', query => {
   wishFor(null);
-  expect(run('SELECT * FROM recent')).toBe('OBS_SQL_LIBSQL_VECTOR');
-  expect(run('INSERT INTO asked VALUES (NULL)')).toBe('OBS_SQL_LIBSQL_VECTOR');
-  expect(run(search('(written, n) >= (?, ?)'), null, 1)).toBe('OBS_SQL_LIBSQL_VECTOR');
-  expect(run('SELECT * FROM guarded')).toEqual(['1', '2']);
-  expect(run('SELECT * FROM fixed')).toEqual(['2']);
+  expect(storedResults(query)).toEqual([unsupported, unsupported]);
+});
+
+test.each([
+  `written > '${early}' AND n > -1 AND score > 0.5`,
+  `written > coalesce(${since}, '') AND n < ifnull(${since}, 2)`,
+  `${since} IS NOT NULL AND n = coalesce(${since}, 0)`,
+  'n IN (1, 2)',
+  'n IN (SELECT coalesce(since, 1) FROM wish)',
+  'id IN (SELECT id FROM plain WHERE n > 0)',
+  `owner = ${since}`,
+])('a view or a trigger may have the filter %s', filter => {
+  wishFor(null);
+  const oracle = run(`SELECT id FROM plain WHERE ${filter}`);
+  expect(storedResults(search(filter))).toEqual([oracle, oracle]);
+});
+
+test('a value that cannot be wrapped is refused', () => {
+  expect(run(search('(written, n) >= (?, ?)'), null, 1)).toBe(unsupported);
+  expect(run(search('(written, n) = (?, ?)'), '', null)).toBe(unsupported);
+  expect(run(search('n IN asked'))).toBe(unsupported);
+  const joined = `SELECT id FROM (SELECT since AS n FROM wish) CROSS JOIN passage USING (n) WHERE ${near}`;
+  expect(run(joined)).toBe(unsupported);
+});
+
+test('a trigger is checked whichever setting makes it fire', () => {
+  change(`
+    CREATE TABLE parent (id INTEGER PRIMARY KEY);
+    CREATE TABLE child (id INTEGER PRIMARY KEY REFERENCES parent ON DELETE CASCADE, n);
+    CREATE TRIGGER deleting AFTER DELETE ON child BEGIN INSERT INTO found ${search('n = old.n')}; END`);
+  writer.useForeignKeys(false);
+  for (let use = 0; use < 3; use++) expect(run('DELETE FROM parent')).toBe(0);
+  expect(run('REPLACE INTO child VALUES (1, NULL)')).toBe(unsupported);
+  expect(writer.connection.pragma('recursive_triggers', { simple: true })).toBe(0);
+  writer.useForeignKeys(true);
+  expect(run('DELETE FROM parent')).toBe(unsupported);
 });
