@@ -172,7 +172,8 @@ function editUsers(path: string, change: (own: UserRows) => UserRows): void {
     withUsers(path, (database, own) => {
       const users = change(own);
       if (isDeepStrictEqual(users, own)) return;
-      database.exec('PRAGMA secure_delete = ON; BEGIN; DELETE FROM __obs_user');
+      // A cascade into an adopted table would run the tenant's triggers in the server.
+      database.exec('PRAGMA foreign_keys = OFF; PRAGMA secure_delete = ON; BEGIN; DELETE FROM __obs_user');
       const insert = database.prepare(upsertUser);
       for (const user of users) insert.run(user);
       database.exec('COMMIT');

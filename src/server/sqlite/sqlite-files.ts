@@ -188,6 +188,8 @@ export interface TemplateFile {
 /** Turns a copy of a tenant into the database of another owner. Throws SQLite's errors. */
 export function finishTemplateCopy({ path, users }: TemplateFile): void {
   withDatabase(path, database => {
+    // An adopted table may refer to the users. A cascade would delete its rows, and run its triggers.
+    database.pragma('foreign_keys = OFF');
     dropServerTables(database, 'template');
     forgetDeletedRows(database);
   });

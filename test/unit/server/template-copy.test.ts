@@ -34,3 +34,16 @@ test('a full-text index over a view that never ends does not stall the server', 
   clock.advance(templateRewriteMsMax(0));
   await expect(finished).rejects.toThrow('the copy was not rewritten after');
 });
+
+test('a table that refers to the users keeps its rows, and its triggers do not run', async () => {
+  const path = fileWith(`
+    CREATE TABLE __obs_user (name TEXT PRIMARY KEY);
+    CREATE TABLE note (owner REFERENCES __obs_user ON DELETE CASCADE);
+    CREATE TRIGGER deleting AFTER DELETE ON note BEGIN SELECT RAISE(ABORT, 'the trigger ran'); END;
+    INSERT INTO __obs_user VALUES ('root');
+    INSERT INTO note VALUES ('root')`);
+  await finishCopy({ path, users: [] }, 0);
+  const copy = new Database(path);
+  expect(copy.prepare('SELECT owner FROM note').pluck().all()).toEqual(['root']);
+  copy.close();
+});
