@@ -22,6 +22,7 @@ export const entries = [
   'lab/bench/stream-node',
   'ops/dashboard/bundle',
   'platform/lookup-process',
+  'replica/rejoin/report-process',
   'replica/rejoin/report-thread',
   'server/proxy-process',
   'server/sqlite/template-process',

@@ -2,6 +2,8 @@
 import { type ChildProcess, fork, spawn } from 'node:child_process';
 import { Socket } from 'node:net';
 import { fileURLToPath } from 'node:url';
+import { abortable } from '../base/abortable.ts';
+import { type Clock, within } from './clock.ts';
 import type { Runner, RunnerEvents } from './job-pool.ts';
 import type { WorkCounter } from './memory-cap.ts';
 import { standardError } from './standard-error.ts';
@@ -78,6 +80,38 @@ export function processRunner<Reply>(
   child.on('error', error => (child.pid === undefined ? onExit(error.message) : kill()));
   // One that started without file descriptors has no channel.
   return { send: order => (child.connected ? void child.send(order) : kill()), kill };
+}
+
+type JobEnd<Reply> =
+  | { readonly kind: 'reply'; readonly reply: Reply }
+  | { readonly kind: 'exit'; readonly why: string; readonly signal: string | undefined }
+  | { readonly kind: 'late' };
+
+/** Gives a new child one order. The child has exited when this returns, or throws the reason of `abort`. */
+export async function runSingleJob<Reply>(
+  child: ChildProcess,
+  order: object,
+  clock: Clock,
+  msMax: number,
+  abort: AbortSignal = new AbortController().signal,
+): Promise<JobEnd<Reply>> {
+  const ended = Promise.withResolvers<JobEnd<Reply>>();
+  const exited = Promise.withResolvers<void>();
+  const runner = processRunner<Reply>(child, {
+    onReply: reply => ended.resolve({ kind: 'reply', reply }),
+    onExit(why, signal) {
+      ended.resolve({ kind: 'exit', why, signal });
+      exited.resolve();
+    },
+  });
+  try {
+    child.ref();
+    runner.send(order);
+    return (await within(clock, msMax, abortable(ended.promise, abort))) ?? { kind: 'late' };
+  } finally {
+    runner.kill();
+    await exited.promise;
+  }
 }
 
 /**

@@ -16,3 +16,5 @@ export const scriptChunkBytes = 262_144;
 export const scriptStatementBytesMax = 67_108_864;
 /** The result travels in one message. The file names all differences. */
 export const reportedDifferencesMax = 1_000;
+/** How long one attempt at the file may take: five minutes, and two seconds for each megabyte compared. */
+export const rescueMsMax = (bytes: number): number => Math.min(86_400_000, 300_000 + Math.ceil(bytes / 500));

@@ -1,5 +1,16 @@
-/** Writes the SQL file of `reinstate`, in a thread of its own because it reads two whole databases. */
-import { parentPort, workerData } from 'node:worker_threads';
+/** The working thread of `report-process.ts`. */
+import { parentPort } from 'node:worker_threads';
+import { messageOf } from '../../base/errors.ts';
+import type { RescueReply } from './contained-rescue.ts';
 import { type RescueOrder, writeRescueFile } from './rescue-file.ts';
 
-parentPort?.postMessage(writeRescueFile(workerData as RescueOrder));
+function replyTo(order: RescueOrder): RescueReply {
+  try {
+    return { rescue: writeRescueFile(order) };
+  } catch (error) {
+    // SQLite's errors lose their message on the way to another thread.
+    return { failure: messageOf(error) };
+  }
+}
+
+parentPort?.on('message', (order: RescueOrder) => parentPort?.postMessage(replyTo(order)));

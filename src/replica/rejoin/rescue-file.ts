@@ -21,6 +21,8 @@ export interface RescueOrder extends ReportOrder {
   readonly path: string;
   /** False if the log shows that no transaction was lost. */
   readonly mayHaveLost: boolean;
+  /** The part of the work that an earlier attempt did not survive. */
+  readonly omits?: { readonly what: 'trial' | 'changes'; readonly why: string } | undefined;
 }
 
 export type Rescue = Required<Pick<SavedState, 'changedRows' | 'differences'>>;
@@ -40,7 +42,7 @@ export function writeRescueFile(order: RescueOrder): Rescue {
   const draftPath = `${order.path}.draft`;
   try {
     using script = new ScriptFile(draftPath);
-    const rescue = order.isExact ? writeTried(order, script) : writeInexact(order, script);
+    const rescue = writeScript(order, script);
     const lines = [
       order.isExact ? headings.exact : headings.inexact,
       headings.applying,
@@ -56,6 +58,15 @@ export function writeRescueFile(order: RescueOrder): Rescue {
   } finally {
     rmSync(draftPath, { force: true });
   }
+}
+
+function writeScript(order: RescueOrder, script: ScriptFile): Rescue {
+  const { isExact, omits } = order;
+  if (omits === undefined) return isExact ? writeTried(order, script) : writeInexact(order, script);
+  if (omits.what === 'trial') return writeUntried(order, script, `the file could not be tried: ${omits.why}`);
+  script.write('BEGIN;\n');
+  const reason = `none of its changes could be read: ${omits.why}`;
+  return { changedRows: 0, differences: [{ name: 'main', reason }] };
 }
 
 function draft(order: RescueOrder, script: ScriptFile, mayFill: (table: ComparedTable) => boolean): Report {

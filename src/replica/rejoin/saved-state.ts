@@ -3,7 +3,6 @@
  * changes. They are named after the end of the diverged log, so a repeated attempt writes the same files. The
  * server never deletes them.
  */
-import { once } from 'node:events';
 import { constants, copyFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { SavedState } from '../../api/site/rejoin-types.ts';
@@ -13,7 +12,6 @@ import type { LogPosition, LogReader } from '../../base/log-access.ts';
 import { type Lsn, roleEpoch } from '../../base/scalars.ts';
 import { decodeCheckpointFile } from '../../codec/checkpoint-record.ts';
 import type { LogStream } from '../../logstream/log-stream.ts';
-import { startThread } from '../../platform/thread.ts';
 import type { PeerConnection } from '../../standby/network/peer-connection.ts';
 import type { PeerRoute } from '../../sys/peer-route.ts';
 import type { TenantHost } from '../host.ts';
@@ -24,10 +22,10 @@ import { type TenantPaths, tenantPaths } from '../storage/tenant-paths.ts';
 import { type CopyTarget, copyCommitted, emptyDatabase, redoFromLog } from '../transfer/database-copy.ts';
 import type { UserTenant } from '../user-tenant.ts';
 import { locationOf } from './archived-primary.ts';
+import { rescueInProcess } from './contained-rescue.ts';
 import type { Divergence } from './divergence.ts';
 import { fetchForkState } from './fork-state.ts';
 import { reportedDifferencesMax } from './limits.ts';
-import type { Rescue, RescueOrder } from './rescue-file.ts';
 
 export interface SaveContext {
   readonly host: TenantHost;
@@ -89,20 +87,15 @@ export async function saveReport(
   const comparedWith = isExact ? 'fork' : 'primary';
   const path = join(context.scratch, 'report.sql');
   const mayHaveLost = plan.lostTransactions !== 0;
-  const workerData: RescueOrder = { before: base.path, after: database, isExact, mayHaveLost, path };
-  const thread = startThread('./report-thread', import.meta.url, { workerData });
-  try {
-    const [rescue] = (await once(thread, 'message', { signal })) as [Rescue];
-    const report = database.replace(/\.db$/, '.sql');
-    await host.disk.rename(path, report);
-    const differences = rescue.differences.slice(0, reportedDifferencesMax);
-    // A tenant may be reinstated without a command.
-    if (differences.length > 0)
-      host.logger.warn({ tenant: tenant.record.name, report }, 'the file of lost changes is incomplete');
-    return { node: host.self, database, report, comparedWith, changedRows: rescue.changedRows, differences };
-  } finally {
-    await thread.terminate();
-  }
+  const order = { before: base.path, after: database, isExact, mayHaveLost, path };
+  const rescue = await rescueInProcess(order, signal);
+  const report = database.replace(/\.db$/, '.sql');
+  await host.disk.rename(path, report);
+  const differences = rescue.differences.slice(0, reportedDifferencesMax);
+  // A tenant may be reinstated without a command.
+  if (differences.length > 0)
+    host.logger.warn({ tenant: tenant.record.name, report }, 'the file of lost changes is incomplete');
+  return { node: host.self, database, report, comparedWith, changedRows: rescue.changedRows, differences };
 }
 
 /**

@@ -7,9 +7,8 @@
 import { statSync } from 'node:fs';
 import type { TemplateCopy, TemplateStager } from '../../api/sign-up.ts';
 import { virtualTableOf } from '../../base/virtual-table.ts';
-import { type Clock, nodeClock, within } from '../../platform/clock.ts';
-import { JobPool } from '../../platform/job-pool.ts';
-import { processRunner, startProcess } from '../../platform/process.ts';
+import { type Clock, nodeClock } from '../../platform/clock.ts';
+import { runSingleJob, startProcess } from '../../platform/process.ts';
 import type { TenantHost } from '../../replica/host.ts';
 import type { TenantRegistry } from '../../replica/lifecycle/tenant-registry.ts';
 import { copyApplied } from '../../replica/transfer/database-copy.ts';
@@ -62,20 +61,9 @@ const hasVirtualTable = (path: string): boolean =>
 export async function finishCopy(file: TemplateFile, bytes: number, clock: Clock = nodeClock): Promise<void> {
   if (bytes <= templateInlineBytesMax && !hasVirtualTable(file.path)) return finishTemplateCopy(file);
   const msMax = templateRewriteMsMax(bytes);
-  const pool = new JobPool<TemplateFile, { readonly failure: string | null }>({
-    clock,
-    runnersMax: 1,
-    runnersPerOwnerMax: 1,
-    idleMs: msMax,
-    start: events => processRunner(startProcess('./template-process', import.meta.url), events),
-    lost: why => new Error(`the copy could not be rewritten: ${why}`),
-  });
-  const late = new Error(`the copy was not rewritten after ${msMax} ms`);
-  try {
-    const reply = await within(clock, msMax, pool.run('copy', file).answer);
-    if (reply === undefined) throw late;
-    if (reply.failure !== null) throw new Error(reply.failure);
-  } finally {
-    await pool.close(late);
-  }
+  const child = startProcess('./template-process', import.meta.url);
+  const end = await runSingleJob<{ readonly failure: string | null }>(child, file, clock, msMax);
+  if (end.kind === 'late') throw new Error(`the copy was not rewritten after ${msMax} ms`);
+  if (end.kind === 'exit') throw new Error(`the copy could not be rewritten: ${end.why}`);
+  if (end.reply.failure !== null) throw new Error(end.reply.failure);
 }

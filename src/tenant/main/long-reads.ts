@@ -10,7 +10,6 @@
 import { ObError, reviveError } from '../../base/errors.ts';
 import { type Clock, nodeClock } from '../../platform/clock.ts';
 import { type Cancellable, JobPool } from '../../platform/job-pool.ts';
-import { memoryCapSignal } from '../../platform/memory-cap.ts';
 import { processRunner, startProcess } from '../../platform/process.ts';
 import type { BusyTime } from '../busy-time.ts';
 import type { Parameter, PlannedSchema, StatementDescription, StatementResult } from '../engine.ts';
@@ -22,7 +21,7 @@ import {
 } from '../limits.ts';
 import type { ErrorMessage } from '../worker-messages.ts';
 import type { ProcessLoss } from '../worker-start.ts';
-import { lossBySignal } from './worker-loss.ts';
+import { lossOfJob } from './worker-link.ts';
 
 export interface LongReadOrder {
   readonly path: string;
@@ -75,9 +74,8 @@ class EndingRead extends Error {
 }
 
 function errorOfLoss(why: string, signal?: string): Error {
-  if (signal === memoryCapSignal) return new EndingRead({ cause: 'memory', why: 'it took too much memory' });
-  const loss = signal === undefined ? undefined : lossBySignal(signal);
-  return loss?.cause === 'crash' ? new EndingRead(loss) : new ObError('OBS_SQL_READ_LOST', { why });
+  const loss = lossOfJob(signal);
+  return loss === undefined ? new ObError('OBS_SQL_READ_LOST', { why }) : new EndingRead(loss);
 }
 
 export class LongReads {

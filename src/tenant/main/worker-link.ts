@@ -6,13 +6,14 @@ import type { ChildProcess } from 'node:child_process';
 import type { Socket } from 'node:net';
 import { MessageChannel } from 'node:worker_threads';
 import { nodeClock } from '../../platform/clock.ts';
+import { memoryCapSignal } from '../../platform/memory-cap.ts';
 import { spawnProcess } from '../../platform/process.ts';
 import { onChunk } from '../../platform/socket-reading.ts';
 import { startThread } from '../../platform/thread.ts';
 import { encodeFrame, FrameReader } from '../frames.ts';
 import { failedStartMs } from '../isolation/limits.ts';
 import { WorkerSignals } from '../isolation/worker-signals.ts';
-import { workerDescriptors, type WorkerEnd, type WorkerStart } from '../worker-start.ts';
+import { type ProcessLoss, workerDescriptors, type WorkerEnd, type WorkerStart } from '../worker-start.ts';
 import { lossBySignal } from './worker-loss.ts';
 
 export interface WorkerLink {
@@ -58,6 +59,13 @@ export const startWorkerThread: StartWorker = ({ onMessage, onEnd }) => {
 function endOfProcess(report: string, code: number | null, signal: string | null): WorkerEnd {
   if (report !== '') return JSON.parse(report) as WorkerEnd;
   return signal === null ? { cause: 'fatal', why: `exit code ${code}` } : lossBySignal(signal);
+}
+
+/** Undefined unless a process with one job was ended by that job, which would end another one too. */
+export function lossOfJob(signal: string | undefined): ProcessLoss | undefined {
+  if (signal === memoryCapSignal) return { cause: 'memory', why: 'it took too much memory' };
+  const loss = signal === undefined ? undefined : lossBySignal(signal);
+  return loss?.cause === 'crash' ? loss : undefined;
 }
 
 /** Its end is reported after a pause, so that the attempts to replace it are spaced. */
