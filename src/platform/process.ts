@@ -7,7 +7,7 @@ import { type Clock, within } from './clock.ts';
 import type { Runner, RunnerEvents } from './job-pool.ts';
 import type { WorkCounter } from './memory-cap.ts';
 import { standardError } from './standard-error.ts';
-import { moduleBeside, startThread } from './thread.ts';
+import { moduleBeside, startOnlyThread } from './thread.ts';
 
 /** Children run users' queries, so they get no other variables, which may hold secrets. */
 const variablesPassedOn = [
@@ -123,7 +123,7 @@ export function workInThread(
   beside: string,
   work?: Pick<WorkCounter, 'begin' | 'end'>,
 ): void {
-  const thread = startThread(module, beside);
+  const thread = startOnlyThread(module, beside);
   thread.on('message', answer => {
     work?.end();
     process.send?.(answer);

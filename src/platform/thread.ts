@@ -27,5 +27,12 @@ export function startThread(module: string, beside: string, options: WorkerOptio
     setV8Flag('--wasm-wrapper-tiering-budget=2147483647');
     isBudgetSet = true;
   }
-  return new Worker(moduleBeside(module, beside), { resourceLimits: { stackSizeMb }, ...options });
+  return startOnlyThread(module, beside, options);
 }
+
+/**
+ * For a process that has loaded its modules, and starts no other thread. It needs no flag, and so the thread
+ * can use the bytecode that Node ships for its own modules, which V8 rejects once a flag has changed.
+ */
+export const startOnlyThread = (module: string, beside: string, options: WorkerOptions = {}): Worker =>
+  new Worker(moduleBeside(module, beside), { resourceLimits: { stackSizeMb }, ...options });

@@ -16,7 +16,7 @@ const urlOf = (...names: string[]): string => pathToFileURL(join(...names)).href
 
 /** A module that starts a thread or a process finds it in the bundle. The others find the checkout's files. */
 const fixedUrl = (path: string, text: string): string | undefined =>
-  /\b(moduleBeside|startProcess|startThread|workInThread)\(/.test(text) ? undefined : urlOf(path);
+  /\b(moduleBeside|startProcess|start(Only)?Thread|workInThread)\(/.test(text) ? undefined : urlOf(path);
 
 /** Returns the environment of a process that uses the bundle. */
 async function prepareBundle(directory: string): Promise<Record<string, string>> {

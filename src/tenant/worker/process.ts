@@ -6,8 +6,7 @@
 import { writeSync } from 'node:fs';
 import { flushCompileCache } from 'node:module';
 import { watchMemory, WorkCounter, yieldMemoryFirst } from '../../platform/memory-cap.ts';
-import { tuneRuntime } from '../../platform/runtime-settings.ts';
-import { startThread } from '../../platform/thread.ts';
+import { startOnlyThread } from '../../platform/thread.ts';
 import { endOfError, type WorkerEnd, type WorkerStart } from '../worker-start.ts';
 
 // A terminal or a service manager signals all of a server's processes. It needs this one to stop in order.
@@ -22,10 +21,9 @@ function end(reason?: WorkerEnd): void {
   }
 }
 
-tuneRuntime();
 const work = new WorkCounter();
 const workerData: WorkerStart = { kind: 'process', work: work.memory, lockPath: process.argv[2] };
-startThread('./thread', import.meta.url, { workerData }).on('error', error => end(endOfError(error)));
+startOnlyThread('./thread', import.meta.url, { workerData }).on('error', error => end(endOfError(error)));
 process.stdin
   .on('error', () => end())
   .on('close', () => end())

@@ -6,6 +6,7 @@
 import { flushCompileCache } from 'node:module';
 import { workerData } from 'node:worker_threads';
 import { must } from '../../base/assert.ts';
+import { tuneRuntime } from '../../platform/runtime-settings.ts';
 import { type FlatMessage, flattenReplies, unflattenRequests } from '../flat-messages.ts';
 import { FairQueue } from '../isolation/fair-queue.ts';
 import { beginTurn, superviseStatements, withoutChecks } from '../isolation/interrupt-check.ts';
@@ -166,4 +167,6 @@ function serve(message: FlatMessage | OvertakingReads): void {
 
 // Node would write this thread's cache only at a clean stop, so a restart after a crash would not find it.
 flushCompileCache();
+// Not earlier, because V8 then no longer accepts the bytecode of Node's own modules.
+if ((workerData as WorkerStart).kind === 'process') tuneRuntime();
 reply({ kind: 'started' });
