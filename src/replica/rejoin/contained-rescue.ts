@@ -4,15 +4,22 @@
  * so each further attempt does less: the file is not tried, and in the end it has no changes.
  */
 import { stat } from 'node:fs/promises';
+import { memoryShares } from '../../base/limits.ts';
 import { type Clock, nodeClock } from '../../platform/clock.ts';
 import { runSingleJob, startProcess } from '../../platform/process.ts';
+import { memoryUsage } from '../../platform/resource-gauge.ts';
 import { lossOfJob } from '../../tenant/main/worker-link.ts';
 import { rescueMsMax } from './limits.ts';
 import type { Rescue, RescueOrder } from './rescue-file.ts';
 
 export type RescueReply = { readonly rescue: Rescue } | { readonly failure: string };
 
-/** Throws if the cause may pass, as a full disk or a kill from outside does. */
+function isShortOfMemory(): boolean {
+  const { used, limit } = memoryUsage();
+  return used > limit * memoryShares.critical;
+}
+
+/** Throws if the cause may pass: a full disk, a kill from outside, or a server that is short of memory. */
 export async function rescueInProcess(
   order: RescueOrder,
   signal: AbortSignal,
@@ -30,7 +37,8 @@ export async function rescueInProcess(
     const isLate = end.kind === 'late';
     const loss = isLate ? undefined : lossOfJob(end.signal);
     const why = isLate ? `it had not ended after ${msMax} ms` : (loss ?? end).why;
-    if ((!isLate && loss === undefined) || omits?.what === 'changes')
+    const mayPass = !isLate && (loss === undefined || (loss.cause === 'memory' && isShortOfMemory()));
+    if (mayPass || omits?.what === 'changes')
       throw new Error(`its file of lost changes could not be written: ${why}`);
     return attempt({ what: order.isExact && omits === undefined ? 'trial' : 'changes', why });
   };

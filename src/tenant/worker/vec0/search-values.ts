@@ -41,8 +41,8 @@ export function searchValuesOf(listing: readonly Instruction[]): SearchValues {
     plans.push(plan);
     const end = listing.findIndex((next, at) => at > row && next.addr === 0);
     const program = listing.slice(row - addr, end < 0 ? undefined : end);
+    // The arguments follow the registers of the plan's number and of their count.
     for (const [index, filter] of (plan.slice(1).match(/.{4}/g) ?? []).entries())
-      // The arguments follow the registers of the plan's number and of their count.
       if (mistakesNull.test(filter)) nullable += countNullable(program, p3 + 2 + index, addr);
   }
   return { plans: plans.join(), nullable };
@@ -80,7 +80,8 @@ function countNullable(program: Program, register: number, search: number): numb
   const argument = program[writer];
   if (argument?.opcode !== 'VInitIn') return Number(!isNeverNull(program, writer, search));
   // A list that occurs twice is computed once.
-  const index = program.find(({ opcode, p1 }) => opcode === 'OpenDup' && p1 === argument.p1)?.p2 ?? argument.p1;
+  const index =
+    program.find(({ opcode, p1 }) => opcode === 'OpenDup' && p1 === argument.p1)?.p2 ?? argument.p1;
   return program.filter(({ addr, opcode, p1 }) => {
     if (opcode !== 'IdxInsert' || p1 !== index) return false;
     const record = lastBefore(program, addr, instruction => instruction.opcode === 'MakeRecord');
