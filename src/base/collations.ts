@@ -3,6 +3,7 @@
  * SQLite, so such a column is `NOCASE` there, and statements and indexes compare a function's sort key
  * instead. These names are stored in schemas.
  */
+import { replaceTokens, type SqliteToken } from './sqlite-script.ts';
 
 export const allWeights = ['general', 'uca400', 'uca520', 'uca900', 'uca900as'] as const;
 /** The table of character weights that a collation uses. */
@@ -117,27 +118,33 @@ const wholeName = new RegExp(`^${functionName}$`);
 /** Whether a schema may call this function. Other programs lack it, so `withoutCollated` removes it. */
 export const isCollated = (name: string): boolean => wholeName.test(name);
 
-const quotedOrComment = String.raw`'[^']*'|"[^"]*"|\x60[^\x60]*\x60|/\*[^]*?\*/`;
 /**
  * A trigger calls these to learn about its write. Without them it runs in UTC, and takes an orphan for a
  * cascade.
  */
 const removableName = `${functionName}|obs_mysql_(?:local|utc|checked_condition)`;
-const calls = new RegExp(String.raw`${quotedOrComment}|\b(${removableName})(?=\()`, 'g');
-const removedCalls = new RegExp(
-  String.raw`/\*(${removableName})\*/(?:like|ifnull)?(?=\()|${quotedOrComment}`,
-  'g',
-);
+const removable = new RegExp(`^(?:${removableName})$`);
+const removedCall = new RegExp(String.raw`/\*(${removableName})\*/(?:like|ifnull)?\(`, 'y');
 
 const substituteFor = (name: string): string =>
   name.includes('_like_') ? 'like' : name.endsWith('_condition') ? 'ifnull' : '';
 
 /** Comments out these functions' names. Texts then compare by `NOCASE`, merging fewer values. */
 export const withoutCollated = (sql: string): string =>
-  sql.replaceAll(calls, (found, name?: string) =>
-    name === undefined ? found : `/*${name}*/${substituteFor(name)}`,
+  replaceTokens(sql, ({ text, end }) =>
+    sql[end] === '(' && removable.test(text) ? `/*${text}*/${substituteFor(text)}` : undefined,
   );
+
+/** The function whose name `withoutCollated` has put into this comment. */
+function removedName(sql: string, token: SqliteToken | undefined): string | undefined {
+  if (token?.text !== '--') return undefined;
+  removedCall.lastIndex = token.start;
+  return removedCall.exec(sql)?.[1];
+}
 
 /** Undoes `withoutCollated`. */
 export const withCollated = (sql: string): string =>
-  sql.replaceAll(removedCalls, (found, name?: string) => name ?? found);
+  replaceTokens(sql, (token, at, tokens) => {
+    const isSubstitute = token.text !== '(' && removedName(sql, tokens[at - 1]) !== undefined;
+    return isSubstitute ? '' : removedName(sql, token);
+  });

@@ -97,6 +97,22 @@ export function triggerHead(sql: string): { timing: string; event: string; table
   };
 }
 
+/** Replaces each token or comment for which `replacement` returns a text. */
+export function replaceTokens(
+  sql: string,
+  replacement: (token: SqliteToken, at: number, tokens: readonly SqliteToken[]) => string | undefined,
+): string {
+  const tokens = [...sqliteTokens(sql, 0, true)];
+  let [result, from] = ['', 0];
+  for (const [at, token] of tokens.entries()) {
+    const text = replacement(token, at, tokens);
+    if (text === undefined) continue;
+    result += sql.slice(from, token.start) + text;
+    from = token.end;
+  }
+  return result + sql.slice(from);
+}
+
 /** Replaces a quoted table name where it follows ON or UPDATE, in the text of an index or a trigger. */
 export function withTableRenamed(sql: string, before: string, after: string): string {
   const tokens = [...sqliteTokens(sql)];

@@ -263,7 +263,8 @@ export function storedTable(table: string, sql: string): StoredTable {
         return;
       const condition = tokens[at + 1] ?? '';
       const choices = isColumn ? enumCheck.exec(condition)?.[1] : undefined;
-      if (choices === undefined) checks.push({ name: nameBefore(at) ?? free('chk', checks), sql: condition });
+      if (choices === undefined || partsOf(choices).tail !== '')
+        checks.push({ name: nameBefore(at) ?? free('chk', checks), sql: condition });
       else
         type ??= `enum(${partsOf(choices)
           .parts.map(({ text }) => text.replaceAll('\\', '\\\\'))

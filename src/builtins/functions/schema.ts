@@ -1,7 +1,7 @@
 /** Gives `information_schema` the declarations in SQLite's CREATE texts, as JSON. */
 import type { Cell } from '../../base/cell.ts';
 import { shortestSingle } from '../../base/decimal.ts';
-import { backquoted, sqliteTokens, triggerHead } from '../../base/sqlite-script.ts';
+import { backquoted, hasWords, replaceTokens, sqliteTokens, triggerHead } from '../../base/sqlite-script.ts';
 import {
   declarationOf,
   definitionClause,
@@ -50,12 +50,8 @@ function viewQuery(stored: string): string {
 
 /** Programs look for MySQL's quotes to find the columns that a check reads. */
 const withBackquotes = (sql: string): string =>
-  [...sqliteTokens(sql)].reduceRight(
-    (text, { start, end }) =>
-      sql[start] === '"'
-        ? text.slice(0, start) + backquoted(unquoted(sql.slice(start, end))) + text.slice(end)
-        : text,
-    sql,
+  replaceTokens(sql, ({ start, end }) =>
+    sql[start] === '"' ? backquoted(unquoted(sql.slice(start, end))) : undefined,
   );
 
 /** MySQL shows a DECIMAL's default with all its fraction digits, a FLOAT's with few, and a BIT's as bits. */
@@ -75,6 +71,7 @@ export const schemaFunctions: FunctionTable = {
   declared_column: {
     scalar: (name, sql, column) => JSON.stringify(columnOf(String(name), String(sql), String(column))),
   },
+  generates_ids: { scalar: sql => BigInt(hasWords(String(sql), 'autoincrement')) },
   shown_default: { scalar: (type, value) => shownDefault(String(type), value) },
   set_length: {
     scalar: declared => {

@@ -3,6 +3,7 @@
  * reports its own type, which differs for row ids, ENUM, SET and binary strings.
  */
 import { type Column, columnAttribute } from '../../base/cell.ts';
+import { hasWords } from '../../base/sqlite-script.ts';
 import { storedTable } from '../../base/stored-schema.ts';
 import { longestMember, valueType } from '../../builtins/values/value-type.ts';
 import type { Connection } from '../pages/connection.ts';
@@ -49,7 +50,7 @@ export class DeclaredTypes {
     return this.#rows('SELECT name, "notnull", pk FROM pragma_table_xinfo(?)', table).map(
       ([name, notNull, primary]) => {
         const { type, isDeclared } = stored.columns[String(name)] ?? {};
-        const isId = Number(primary) > 0 && /\bAUTOINCREMENT\b/i.test(sql);
+        const isId = Number(primary) > 0 && hasWords(sql, 'autoincrement');
         let attributes = Number(notNull) > 0 || isId ? columnAttribute.notNull : 0;
         if (Number(primary) > 0)
           attributes |= columnAttribute.primaryKey | (isId ? columnAttribute.autoIncrement : 0);

@@ -3,7 +3,7 @@
  * of an earlier INSERT, possibly another client's.
  */
 import { sqliteTokens, tokenName } from '../../base/sqlite-script.ts';
-import { partsOf } from '../../base/stored-schema.ts';
+import { isWithoutRowid } from '../../base/stored-schema.ts';
 import type { Connection } from '../pages/connection.ts';
 
 export class InsertTargets {
@@ -23,7 +23,7 @@ export class InsertTargets {
           "SELECT name, sql FROM sqlite_schema WHERE type = 'table' AND sql LIKE '%without%rowid%' AND name NOT GLOB '__obs_*'",
         )
         .all()
-        .filter(({ sql }) => /\bwithout\b/i.test(partsOf(sql).tail))
+        .filter(({ sql }) => isWithoutRowid(sql))
         .map(({ name }) => name.toLowerCase()),
     );
     return this.#withoutRowid.size > 0 && this.#withoutRowid.has(targetOf(insert));

@@ -69,6 +69,13 @@ test('plain SQLite runs the exported triggers that read the clock or skip cascad
   expect(withCollated(withoutCollated(stored))).toBe(stored);
 });
 
+test.each(["-- it's\n", "[it's],"])('an export finds the calls of the server after %j', before => {
+  const stored = `SELECT ${before} obs_mysql_like_general('a', 'b'), [obs_mysql_utc(], 'obs_mysql_utc('`;
+  const exported = stored.replace('obs_mysql_like_general', '/*$&*/like');
+  expect(withoutCollated(stored)).toBe(exported);
+  expect(withCollated(exported)).toBe(stored);
+});
+
 test.each([
   ["SELECT CAST(CONV('F000000000000001', 16, 10) AS UNSIGNED) % 10", '2^63'],
   ["SELECT CONV('F000000000000001', 16, 10) & 255", '2^63'],

@@ -200,6 +200,17 @@ const cases: Record<string, readonly Step[]> = {
       expect.stringContaining('`s` IN') as string,
     ],
   ],
+  'nor does a name in brackets, or a word in a comment': [
+    ...stored(
+      `CREATE TABLE t (id INT PRIMARY KEY /* no AUTOINCREMENT */, [a/b] INT CHECK ([a/b] > 0), s TEXT CHECK ("s" COLLATE BINARY IN ('a') OR ("s" = 'b')))`,
+      'CREATE INDEX [by s] ON t (s)',
+      "CREATE UNIQUE INDEX once ON t (s) /* only */ WHERE s = 'a'",
+    ),
+    ["SELECT extra FROM information_schema.columns WHERE table_name = 't' AND column_name = 'id'", ''],
+    'ALTER TABLE t RENAME INDEX `by s` TO by_s; ALTER TABLE t ALGORITHM=COPY',
+    ["INSERT INTO t VALUES (1, 1, 'b'), (2, 1, 'b')", 2],
+    ["INSERT INTO t VALUES (3, 0, 'a')", { errno: 3819 }],
+  ],
   'the bytes of a latin1 column, and the size of a relevance, are refused': [
     "CREATE TABLE t (s VARCHAR(9) COLLATE latin1_bin, w TEXT, FULLTEXT (w)); INSERT INTO t VALUES ('bar', 'word')",
     ["SELECT LENGTH(s) FROM t WHERE MATCH (w) AGAINST ('word') > 0", '3'],

@@ -6,6 +6,7 @@
  */
 import { allWeights, collated, type Weights } from '../../../base/collations.ts';
 import { ObError } from '../../../base/errors.ts';
+import { replaceTokens } from '../../../base/sqlite-script.ts';
 import { declarationComment, partsOf, storedTable } from '../../../base/stored-schema.ts';
 import type { TableKey, TableShape } from '../../plan.ts';
 import { quoteName } from '../print/fragment.ts';
@@ -169,9 +170,9 @@ export function renameKeySql(shape: TableShape, from: string, to: string): reado
   const key = findKey(shape, from);
   const renamed = indexesOf(shape, from).map(({ name, sql }) => {
     const index = indexName(shape.name, to) + name.slice(key?.index.length);
-    return sql
-      .replace(implicitMark, '')
-      .replace(/(?<=INDEX )(?:"(?:[^"]|"")+"|\S+)/i, () => quoteName(index));
+    return replaceTokens(sql.replace(implicitMark, ''), (_, at, tokens) =>
+      tokens[at - 1]?.text === 'index' ? quoteName(index) : undefined,
+    );
   });
   const search = key?.fullText === true ? renameSearchSql(shape.name, key, shape.name, to) : [];
   return [...dropIndexes(shape, from), ...renamed, ...search];

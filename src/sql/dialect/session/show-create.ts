@@ -1,4 +1,5 @@
 /** SHOW CREATE TABLE: generates DDL, with the declared types, that recreates the table here or in MySQL. */
+import { replaceTokens, sqliteTokens } from '../../../base/sqlite-script.ts';
 import {
   partsOf,
   splitSource,
@@ -94,17 +95,18 @@ const homonyms = /^(concat|format|hex|json_type|length|log|mod|round|timediff)$/
  * Rewrites an SQLite expression or query for this dialect. Constructs that mean something else in MySQL are
  * protected from translation: two operators become OPERATOR(…), and function names are quoted.
  */
-const mysqlText = (text: string): string =>
-  text.replaceAll(
-    /'(?:[^']|'')*'|"(?:[^"]|"")*"|`[^`]*`|\/\*[^]*?\*\/|--.*| ?(?:\|\||\/(?!\*)) ?|\b\w+(?=\()/g,
-    found => {
-      if (found.startsWith("'")) return found.replaceAll('\\', '\\\\');
-      if (/^["`]/.test(found)) return name(unquoted(found));
-      if (/^(\/\*|--)/.test(found)) return ' ';
-      if (/^\w/.test(found)) return homonyms.test(found) ? name(found) : found;
-      return ` OPERATOR(${found.trim()}) `;
-    },
-  );
+const mysqlText = (sql: string): string =>
+  replaceTokens(sql, ({ text, start, end }, at, tokens) => {
+    const written = sql.slice(start, end);
+    if (text === "'") return written.replaceAll('\\', '\\\\');
+    if (text === '"') return name(unquoted(written));
+    if (text === '--') return ' ';
+    const [before, after] = [sql[start - 1] === ' ' ? '' : ' ', sql[end] === ' ' ? '' : ' '];
+    if (text === '/') return `${before}OPERATOR(/)${after}`;
+    if (text === '|' && sql[end] === '|') return `${before}OPERATOR(||)`;
+    if (text === '|' && sql[start - 1] === '|') return after;
+    return homonyms.test(text) && tokens[at + 1]?.text === '(' ? name(written) : undefined;
+  });
 
 function declaredText(stored: string): string {
   const { text, sql } = splitSource(stored);
@@ -135,7 +137,8 @@ function keyLine(shape: TableShape, key: TableKey): string {
     return `${isGrouped ? inParentheses(expression) : `(${mysqlText(expression)})`}${direction}`;
   });
   // MySQL has no partial index. A part that is NULL for the other rows keeps what a unique one refuses.
-  if (key.unique && /^WHERE\b/i.test(tail)) columns.push(`(CASE WHEN${mysqlText(tail.slice(5))} THEN 1 END)`);
+  const [where] = key.unique ? sqliteTokens(tail) : [];
+  if (where?.text === 'where') columns.push(`(CASE WHEN${mysqlText(tail.slice(where.end))} THEN 1 END)`);
   return `${key.unique ? 'UNIQUE ' : key.fullText === true ? 'FULLTEXT ' : ''}KEY ${name(key.name)} (${columns.join(',')})`;
 }
 
