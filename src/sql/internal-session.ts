@@ -1,6 +1,9 @@
 /** Sessions for the server's own statements on a tenant, outside the client's session and transaction. */
 import type { Cell } from '../base/cell.ts';
+import { failureOf } from '../base/errors.ts';
 import type { EngineSession, TenantEngine } from '../tenant/engine.ts';
+import type { TenantAccess } from './directory.ts';
+import { tableShapesOf } from './table-shapes.ts';
 
 type Work<Result> = (session: EngineSession) => Promise<Result>;
 
@@ -36,6 +39,15 @@ export async function inWriteTransaction<Result>(
 
 export const writeInternally = <Result>(engine: TenantEngine, work: Work<Result>): Promise<Result> =>
   withInternalSession(engine, {}, session => inWriteTransaction(session, work));
+
+/** Call outside a transaction. False if it has failed, or the tenant is a standby, which gets the change. */
+export async function rewriteDefinitions(tenant: TenantAccess, work: Work<void>): Promise<boolean> {
+  const { engine } = tenant;
+  // A server that is about to lead can write.
+  await tenant.admit()?.catch(() => undefined);
+  if (!tenant.writable()) return false;
+  return (await failureOf(tableShapesOf(engine).change(() => writeInternally(engine, work)))) === null;
+}
 
 /** Empty if the statement returns no row. */
 export async function firstRow(

@@ -13,6 +13,7 @@ import type { ObError } from '../base/errors.ts';
 import type { WallMicros } from '../base/scalars.ts';
 import type { RowStream } from '../tenant/engine.ts';
 import type { AdminStatement } from './admin/statement.ts';
+import type { TenantAccess } from './directory.ts';
 import type { TranslationThreads } from './translation/translation-threads.ts';
 import type { AcceptedKinds, ParameterKind } from './parameter-kinds.ts';
 
@@ -481,4 +482,5 @@ export interface StatementServices {
   executeAdmin(statement: AdminStatement, context: AdminContext): Promise<PlanAnswer>;
   /** Resolves with null if the table does not exist. */
   loadTableShape(query: SchemaQuery, name: string): Promise<TableShape | null>;
+  renewTriggers?(tenant: TenantAccess): Promise<void>;
 }

@@ -5,6 +5,7 @@ import { loadTableShape } from './dialect/schema/table-shape.ts';
 import { MysqlDialect } from './dialect/translate.ts';
 import type { StatementServices } from './plan.ts';
 import { TranslationThreads } from './translation/translation-threads.ts';
+import { renewTriggers } from './trigger-renewal.ts';
 import { ViewEngine } from './views/view-engine.ts';
 import type { ServerRow } from './views/view-types.ts';
 
@@ -32,6 +33,7 @@ export function createStatementServices(
     runView: (sql, parameters, context) => views.run(sql, parameters, context),
     executeAdmin,
     loadTableShape,
+    renewTriggers,
     close() {
       views.close();
       threads.close();

@@ -212,6 +212,7 @@ export class StatementTranslator {
       const local = tenant.mayHaveZone ? await readLocalZone(engine) : undefined;
       if (local?.isNeeded === true) void takeZoneOfServer(this.#state.owner.tenant);
       if (tenant.mayNestJson) await nestStoredJson(this.#state.owner.tenant);
+      if (tenant.mayHaveTriggers) await this.#services.renewTriggers?.(this.#state.owner.tenant);
       this.#state.localZone = local?.zone;
       this.#state.storedWholeDoubles = wholeDoubles;
       this.#isUtf16 = tenant.isUtf16;

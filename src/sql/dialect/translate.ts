@@ -403,10 +403,12 @@ function planOther(statement: StatementText, shapeOf: ShapeLookup, context: Dial
   const isNativeVirtual =
     statement.word(1) === 'virtual' && definitionAt(statement, 0) < statement.tokens.length;
   const needs = hasQuery(statement) || isNativeVirtual ? { alsoNeeds: reading } : {};
-  // The table of marks exists from the first trigger on, and a trigger may name a table before it exists.
+  // A trigger depends on the keys of its tables, and may name one before it exists. The first trigger has
+  // created the table of marks.
   const cursor = new TokenCursor(statement);
-  if (cursor.take('create', 'table') && knownShape(assigningTable, shapeOf) !== null) {
-    cursor.take('if', 'not', 'exists');
+  if (cursor.take('create') && cursor.word() !== 'virtual' && knownShape(assigningTable, shapeOf) !== null) {
+    if (cursor.take('table')) cursor.take('if', 'not', 'exists');
+    else cursor.at = cursor.ahead('on').at + 1;
     const { name } = cursor.qualifiedName();
     const apply = async (query: SchemaQuery): Promise<void> => {
       for (const sql of ddl) await query(sql);

@@ -2,13 +2,12 @@
  * Makes stored views and triggers nest the JSON of a subquery. A tenant may hold them as they were written,
  * for example after the API's adoption.
  */
-import { isObError, unlessFailed } from '../../base/errors.ts';
+import { isObError } from '../../base/errors.ts';
 import { doubleQuoted } from '../../base/sqlite-script.ts';
 import { declarationOf, isNativeTrigger } from '../../base/stored-schema.ts';
 import type { EngineSession } from '../../tenant/engine.ts';
 import type { TenantAccess } from '../directory.ts';
-import { firstRow, withInternalSession, writeInternally } from '../internal-session.ts';
-import { tableShapesOf } from '../table-shapes.ts';
+import { firstRow, rewriteDefinitions, withInternalSession } from '../internal-session.ts';
 import { withNestedJson } from './json-subqueries.ts';
 
 /** A condition on a row of `sqlite_schema`. */
@@ -42,16 +41,10 @@ async function rewritingSql(session: EngineSession): Promise<string[]> {
   ];
 }
 
-/** Call outside a transaction. A standby gets the change from its primary. After a failure, call again. */
+/** Call at login. After a failure, the next one tries again. */
 export async function nestStoredJson(tenant: TenantAccess): Promise<void> {
-  const { engine } = tenant;
-  if ((await withInternalSession(engine, { weak: true }, rewritingSql)).length === 0) return;
-  // A server that is about to lead can write.
-  await tenant.admit()?.catch(() => undefined);
-  if (!tenant.writable()) return;
-  const rewrite = (): Promise<void> =>
-    writeInternally(engine, async session => {
-      for (const sql of await rewritingSql(session)) await firstRow(session, sql);
-    });
-  await unlessFailed(tableShapesOf(engine).change(rewrite));
+  if ((await withInternalSession(tenant.engine, { weak: true }, rewritingSql)).length === 0) return;
+  await rewriteDefinitions(tenant, async session => {
+    for (const sql of await rewritingSql(session)) await firstRow(session, sql);
+  });
 }

@@ -29,6 +29,9 @@ export const storeDialectSql = (dialect: DialectName): readonly string[] => [
   `REPLACE INTO __obs_dialect (rowid, name) VALUES (1, '${dialect}')`,
 ];
 
+/** A condition on a row of `sqlite_schema`. */
+export const mayBeDeclaredTriggerSql = "type = 'trigger' AND instr(sql, '/*mysql ')";
+
 interface TenantDialect {
   readonly dialect: DialectName;
   readonly isUtf16: boolean;
@@ -38,15 +41,17 @@ interface TenantDialect {
   readonly mayHaveZone: boolean;
   /** If false, no view or trigger has JSON from a subquery. */
   readonly mayNestJson: boolean;
+  /** If false, no trigger is one of the MySQL dialect. */
+  readonly mayHaveTriggers: boolean;
 }
 
 /** Also reads the database's text encoding, default collation and name, on which translation depends too. */
 export const readTenantDialect = (engine: TenantEngine): Promise<TenantDialect> =>
   withInternalSession(engine, { weak: true }, async session => {
-    const [hasDialect, hasCollation, hasName, letterBytes, mentionsZone, mentionsJson] = await firstRow(
+    const [hasDialect, hasCollation, hasName, letterBytes, zones, jsons, triggers] = await firstRow(
       session,
       `SELECT sum(name = '__obs_dialect'), sum(name = '__obs_collation'), sum(name = '__obs_database'), length(CAST('a' AS BLOB)),
-        sum(name = '__obs_local_zone' OR ${mentionsModifierSql}), sum(${mayNestJsonSql}) FROM sqlite_schema`,
+        sum(name = '__obs_local_zone' OR ${mentionsModifierSql}), sum(${mayNestJsonSql}), sum(${mayBeDeclaredTriggerSql}) FROM sqlite_schema`,
     );
     const nameIn = (table: string, exists: Cell | undefined): string =>
       Number(exists) === 0 ? 'NULL' : `(SELECT name FROM ${table})`;
@@ -59,8 +64,9 @@ export const readTenantDialect = (engine: TenantEngine): Promise<TenantDialect> 
       isUtf16: Number(letterBytes) === 2,
       collation: typeof collation === 'string' ? collation : null,
       databaseName: typeof databaseName === 'string' ? databaseName : null,
-      mayHaveZone: Number(mentionsZone) > 0,
-      mayNestJson: Number(mentionsJson) > 0,
+      mayHaveZone: Number(zones) > 0,
+      mayNestJson: Number(jsons) > 0,
+      mayHaveTriggers: Number(triggers) > 0,
     };
   });
 

@@ -127,6 +127,16 @@ export const definitionCases: Cases = {
     'SET NAMES utf8mb4; ALTER TABLE t ADD n INT FIRST; UPDATE t SET n = 1',
     ['SELECT a, b, x, y FROM t, v, w', '1,0,1,0'],
   ],
+  'a trigger assigns a column that has a check of its text': [
+    "CREATE TABLE u (id INT PRIMARY KEY, email VARCHAR(20) UNIQUE CHECK (email LIKE '%@%' AND email <> 'root@x'))",
+    'CREATE TRIGGER i BEFORE INSERT ON u FOR EACH ROW SET NEW.email = LOWER(NEW.email)',
+    'CREATE TRIGGER g BEFORE UPDATE ON u FOR EACH ROW SET NEW.email = TRIM(NEW.email)',
+    ["INSERT INTO u VALUES (1, 'Ann@X'), (2, 'ÉVE@X'), (3, NULL)", 3],
+    ["INSERT INTO u VALUES (4, 'nobody')", { errno: 3819 }],
+    ["UPDATE u SET email = ' Bob@y' WHERE id = 3", 1],
+    ["UPDATE u SET email = ' root@x' WHERE id = 3", { errno: 3819 }],
+    ['SELECT email FROM u ORDER BY id', 'ann@x|éve@x|Bob@y'],
+  ],
   'a cascade fires no trigger': [
     `${createLog}; CREATE TABLE p (id INT PRIMARY KEY);
       CREATE TABLE c (id INT PRIMARY KEY, p INT, FOREIGN KEY (p) REFERENCES p (id) ON DELETE CASCADE ON UPDATE CASCADE);

@@ -38,6 +38,11 @@ export async function answered(client: Connection, steps: readonly Step[]): Prom
     `SET foreign_key_checks = 0; ${drops.join('')} SET foreign_key_checks = 1, time_zone = '+00:00'`,
   );
   await client.query('ALTER DATABASE COLLATE utf8mb4_0900_ai_ci; SET NAMES utf8mb4');
+  return continued(client, steps);
+}
+
+/** The same in the database as it is. */
+export async function continued(client: Connection, steps: readonly Step[]): Promise<Step[]> {
   const results: Step[] = [];
   for (const step of steps) {
     if (typeof step === 'string') await client.query(step);

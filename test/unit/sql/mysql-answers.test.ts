@@ -52,8 +52,9 @@ test('plain SQLite runs the exported triggers that read the clock or skip cascad
   for (const sql of [
     'CREATE TABLE p (id INT PRIMARY KEY)',
     'CREATE TABLE c (p INT, d DATETIME, FOREIGN KEY (p) REFERENCES p (id) ON DELETE CASCADE)',
-    'CREATE TABLE l (d DATETIME, t TIMESTAMP NULL)',
-    'CREATE TRIGGER g AFTER DELETE ON c FOR EACH ROW INSERT INTO l VALUES (NOW(), OLD.d)',
+    "CREATE TABLE l (d DATETIME, t TIMESTAMP NULL, s TEXT CHECK (s <> '')) COLLATE utf8mb4_0900_ai_ci",
+    "CREATE TRIGGER h BEFORE INSERT ON l FOR EACH ROW SET NEW.s = 'a'",
+    'CREATE TRIGGER g AFTER DELETE ON c FOR EACH ROW INSERT INTO l (d, t) VALUES (NOW(), OLD.d)',
   ])
     await session.run(sql);
   const stored = session.database
@@ -65,7 +66,9 @@ test('plain SQLite runs the exported triggers that read the clock or skip cascad
   plain.exec(`${withoutCollated(stored)}; INSERT INTO p VALUES (1), (2);
     INSERT INTO c VALUES (1, '2001-01-01 00:00:00'), (2, '2002-01-01 00:00:00');
     DELETE FROM p WHERE id = 1; DELETE FROM c`);
-  expect(plain.prepare('SELECT t FROM l WHERE d NOT NULL').pluck().all()).toEqual(['2002-01-01 00:00:00']);
+  expect(plain.prepare('SELECT t, s FROM l WHERE d NOT NULL').raw().all()).toEqual([
+    ['2002-01-01 00:00:00', 'a'],
+  ]);
   expect(withCollated(withoutCollated(stored))).toBe(stored);
 });
 

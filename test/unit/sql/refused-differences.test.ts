@@ -1,7 +1,6 @@
 /** What `ob_refuse_differences` refuses and what it lets run, over a real engine and the real wire. */
 import type { Connection } from 'mysql2/promise';
 import { beforeAll, beforeEach, expect, test } from 'vitest';
-import { declarationComment } from '../../../src/base/stored-schema.ts';
 import { largeTextMin } from '../../../src/sql/limits.ts';
 import { rowsOf, useSqlClients } from '../../support/sql-clients.ts';
 
@@ -28,21 +27,13 @@ const schema = `SET ob_sql_dialect = 'sqlite'; CREATE TABLE native (n INTEGER, v
   CREATE TRIGGER rounds AFTER UPDATE ON c6 FOR EACH ROW UPDATE t SET i = d;
   CREATE VIEW plain AS SELECT id, s, padded FROM t WHERE i > 0;
   CREATE VIEW divided AS SELECT id FROM t WHERE i / 3 > 1;
-  CREATE VIEW nested AS SELECT id FROM divided;
-  CREATE TABLE earlier (id INT, FOREIGN KEY (id) REFERENCES c6 (id) ON UPDATE CASCADE)`;
-
-/** As release 0.7.0 stored it: with SQLite's division, and without regard for cascades. */
-const earlierTrigger = `CREATE TRIGGER "halves" ${declarationComment({
-  trigger: { timing: 'AFTER', event: 'UPDATE', body: 'UPDATE t SET p = p / 2', assigns: [] },
-})} AFTER UPDATE ON "earlier" BEGIN UPDATE "t" SET "p" = round(p * 1.0 / 2, 2); END`;
+  CREATE VIEW nested AS SELECT id FROM divided`;
 
 beforeAll(async () => {
   const admin = await connect();
   // As in a dump, definitions that differ are accepted.
   await admin.query('SET foreign_key_checks = 0, unique_checks = 0, ob_refuse_differences = OFF');
   for (const sql of schema.split(';')) await admin.query(sql);
-  await admin.query("SET ob_sql_dialect = 'sqlite'");
-  await admin.query(earlierTrigger);
 });
 
 beforeEach(async () => {
@@ -55,8 +46,6 @@ test.each<[string, string, ...unknown[]]>([
     'recursive',
   ],
   ["SELECT id FROM t WHERE MATCH (exact) AGAINST ('word')", 'full-text'],
-  ['UPDATE c6 SET id = 1', "trigger of 'earlier'"],
-  ['UPDATE earlier SET id = 1', 'by an earlier release'],
   ['INSERT INTO halved (d) VALUES (1.25)', "column 'i'"],
   ["INSERT INTO computed (s) VALUES ('2024-1-5')", "column 'y'"],
 ])('%s is refused over %s, unless the setting is off', async (sql, difference, ...values) => {

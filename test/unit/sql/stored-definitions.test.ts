@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest';
 import { declarationComment as declared, withSource } from '../../../src/base/stored-schema.ts';
 import { stampTriggers } from '../../../src/sql/dialect/schema/create-table.ts';
-import { answered, answeringClient, type Step } from '../../support/mysql-answers/steps.ts';
+import { answered, answeringClient, continued, type Step } from '../../support/mysql-answers/steps.ts';
 import { useSqlClients } from '../../support/sql-clients.ts';
 
 const { connect } = useSqlClients();
@@ -48,8 +48,18 @@ const cases: Record<string, readonly Step[]> = {
       'CREATE TABLE t (s VARCHAR(9), u VARCHAR(9) AS (UPPER(s))); CREATE TABLE a (p DECIMAL(5, 2), q DECIMAL(9, 2) AS (p * 2))',
     ),
     ["CREATE TRIGGER g AFTER INSERT ON a FOR EACH ROW INSERT INTO t (s) VALUES ('é')", refused],
-    ["CREATE TRIGGER g BEFORE INSERT ON t FOR EACH ROW SET NEW.s = 'é'", refused],
     ['CREATE TRIGGER g AFTER INSERT ON t FOR EACH ROW INSERT INTO a (p) VALUES (1)', 0],
+  ],
+  'SET NEW fails over a row that SQLite would store differently': [
+    dump(
+      "CREATE TABLE t (n INT, s VARCHAR(9), u VARCHAR(9) AS (UPPER(s)), c VARCHAR(9) CHECK (c <> 'admin'))",
+    ),
+    "CREATE TRIGGER g BEFORE INSERT ON t FOR EACH ROW SET NEW.s = ELT(NEW.n, 'é', 'b', 'b'), NEW.c = ELT(NEW.n, 'a', 'ädmin', 'ä')",
+    ['INSERT INTO t (n) VALUES (1)', { errno: 1644 }],
+    'RENAME TABLE t TO renamed',
+    ['INSERT INTO renamed (n) VALUES (3), (2)', { errno: 1644 }],
+    ['INSERT INTO renamed (n) VALUES (3)', 1],
+    ['SELECT u, c FROM renamed', 'B,ä'],
   ],
   'the expressions and keys of earlier releases are checked too': [
     ...stored(
@@ -107,24 +117,6 @@ const cases: Record<string, readonly Step[]> = {
     ['INSERT INTO t (a) VALUES (3)', 1],
     ['SELECT b FROM v', '1'],
   ],
-  'a stale translation is refused until its table is altered': [
-    'CREATE TABLE a (n INT); CREATE TABLE log (n DECIMAL(5, 2)); INSERT INTO log VALUES (0.1)',
-    ...stored(
-      trigger(
-        'DELETE',
-        'a',
-        'DELETE FROM log WHERE NOW() IS NULL',
-        'DELETE FROM "log" WHERE CURRENT_TIMESTAMP IS NULL',
-      ),
-      trigger('INSERT', 'a', 'UPDATE log SET n = n + 0.2', 'UPDATE "log" SET "n" = n + 0.2'),
-    ),
-    ['DELETE FROM a', 0],
-    ['INSERT INTO a VALUES (1)', refused],
-    "SET time_zone = '+09:00'",
-    ['DELETE FROM a', refused],
-    'ALTER TABLE a ALGORITHM=INSTANT; INSERT INTO a VALUES (1); DELETE FROM a',
-    ['SELECT n = 0.3 FROM log', '1'],
-  ],
   'SET NEW is refused where the write itself would change its value': [
     `CREATE TABLE t (id INT AUTO_INCREMENT PRIMARY KEY, k INT UNIQUE, n INT); CREATE TABLE o (n INT);
       CREATE TABLE c (k INT, FOREIGN KEY (k) REFERENCES t (k)); CREATE VIEW v AS SELECT n FROM t`,
@@ -149,36 +141,6 @@ const cases: Record<string, readonly Step[]> = {
     'DROP TRIGGER h; CREATE TRIGGER h AFTER INSERT ON t FOR EACH ROW UPDATE stock SET n = n - NEW.n',
     'INSERT INTO t (n) VALUES (3), (4)',
     ['SELECT seen FROM t ORDER BY n', '10|9|7|4'],
-    'DROP TRIGGER h',
-    ...stored(trigger('INSERT', 't', 'DELETE FROM stock', 'DELETE FROM "stock"')),
-    ['INSERT INTO t (n) VALUES (5)', refused],
-    'ALTER TABLE t ALGORITHM=INSTANT; INSERT INTO t (n) VALUES (5)',
-    ['SELECT seen FROM t WHERE n = 5', '0'],
-  ],
-  "an earlier release's order of triggers is refused only if a trigger reads an assigned column": [
-    'CREATE TABLE t (n INT, late INT); CREATE TABLE log (n INT); INSERT INTO log VALUES (1), (7), (8)',
-    'CREATE TRIGGER g BEFORE INSERT ON t FOR EACH ROW SET NEW.late = 7',
-    ...stored(
-      trigger(
-        'INSERT',
-        't',
-        'DELETE FROM log WHERE n IN (SELECT n FROM t)',
-        'DELETE FROM "log" WHERE n IN (SELECT n FROM t)',
-      ),
-    ),
-    ['INSERT INTO t (n) VALUES (1)', 1],
-    'DROP TRIGGER t_INSERT',
-    ...stored(
-      trigger(
-        'INSERT',
-        't',
-        'DELETE FROM log WHERE n IN (SELECT late FROM t)',
-        'DELETE FROM "log" WHERE n IN (SELECT late FROM t)',
-      ),
-    ),
-    ['INSERT INTO t (n) VALUES (2)', refused],
-    'ALTER TABLE t ALGORITHM=INSTANT; INSERT INTO t (n) VALUES (2)',
-    ['SELECT n FROM log', '8'],
   ],
   'a string or a comment in a SQLite definition does not change how it is read': [
     ...stored(
@@ -312,6 +274,57 @@ const cases: Record<string, readonly Step[]> = {
 
 test.each(Object.entries(cases))('%s', async (_, steps) => {
   expect(await answered(await connect(answeringClient), steps)).toEqual(steps);
+});
+
+/** The steps before an upgrade, and those of the first session after it. */
+const upgrades: Record<string, readonly [before: readonly Step[], after: readonly Step[]]> = {
+  'a translation for other tables': [
+    [
+      'CREATE TABLE a (n INT); CREATE TABLE log (n DECIMAL(5, 2)); INSERT INTO log VALUES (0.1)',
+      ...stored(trigger('INSERT', 'a', 'UPDATE log SET n = n + 0.2', 'UPDATE "log" SET "n" = n + 0.2')),
+      ['INSERT INTO a VALUES (1)', refused],
+    ],
+    [
+      ['INSERT INTO a VALUES (1)', 1],
+      ['SELECT n = 0.3 FROM log', '1'],
+    ],
+  ],
+  'an AFTER trigger that runs before SET NEW': [
+    [
+      'CREATE TABLE t (n INT, late INT); CREATE TABLE log (n INT); INSERT INTO log VALUES (7), (8)',
+      'CREATE TRIGGER g BEFORE INSERT ON t FOR EACH ROW SET NEW.late = 7',
+      ...stored(
+        trigger(
+          'INSERT',
+          't',
+          'DELETE FROM log WHERE n IN (SELECT late FROM t)',
+          'DELETE FROM "log" WHERE n IN (SELECT late FROM t)',
+        ),
+      ),
+      ['INSERT INTO t (n) VALUES (2)', refused],
+    ],
+    [
+      ['INSERT INTO t (n) VALUES (2)', 1],
+      ['SELECT n FROM log', '8'],
+    ],
+  ],
+  'a trigger that a cascade would fire': [
+    [
+      `CREATE TABLE p (id INT PRIMARY KEY); CREATE TABLE c (p INT, FOREIGN KEY (p) REFERENCES p (id) ON DELETE CASCADE);
+        CREATE TABLE log (n INT); INSERT INTO p VALUES (1); INSERT INTO c VALUES (1); INSERT INTO log VALUES (5)`,
+      ...stored(trigger('DELETE', 'c', 'DELETE FROM log', 'DELETE FROM "log"')),
+      ['DELETE FROM p', refused],
+    ],
+    [
+      ['DELETE FROM p', 1],
+      ['SELECT n FROM log', '5'],
+    ],
+  ],
+};
+
+test.each(Object.entries(upgrades))('%s is refused until a login renews it', async (_, [before, after]) => {
+  expect(await answered(await connect(answeringClient), before)).toEqual(before);
+  expect(await continued(await connect(answeringClient), after)).toEqual(after);
 });
 
 test('an INSERT … SELECT that only updates a row reports its id', async () => {

@@ -4,8 +4,8 @@
  * again, and the translation is discarded. Definitions of the SQLite dialect keep SQLite's meaning.
  */
 import { isObError } from '../../../base/errors.ts';
-import { callsOf, namesIn, sqliteTokens, tokenName } from '../../../base/sqlite-script.ts';
-import { declarationOf } from '../../../base/stored-schema.ts';
+import { callsOf, namesIn } from '../../../base/sqlite-script.ts';
+import { declarationOf, isNativeTrigger } from '../../../base/stored-schema.ts';
 import { localFunction, utcFunction } from '../../../builtins/values/value-functions.ts';
 import type { TableShape } from '../../plan.ts';
 import {
@@ -21,8 +21,8 @@ import { defaultMode } from '../lex/portable-text.ts';
 import { StatementText } from '../lex/statement-text.ts';
 import { reservedWords } from '../parse/parser.ts';
 import { textOf } from '../print/fragment.ts';
-import { bodyText, newColumns, storedBody } from '../schema/trigger-body.ts';
-import { cascadeGuards, isArranged, stampedOf, stampsOnActions } from '../schema/triggers.ts';
+import { bodyText, newColumns, storedBody, textsOf } from '../schema/trigger-body.ts';
+import { cascadeGuards, isArranged, stampsOnActions } from '../schema/triggers.ts';
 import { sameName } from '../schema/table-rebuild.ts';
 import { declaredTriggers, type Trigger } from '../writes/fired-triggers.ts';
 import { rowIdKey } from '../writes/stored-values.ts';
@@ -84,14 +84,6 @@ function followsRename(body: StatementText, current: string, stored: string): bo
   });
 }
 
-/** What decides the result of a step. Earlier releases stored no time zone, and did not trim JSON text. */
-function meaningOf(sql: string, isUtc: boolean): string {
-  const tokens = sqliteTokens(sql)
-    .filter(({ text }) => !/^([()]|rtrim)$/.test(text) && !(isUtc && zoneFunctions.includes(text)))
-    .map(token => (token.text === "'" ? sql.slice(token.start, token.end) : tokenName(sql, token)));
-  return ` ${[...tokens].join(' ')} `.replaceAll(' current_timestamp ', " datetime 'now' ");
-}
-
 /** SET NEW.column updates the row after it is written, so it must not depend on that write or add to it. */
 export function refuseLateAssignments(
   statement: StatementText,
@@ -120,54 +112,25 @@ export function refuseLateAssignments(
 const storedTriggers = ({ attached }: TableShape): string =>
   attached.flatMap(({ kind, sql }) => (kind === 'trigger' ? sql : [])).join(';');
 
-/** Whether an AFTER trigger may read from its own table what other triggers still have to add for the row. */
-function readsUnfinishedRow(
-  statement: StatementText,
-  shape: TableShape,
-  { timing, event }: Trigger,
-): boolean {
-  if (timing !== 'AFTER' || !statement.uses.some(({ table }) => sameName(table, shape.name))) return false;
-  const assigned = [
-    ...(event === 'UPDATE' ? stampedOf(shape) : []),
-    ...declaredTriggers(shape).flatMap(other => (other.event === event ? other.assigns : [])),
-  ];
-  const unfinished = [
-    ...assigned,
-    ...shape.columns.flatMap(({ name, generated }) => (generated ? name : [])),
-  ];
-  const isEveryColumn = (at: number): boolean =>
-    statement.word(at) === 'natural' ||
-    (statement.symbol(at) === '*' && (statement.word(at + 1) === 'from' || statement.symbol(at + 1) === ','));
-  return statement.tokens.some(
-    ({ text }, at) =>
-      statement.word(at) === 'match' ||
-      (assigned.length > 0 && (isEveryColumn(at) || unfinished.some(name => sameName(name, text)))),
-  );
-}
-
-const outdatedTrigger = (table: string): Error =>
-  refusal('a trigger was translated for other tables, or by an earlier release', remedies.retranslate(table));
-
-function checkTrigger(
-  shape: TableShape,
-  trigger: Trigger,
-  isUtc: boolean,
-  shapeOf: ShapeLookup,
-): readonly Use[] {
+function checkTrigger(shape: TableShape, trigger: Trigger, shapeOf: ShapeLookup): readonly Use[] {
   const [statement, stored] = [checkedText(bodyText(trigger.body)), storedTriggers(shape)];
   refuseLateAssignments(statement, shape, trigger, shapeOf);
-  const storedMeaning = meaningOf(stored, isUtc);
   const outdatedFor = (text: StatementText): string[] =>
-    storedBody(text, shapeOf, { table: shape.name, collation: trigger.collation })
-      .steps.flatMap(({ conditions, sql }) => [...conditions, sql])
-      .filter(sql => !storedMeaning.includes(meaningOf(sql, isUtc)));
+    [
+      ...cascadeGuards(shape, trigger.event),
+      ...textsOf(storedBody(text, shapeOf, { table: shape.name, collation: trigger.collation }).steps),
+    ].filter(sql => !stored.includes(sql));
   // A dump and a retranslation store the text of a session that accepts differences.
   const outdated =
     outdatedFor(statement).length === 0 ? [] : outdatedFor(new StatementText(statement.text, defaultMode));
   if (followsRename(statement, outdated.join(';'), stored))
     throw refusal('a trigger has followed a rename of what it names', remedies.again);
-  if (outdated.length > 0 || (!isArranged(shape) && readsUnfinishedRow(statement, shape, trigger)))
-    throw outdatedTrigger(shape.name);
+  const attached = shape.attached.filter(({ name, sql }) => !isNativeTrigger(name, sql));
+  if (outdated.length > 0 || !isArranged({ ...shape, attached }))
+    throw refusal(
+      'a trigger was translated for other tables, or by an earlier release',
+      remedies.retranslate(shape.name),
+    );
   return byTrigger(statement).map(use => ({ ...use, isAfterRow: trigger.timing === 'AFTER' }));
 }
 
@@ -200,7 +163,7 @@ function checkUse(shape: TableShape, use: Use, isUtc: boolean, shapeOf: ShapeLoo
   if (shape.view) return checkView(shape, use, isUtc, shapeOf);
   if (use.event === 'SELECT') return [];
   const fired = declaredTriggers(shape).flatMap(trigger =>
-    trigger.event === use.event && use.by !== 'action' ? checkTrigger(shape, trigger, isUtc, shapeOf) : [],
+    trigger.event === use.event && use.by !== 'action' ? checkTrigger(shape, trigger, shapeOf) : [],
   );
   return use.event === 'INSERT' ? fired : [...fired, ...checkActions(shape, use, shapeOf)];
 }
@@ -257,7 +220,7 @@ export function checkDefinitions(
     }
   }
   knownShapes([...needed], shapeOf);
-  if (pending.some(({ isLate }) => isLate)) refuseLateReads(uses, effects, shapeOf);
+  if (pending.some(({ isLate }) => isLate)) refuseLateReads(uses, effects);
 }
 
 /** These uses and all that they cause, except through those in `skipped`. */
@@ -273,26 +236,21 @@ function reachedFrom(uses: readonly Use[], effects: Effects, skipped: readonly U
  * Refuses a SET NEW.column that reads a table which the statement changes. The AFTER trigger of the same
  * write may change it, since that runs later, as in MySQL.
  */
-function refuseLateReads(uses: readonly Use[], effects: Effects, shapeOf: ShapeLookup): void {
+function refuseLateReads(uses: readonly Use[], effects: Effects): void {
   // The statement's own late reads are those of CREATE TRIGGER.
   for (const write of [undefined, ...reachedFrom(uses, effects).filter(({ event }) => event !== 'SELECT')]) {
     const caused = write === undefined ? uses : (effects.get(JSON.stringify(write)) ?? []);
     const lateReads = caused.filter(({ isLate }) => isLate);
     if (lateReads.length === 0) continue;
-    const changedRead = (skipped: readonly Use[]): Use | undefined => {
-      const writes = reachedFrom(uses, effects, skipped).filter(({ event }) => event !== 'SELECT');
-      return reachedFrom(lateReads, effects).find(read =>
-        writes.some(({ table }) => sameName(table, read.table)),
-      );
-    };
-    const read = changedRead(caused.filter(({ isAfterRow }) => isAfterRow));
+    const skipped = caused.filter(({ isAfterRow }) => isAfterRow);
+    const writes = reachedFrom(uses, effects, skipped).filter(({ event }) => event !== 'SELECT');
+    const read = reachedFrom(lateReads, effects).find(each =>
+      writes.some(({ table }) => sameName(table, each.table)),
+    );
     if (read !== undefined)
       throw refusal(
         `SET NEW in a trigger reads '${read.table}' only after the write has changed it`,
         'compute the value in the statement instead of the trigger',
       );
-    const shape = write === undefined ? null : knownShape(write.table, shapeOf);
-    if (shape !== null && !isArranged(shape) && changedRead([]) !== undefined)
-      throw outdatedTrigger(shape.name);
   }
 }

@@ -3,7 +3,7 @@ import { collated } from '../../../base/collations.ts';
 import type { TableShape } from '../../plan.ts';
 import { knownShapes, type ShapeLookup } from '../bind/shape-lookup.ts';
 import { typedColumns } from '../print/column-values.ts';
-import { type Fragment, infix, quoteName, quoteText, rank, sql } from '../print/fragment.ts';
+import { type Fragment, infix, quoteName, rank, sql } from '../print/fragment.ts';
 import type { Printer } from '../print/printer.ts';
 import { sameName } from '../schema/table-rebuild.ts';
 import { lostParents } from '../schema/triggers.ts';
@@ -70,12 +70,11 @@ function orphanCases(
 ): string[] {
   const [event, isInTrigger] = [assigned ? 'UPDATE' : 'DELETE', binder.options.triggerTable !== undefined];
   if (!declaredTriggers(shape).some(trigger => trigger.event === event)) return [];
-  const [what, remedy] = [
+  const refused = refusing(
     `a trigger of '${shape.name}' skips a row that has no parent`,
     'change that row while foreign_key_checks is 0',
-  ];
-  // Other programs can run a trigger that calls no function of the server.
-  const refused = isInTrigger ? `RAISE(ABORT, ${quoteText(`${what}; ${remedy}`)})` : refusing(what, remedy);
+    isInTrigger,
+  );
   // The trigger of a table that the statement names knows better, unless the table references itself.
   return lostParents(shape, event, row).flatMap(({ from, isOwn, sql: isOrphan }) =>
     (isInTrigger || (isOwn && binder.statement.refusesDifferences)) && changesAny(from, assigned)

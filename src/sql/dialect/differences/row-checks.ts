@@ -117,7 +117,9 @@ const isSatisfied: Comparison = (printer, value, ignores) => {
   const checksOperands = !ignores && printer.binder.options.isLenient !== true;
   const truth = printer.with({ isInCondition: true, checksOperands }, () => asTruth(printer, value));
   const holds = sql`(${truth}) IS NOT FALSE`;
-  return checksOperands ? server('checked_condition', holds) : holds;
+  if (!checksOperands) return holds;
+  if (printer.binder.options.triggerTable === undefined) return server('checked_condition', holds);
+  return printer.checkable > 0 ? server('strict_condition', holds) : holds;
 };
 
 const equalsColumn =
@@ -228,15 +230,20 @@ export function rowChecksOf(shape: TableShape | null, assigned?: readonly string
   return checks.filter(({ reads }) => assigned?.some(name => reads.includes(name.toLowerCase())) ?? true);
 }
 
-export const refusing = (what: string, remedy: string): string =>
-  `${refusingFunction}(${quoteText(what)}, ${quoteText(remedy)})`;
+/** In a trigger it calls no function of the server, so that other programs can run that. */
+export const refusing = (what: string, remedy: string, isInTrigger = false): string =>
+  isInTrigger
+    ? `RAISE(ABORT, ${quoteText(`${what}; ${remedy}`)})`
+    : `${refusingFunction}(${quoteText(what)}, ${quoteText(remedy)})`;
 
 /** An expression that fails for a row that one of the checks refuses. */
-export const failingRow = (printer: Printer, checks: readonly RowCheck[], ignores = false): Fragment =>
-  sql`CASE${checks.map(check => sql` WHEN NOT (${check.holds(printer, ignores)}) THEN ${refusing(check.what, check.remedy)}`)} END`;
+export function failingRow(printer: Printer, checks: readonly RowCheck[], ignores = false): Fragment {
+  const isInTrigger = printer.binder.options.triggerTable !== undefined;
+  return sql`CASE${checks.map(check => sql` WHEN NOT (${check.holds(printer, ignores)}) THEN ${refusing(check.what, check.remedy, isInTrigger)}`)} END`;
+}
 
 /** For a write that skips rows, or cannot check them, as in a trigger. Throws OBS_SQL_DIFFERENCE_REFUSED. */
-export function refuseUnchecked(checks: readonly RowCheck[], canCheck = false, ignores = false): void {
+function refuseUnchecked(checks: readonly RowCheck[], canCheck: boolean, ignores: boolean): void {
   const doubtful = checks.find(check => (check.mayStore && !canCheck) || (check.mayReject && ignores));
   if (doubtful !== undefined)
     throw refusal(`${doubtful.what} in a trigger or with RETURNING or IGNORE`, doubtful.remedy);

@@ -9,10 +9,13 @@ import { usualCollation } from '../../../base/collations.ts';
 import type { ObError } from '../../../base/errors.ts';
 import { hasWords } from '../../../base/sqlite-script.ts';
 import { literalCollation } from '../print/collations.ts';
+import { firingZone } from '../print/column-values.ts';
 import { type Fragment, finish, quoteText } from '../print/fragment.ts';
+import { Printer } from '../print/printer.ts';
 import { translateData, translateExpression, type TranslationOptions } from '../data-statements.ts';
 import type { TableUse } from '../differences/refusal.ts';
-import { refuseUnchecked, rowChecksOf } from '../differences/row-checks.ts';
+import { failingRow, rowChecksOf } from '../differences/row-checks.ts';
+import { Binder } from '../bind/binder.ts';
 import { knownShape, portableLookup, type ShapeLookup } from '../bind/shape-lookup.ts';
 import { notSupported, type StatementText } from '../lex/statement-text.ts';
 import { parseExpression } from '../parse/expressions.ts';
@@ -31,7 +34,12 @@ export interface TriggerStep {
   readonly sql: string;
   /** The column of SET NEW.column. */
   readonly assigns?: string;
+  /** An expression that fails if the row, with that value, is not stored as in MySQL. */
+  readonly check?: string | undefined;
 }
+
+export const textsOf = (steps: readonly TriggerStep[]): string[] =>
+  steps.flatMap(({ conditions, sql, check = '' }) => [...conditions, sql, check]);
 
 export const refusedInTrigger = (what: string): ObError => notSupported(`${what} in a trigger`);
 
@@ -182,10 +190,14 @@ export class TriggerBody {
       throw refusedInTrigger('variables');
     const { name } = cursor.qualifiedName();
     if (!cursor.takeSymbol(':=')) cursor.expectSymbol('=');
-    if (cursor.statement.refusesDifferences)
-      refuseUnchecked(rowChecksOf(knownShape(this.#options.triggerTable ?? '', this.#shapeOf), [name]));
+    const options = { ...this.#options, shapeOf: this.#shapeOf, zone: firingZone };
+    const shape = knownShape(options.triggerTable ?? '', this.#shapeOf);
+    const checks = rowChecksOf(shape, [name]).filter(({ mayStore }) => mayStore);
+    const printer = new Printer(new Binder(cursor.statement, options), false);
+    const check = checks.length === 0 ? undefined : storedSql(failingRow(printer, checks));
     const reads: TableUse[] = [];
-    this.steps.push({ conditions, assigns: name, sql: this.#expression(cursor.at, cursor.end, reads, name) });
+    const sql = this.#expression(cursor.at, cursor.end, reads, name);
+    this.steps.push({ conditions, assigns: name, sql, check });
     this.#readLate(reads);
     this.#assigned = [...this.#assigned, name.toLowerCase()];
   }

@@ -32,6 +32,7 @@ import {
   newColumns,
   refusedInTrigger,
   storedBody,
+  textsOf,
   TriggerBody,
   type TriggerStep,
 } from './trigger-body.ts';
@@ -81,7 +82,7 @@ export function planTrigger(
   // A late read follows the write of the row and the actions of foreign keys, but no other trigger.
   if (statement.uses.some(({ isLate }) => isLate))
     statement.uses.push({ table, event: event === 'INSERT' ? event : 'UPDATE', by: 'action' });
-  warnOfServerFunction(statement, steps.flatMap(step => [...step.conditions, step.sql]).join(' '));
+  warnOfServerFunction(statement, textsOf(steps).join(' '));
   const apply = async (query: SchemaQuery): Promise<void> => {
     if ((await storedTriggers(query, name)).length > 0) {
       if (ifNotExists) return;
@@ -234,7 +235,7 @@ export const cascadeGuards = (shape: TableShape, event: string): string[] =>
 function stepSql(
   shape: TableShape,
   { timing, event }: Trigger,
-  { conditions, sql, assigns }: TriggerStep,
+  { conditions, sql, assigns, check }: TriggerStep,
 ): string {
   const table = quoteName(shape.name);
   const all = [
@@ -249,7 +250,8 @@ function stepSql(
     .map(name => `${quoteName(name)} = ${quoteName(name)}, `)
     .join('');
   const update = `UPDATE ${table} SET ${kept}${quoteName(assigns)} = ${sql} WHERE rowid = NEW.rowid`;
-  return `AFTER ${head} BEGIN ${marked(update)}; END`;
+  const checked = check === undefined ? '' : ` SELECT ${check} FROM ${table} WHERE rowid = NEW.rowid;`;
+  return `AFTER ${head} BEGIN ${marked(update)};${checked} END`;
 }
 
 /** SQLite runs the newest first: those of full-text keys, then those that complete the row, then the rest. */

@@ -1,0 +1,65 @@
+/** Translates the MySQL triggers again whose stored text or order is outdated, as after an upgrade. */
+import { ObError, unlessFailed } from '../base/errors.ts';
+import type { EngineSession, TenantEngine } from '../tenant/engine.ts';
+import { knownShapes, type ShapeLookup } from './dialect/bind/shape-lookup.ts';
+import { checkDefinitions } from './dialect/differences/definitions.ts';
+import { remedies } from './dialect/differences/refusal.ts';
+import { withShapes } from './dialect/schema/table-shape.ts';
+import { arrangeTriggers, retranslateTriggers } from './dialect/schema/triggers.ts';
+import type { TenantAccess } from './directory.ts';
+import { rewriteDefinitions, withInternalSession } from './internal-session.ts';
+import { resultRowsMaxDefault } from './limits.ts';
+import { mayBeDeclaredTriggerSql } from './native/tenant-dialect.ts';
+import type { SchemaQuery } from './plan.ts';
+import { tableShapesOf } from './table-shapes.ts';
+
+const queryIn =
+  (session: EngineSession): SchemaQuery =>
+  async (sql, parameters = []) => {
+    const result = await session.execute({ sql, parameters, rowsMax: resultRowsMaxDefault });
+    return result.kind === 'rows' ? result : { kind: 'rows', columns: [], rows: [] };
+  };
+
+const isOutdated = (table: string, shapeOf: ShapeLookup): boolean =>
+  (['INSERT', 'UPDATE', 'DELETE'] as const).some(event => {
+    try {
+      checkDefinitions({ uses: [{ table, event }] }, shapeOf);
+      return false;
+    } catch (error) {
+      if (!(error instanceof ObError)) throw error;
+      return [remedies.retranslate(table), remedies.again].includes(String(error.details['remedy']));
+    }
+  });
+
+async function outdatedTables(session: EngineSession): Promise<readonly string[]> {
+  const query = queryIn(session);
+  const { rows } = await query(`SELECT DISTINCT tbl_name FROM sqlite_schema WHERE ${mayBeDeclaredTriggerSql}`);
+  return withShapes(query, shapeOf =>
+    knownShapes(rows.map(String), shapeOf).flatMap(shape =>
+      shape !== null && isOutdated(shape.name, shapeOf) ? shape.name : [],
+    ),
+  );
+}
+
+/** The search translates every trigger, so its result is kept for the version of `TableShapes`. */
+const searches = new WeakMap<TenantEngine, { version: number; tables: readonly string[] }>();
+
+/** Call at login. After a failure, the next one tries again. */
+export async function renewTriggers(tenant: TenantAccess): Promise<void> {
+  const { engine } = tenant;
+  const [{ version }, last] = [tableShapesOf(engine), searches.get(engine)];
+  const tables =
+    last?.version === version
+      ? last.tables
+      : await unlessFailed(withInternalSession(engine, { weak: true }, outdatedTables));
+  if (tables === undefined) return;
+  searches.set(engine, { version, tables });
+  if (tables.length === 0) return;
+  const isRenewed = await rewriteDefinitions(tenant, async session => {
+    for (const table of tables) {
+      await arrangeTriggers(queryIn(session), table);
+      await retranslateTriggers(queryIn(session), table);
+    }
+  });
+  if (isRenewed) searches.set(engine, { version: tableShapesOf(engine).version, tables: [] });
+}
