@@ -175,6 +175,12 @@ export class CharacterSet {
     });
   }
 
+  /** MySQL's cp866 has two characters that the standard one lacks. */
+  holds(text: string): boolean {
+    const extra = this.name === 'cp866' ? 'ⁿ²' : '';
+    return Array.from(text).every(character => this.#bytes.has(character) || extra.includes(character));
+  }
+
   /** ASCII text is returned unchanged. A character that the set lacks becomes `?`, as in MySQL. */
   encode(text: string): string | Uint8Array {
     if (!beyondAscii.test(text)) return text;

@@ -25,6 +25,7 @@
  * schema of a table that it has not looked up.
  */
 import { ObError } from '../../base/errors.ts';
+import { beyondAscii, characterSet } from '../../mysql/character-sets.ts';
 import { parseAdminStatement } from '../admin/grammar.ts';
 import type { AdminStatement } from '../admin/statement.ts';
 import {
@@ -80,7 +81,6 @@ import { TokenCursor } from './lex/token-cursor.ts';
 import { planCreateView, retranslateDependents } from './schema/views.ts';
 import { kindOf, type ParameterKind } from '../parameter-kinds.ts';
 import type { Placeholder } from './parse/tree.ts';
-import { isConverted } from './differences/operands.ts';
 import { checkDefinitions } from './differences/definitions.ts';
 
 interface KeptTemplate extends Omit<Translation, 'steps' | 'query'> {
@@ -172,10 +172,14 @@ export class MysqlDialect implements Dialect {
     checkMysqlSize(text, context);
     // A plain statement has no qualifiers, and a template assumes that a table without one is the tenant's.
     const inOwnDatabase = context.isOwnDatabase(null) === true;
+    // ASCII has the same bytes in every character set.
+    const converted = beyondAscii.test(text)
+      ? characterSet(String(context.variable('character_set_connection') ?? 'utf8mb4'))
+      : undefined;
     if (
       inOwnDatabase &&
       !context.textIsBytes &&
-      !isConverted(context.variable('character_set_connection')) &&
+      converted === undefined &&
       context.timeZone === undefined &&
       context.schema !== 'oceanbase' &&
       context.schema !== 'information_schema' &&
@@ -199,6 +203,8 @@ export class MysqlDialect implements Dialect {
     }
     const { statement, databases } = checkDatabases(new StatementText(text, context), context);
     if (statement.tokens.length === 0) return [{ kind: 'ok' }];
+    if (converted && statement.tokens.some(token => token.kind === 'string' && !converted.holds(token.text)))
+      statement.differs(`a literal keeps a character that ${converted.name} lacks`, 'run SET NAMES utf8mb4');
     const sessionQuery = planSessionQuery(statement, context, part => this.translate(part, context));
     if (sessionQuery !== null) return sessionQuery;
     const assumptions = new Map<unknown, Assumption>();

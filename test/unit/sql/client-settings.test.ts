@@ -15,6 +15,13 @@ test('the text of a latin1 client is stored as UTF-8, and read back as latin1', 
   expect(await rowsOf(client, 'SELECT s FROM words')).toEqual(words);
 });
 
+test("a literal is refused if the connection's character set lacks one of its characters", async () => {
+  const client = await connect();
+  await client.query('SET character_set_connection = latin1');
+  await expect(client.query("SELECT 'é'")).resolves.toBeDefined();
+  await expect(client.query("SELECT 'я'")).rejects.toThrow('SET NAMES utf8mb4');
+});
+
 test('latin1 is Windows-1252', () => {
   const latin1 = characterSet('latin1');
   expect(latin1?.decode(Uint8Array.of(0x80))).toBe('€');

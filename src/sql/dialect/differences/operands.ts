@@ -33,7 +33,7 @@ export function refuseInexactOperands({ statement }: Binder, name: string, args:
 }
 
 /** Whether MySQL holds the texts of this character set in other bytes than those of UTF-8. */
-export const isConverted = (characterSet: Cell | undefined): boolean =>
+const isConverted = (characterSet: Cell | undefined): boolean =>
   typeof characterSet === 'string' && !/^(utf8\w*|binary|ascii)$/.test(characterSet);
 
 /** The same value, which fails if it is used as bytes that are not those of its character set. */

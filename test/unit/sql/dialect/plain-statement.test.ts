@@ -32,6 +32,15 @@ test.each([
   expect(await isPlain(sql)).toBe(true);
 });
 
+test('a latin1 connection takes the fast path, except with a literal beyond ASCII', async () => {
+  const latin1 = new DialectSession();
+  latin1.variables.set('character_set_connection', 'latin1');
+  await latin1.run('CREATE TABLE b (id INT PRIMARY KEY, v BLOB)');
+  expect(await latin1.plans('SELECT v FROM b WHERE id = 1')).toMatchObject([{ stable: true }]);
+  await latin1.run("INSERT INTO b VALUES (1, 'a')");
+  await expect(latin1.run("UPDATE b SET v = 'é' WHERE id = 1")).rejects.toThrow('latin1');
+});
+
 test.each([
   'SELECT ID FROM t',
   'SELECT current_user FROM native',
