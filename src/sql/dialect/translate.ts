@@ -393,6 +393,7 @@ function planOther(statement: StatementText, shapeOf: ShapeLookup, context: Dial
   checkDroppedOptions(statement);
   const database = planDatabase(statement);
   if (database !== null) return [database];
+  statement.tenantCollation = context.variable('collation_database')?.toString();
   const copy = planCreateTableAs(statement, shapeOf, context);
   if (copy !== null) return [copy];
   const collation = connectionCollation(context)?.declared;
@@ -404,7 +405,7 @@ function planOther(statement: StatementText, shapeOf: ShapeLookup, context: Dial
   if (alter !== null) return [alter];
   const ddl = rewriteDdl(statement, shapeOf, { checksForeignKeys, isDump }, context.defaultCollation);
   if (ddl === null) throw refused(statement);
-  if (ddl.length === 0) return [{ kind: 'ok' }];
+  if (ddl.length === 0) return [{ kind: statement.word(1) === 'temporary' ? 'ok' : 'commit' }];
   // A virtual table of any module may read other tables.
   const isNativeVirtual =
     statement.word(1) === 'virtual' && definitionAt(statement, 0) < statement.tokens.length;

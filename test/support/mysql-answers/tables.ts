@@ -6,6 +6,25 @@ const dump = (sql: string): string =>
 const [ungrouped, readsTarget, duplicate] = [{ errno: 1055 }, { errno: 1093 }, { errno: 1062 }];
 
 export const tableCases: Cases = {
+  'a computed 0 generates an id, and AUTO_INCREMENT = lowers the next one to the last row': [
+    'CREATE TABLE t (id INT AUTO_INCREMENT PRIMARY KEY); SET @zero = 0; INSERT INTO t VALUES (@zero), (1 - 1), (NULL)',
+    'DELETE FROM t WHERE id > 1; ALTER TABLE t AUTO_INCREMENT = 1; DELETE FROM t; INSERT INTO t VALUES (NULL)',
+    ['SELECT id FROM t', '2'],
+  ],
+  "a column's character set brings its own collation, and not the table's": [
+    'CREATE TABLE t (s VARCHAR(9) CHARACTER SET utf8mb4, n NVARCHAR(9), b VARCHAR(9)) COLLATE utf8mb4_bin',
+    "INSERT INTO t VALUES ('a', 'a', 'a')",
+    ["SELECT s = 'A', s = 'a ', n = 'A ', b = 'A' FROM t", '1,0,1,0'],
+    'ALTER TABLE t CONVERT TO CHARACTER SET utf8mb4',
+    ["SELECT b = 'A' FROM t", '1'],
+  ],
+  'a key to its own table takes parents before their children, and a change of a row without any': [
+    'CREATE TABLE tr (id INT PRIMARY KEY, p INT, FOREIGN KEY (p) REFERENCES tr (id))',
+    ['INSERT INTO tr VALUES (1, 1), (2, 1), (3, 2)', 3],
+    ['INSERT INTO tr VALUES (4, 3), (5, 9)', { errno: 1452 }],
+    ['UPDATE tr SET id = 7 WHERE id = 3', 1],
+    ['UPDATE tr SET id = 2, p = NULL WHERE id = 2', 1],
+  ],
   "generated columns have MySQL's values": [
     `CREATE TABLE o (id INT AUTO_INCREMENT PRIMARY KEY, price DECIMAL(9, 2), qty INT, s VARCHAR(9), doc JSON, at DATETIME,
       total DECIMAL(12, 2) AS (price * qty) STORED, unit DECIMAL(9, 2) AS (price / qty), whole INT AS (price),

@@ -48,6 +48,7 @@ test.each([
   'SET @a = 1',
   'USE acme',
   'DO 1',
+  'DROP TEMPORARY TABLE IF EXISTS t',
 ])('%s leaves the transaction open', async statement => {
   await client.query('BEGIN');
   expect(await broughtBack(statement)).toBe(1);
@@ -56,6 +57,9 @@ test.each([
 test.each([
   'CREATE TABLE IF NOT EXISTS t (id INT)',
   'ANALYZE TABLE t',
+  'FLUSH TABLES',
+  'ALTER TABLE t DISABLE KEYS',
+  'DROP VIEW IF EXISTS t',
   "CREATE USER IF NOT EXISTS clerk IDENTIFIED BY 'pw'",
   'GRANT SELECT ON *.* TO root',
   'BEGIN',
@@ -123,7 +127,7 @@ test('tables that are locked to be read show one state until they are unlocked; 
     return row?.['n'];
   };
   let rows = 1;
-  await client.query('LOCK TABLES t READ');
+  await client.query('LOCK TABLES t READ LOCAL');
   expect(await count()).toBe(rows);
   await writer.query(`INSERT INTO t VALUES (${rows + 1})`);
   expect(await count()).toBe(rows);
@@ -131,13 +135,13 @@ test('tables that are locked to be read show one state until they are unlocked; 
   rows++;
   expect(await count()).toBe(rows);
   // A dump may take its snapshot under the lock and keep using it afterwards.
-  await client.query('LOCK TABLES t READ');
+  await client.query('LOCK TABLES t READ LOCAL');
   await client.query('START TRANSACTION WITH CONSISTENT SNAPSHOT');
   expect(await count()).toBe(rows);
   await client.query('UNLOCK TABLES');
   await writer.query('INSERT INTO t VALUES (10)');
   expect(await count()).toBe(rows);
-  await client.query('LOCK TABLES t READ');
+  await client.query('LOCK TABLES t READ LOCAL');
   await client.query('LOCK TABLES t WRITE');
   await client.query('INSERT INTO t VALUES (11)');
   await client.query('UNLOCK TABLES');

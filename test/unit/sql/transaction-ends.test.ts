@@ -161,7 +161,7 @@ describe('LOCK TABLES … WRITE', () => {
     'UPDATE account SET n = 0',
     'SELECT n FROM account',
     'BEGIN',
-    'LOCK TABLES account READ',
+    'LOCK TABLES account READ LOCAL',
     'LOCK TABLES account WRITE',
     'BEGIN; DELETE FROM account; COMMIT',
   ])('makes %s wait', async statement => {
@@ -212,7 +212,7 @@ test('a locking read is refused in a read-only transaction, where it would lock 
 });
 
 test('a read lock keeps its snapshot through a COMMIT', async () => {
-  await client.query('SET autocommit = 0; LOCK TABLES account READ; COMMIT; SET autocommit = 1');
+  await client.query('SET autocommit = 0; LOCK TABLES account READ LOCAL; COMMIT; SET autocommit = 1');
   await other.query('UPDATE account SET n = 150');
   expect(await balance(client)).toBe(100);
   await client.query('UNLOCK TABLES');

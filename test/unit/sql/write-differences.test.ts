@@ -27,6 +27,12 @@ test.each([
   ['DELETE FROM tr', 'children first'],
   ['DELETE FROM tr WHERE id IN (2, 1)', 'children first'],
   ['DELETE FROM tr WHERE id = 3', 'children first'],
+  ['INSERT INTO tr VALUES (12, 11), (11, NULL)', 'parents first'],
+  ['UPDATE tr SET id = id + 10, p = p + 10', 'children first'],
+  ['SELECT 1 FROM l, t RIGHT JOIN tr ON p = t.id', 'parentheses'],
+  ['SELECT 1 FROM l, tr NATURAL JOIN t', 'parentheses'],
+  ['SELECT 1 FROM l, t JOIN t AS o USING (n)', 'use ON'],
+  ['LOCK TABLES t READ LOCAL, l READ', 'use WRITE'],
   ['DELETE FROM t ORDER BY RAND()', 'one row at a time'],
   ['UPDATE t JOIN tr USING (id) SET n = n + 5, s = n', 'two statements'],
   ['UPDATE t JOIN tr USING (id) SET s = p, p = NULL', 'two statements'],
@@ -110,16 +116,36 @@ test.each([
   'DELETE /*+ SET_VAR(foreign_key_checks = OFF) */ FROM l',
   'CREATE TABLE m (n INT) ENGINE = MERGE UNION = (l)',
   'ALTER TABLE l ENGINE = BLACKHOLE',
+  'CREATE TABLE m (n INT) ENGINE = MEMORY',
+  'CREATE TABLE m (n INT, FOREIGN KEY (n) REFERENCES t (id) ON DELETE CASCADE) ENGINE = MyISAM',
+  'CREATE TABLE m (g INT, n INT AUTO_INCREMENT, PRIMARY KEY (g, n)) ENGINE = MyISAM',
+  'CREATE TABLE m (n INT) PARTITION BY RANGE (n) (PARTITION p VALUES LESS THAN (5))',
+  'ALTER TABLE l ENGINE = InnoDB PARTITION BY HASH (n)',
+  'DELETE FROM l PARTITION (p)',
+  'CREATE TABLE m (n INT) AS (SELECT 1 AS n)',
+  "CREATE TABLE m (n INT) DATA DIRECTORY = '/data'",
+  'CREATE TABLE m (n INT, FOREIGN KEY (n) REFERENCES t (id) MATCH FULL)',
+  'CREATE TABLE m (n INT, FOREIGN KEY (n) REFERENCES t (id) ON DELETE SET DEFAULT)',
+  'CREATE TABLE m (s LONG NOT NULL)',
+  'CREATE TABLE m (s CHAR(4) CHARACTER SET binary)',
+  'DELETE FROM l /*!80013 WHERE n = 1 */',
+  'SET sql_require_primary_key = 1',
   "SELECT CONVERT('é' USING latin1)",
   "SELECT CAST('a' AS CHAR CHARACTER SET utf16)",
 ])('%s would have no effect, and is refused', async sql => {
   await expect(client.query(sql)).rejects.toMatchObject({ errno: 1235 });
 });
 
-test('difference: a key to its own table is checked when the statement ends', async () => {
-  expect((await client.query('INSERT INTO tr VALUES (12, 11), (11, NULL)'))[0]).toMatchObject({
-    affectedRows: 2,
-  });
+test("the options of a dump's table load with a warning, and the others still apply", async () => {
+  await client.query('SET foreign_key_checks = 0, unique_checks = 0');
+  const [result] = await client.query(`CREATE TABLE m (s TEXT) ENGINE=Aria PAGE_CHECKSUM=1 COLLATE=utf8mb4_bin
+    /*!50100 PARTITION BY KEY () PARTITIONS 4 */`);
+  expect(result).toMatchObject({ warningStatus: 3 });
+  expect(String(await rowsOf(client, 'SHOW CREATE TABLE m'))).toContain('COLLATE=utf8mb4_bin');
+});
+
+test('difference: a DELETE whose order depends on the plan may remove a parent before its child', async () => {
+  await client.query('INSERT INTO tr VALUES (11, NULL), (12, 11)');
   expect((await client.query('DELETE FROM tr WHERE id > 10 OR p > 10'))[0]).toMatchObject({
     affectedRows: 2,
   });

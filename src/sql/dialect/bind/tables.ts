@@ -190,6 +190,8 @@ function bindJoin(binder: Binder, join: Extract<syntax.From, { kind: 'join' }>, 
   const fields = [...kept.filter(isCommon), ...[...kept, ...other].filter(field => !isCommon(field))];
   const tables = { from, sources, fields, merged: [...merged, ...other.filter(isCommon)] };
   const common = [...kept, ...other].filter(isCommon);
+  if (common.length > 2 * names.size)
+    binder.statement.differs('a join takes its common column from the first table that has it', 'use ON');
   const needsConversion = (field: Field): boolean =>
     allWeights.some(weights => weights === field.output.type.collation?.name) ||
     isSingleByte(field.output.type.collation?.name ?? '') ||

@@ -35,8 +35,11 @@ export function writtenTables(write: Write): TableUse[] {
   const events: TableUse['event'][] = write.kind === 'insert' ? ['INSERT'] : [];
   if (write.kind === 'delete' || write.resolution === 'REPLACE') events.push('DELETE');
   if (columns.length > 0) events.push('UPDATE');
+  const isUpsert = write.kind === 'insert' && write.onDuplicate.length + write.onConflict.length > 0;
+  const rule = write.kind === 'delete' ? undefined : (write.resolution ?? (isUpsert ? undefined : 'ABORT'));
+  const inserted = write.kind === 'insert' ? write.columns?.map(lower) : undefined;
   return changedTables(write).flatMap(({ name }) =>
-    events.map(event => ({ table: name.text, event, columns })),
+    events.map(event => ({ table: name.text, event, rule, columns: event === 'INSERT' ? inserted : columns })),
   );
 }
 

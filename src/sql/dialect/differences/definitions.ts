@@ -24,7 +24,7 @@ import { textOf } from '../print/fragment.ts';
 import { bodyText, newColumns, storedBody, textsOf } from '../schema/trigger-body.ts';
 import { cascadeGuards, isArranged, stampsOnActions } from '../schema/triggers.ts';
 import { sameName } from '../schema/table-rebuild.ts';
-import { declaredTriggers, type Trigger } from '../writes/fired-triggers.ts';
+import { declaredTriggers, type Trigger, uniqueColumns } from '../writes/fired-triggers.ts';
 import { rowIdKey } from '../writes/stored-values.ts';
 import { literalCollation } from '../print/collations.ts';
 import { keysOfChildren } from './foreign-keys.ts';
@@ -221,6 +221,24 @@ export function checkDefinitions(
   }
   knownShapes([...needed], shapeOf);
   if (pending.some(({ isLate }) => isLate)) refuseLateReads(uses, effects);
+  for (const use of pending)
+    if (use.rule === 'IGNORE' || use.rule === 'REPLACE') refuseInheritedRule(use, effects, shapeOf);
+}
+
+/** SQLite applies the IGNORE or REPLACE of a write to those of its triggers, in place of their own rule. */
+function refuseInheritedRule(outer: Use, effects: Effects, shapeOf: ShapeLookup): void {
+  for (const { table, event, columns, rule = outer.rule } of reachedFrom([outer], effects)) {
+    const shape = rule === outer.rule || event === 'DELETE' ? null : knownShape(table, shapeOf);
+    // A plain INSERT of whole rows is taken to generate its ids.
+    const id = rule === 'ABORT' ? shape?.columns.find(each => each.autoIncrement)?.name : undefined;
+    const isWritten = (name: string): boolean =>
+      name === '' || (columns?.includes(name) ?? name !== id?.toLowerCase());
+    if (shape !== null && uniqueColumns(shape).some(isWritten))
+      throw refusal(
+        `${outer.rule} also applies to a trigger's write to '${shape.name}'`,
+        'use ON DUPLICATE KEY UPDATE in the statement or in the trigger',
+      );
+  }
 }
 
 /** These uses and all that they cause, except through those in `skipped`. */

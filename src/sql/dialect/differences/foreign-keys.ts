@@ -1,5 +1,7 @@
 /** Makes a write fail over a row for which a foreign key would act, or fire triggers, unlike in MySQL. */
 import { collated } from '../../../base/collations.ts';
+import { hasWords } from '../../../base/sqlite-script.ts';
+import { refusingFunction } from '../../../builtins/values/refusal-function.ts';
 import type { TableShape } from '../../plan.ts';
 import { knownShapes, type ShapeLookup } from '../bind/shape-lookup.ts';
 import { typedColumns } from '../print/column-values.ts';
@@ -27,11 +29,34 @@ export function mayBeRespelled(shape: TableShape, name: string): boolean {
   );
 }
 
+/** The declared keys to the table itself, which MySQL checks at each row and SQLite after the last. */
+export function ownKeys(shape: TableShape): TableShape['foreignKeys'] {
+  const own = shape.foreignKeys.filter(({ table, to }) => sameName(table, shape.name) && to.length > 0);
+  const isDeclared = own.length > 0 && shape.columns.every(({ mysqlType }) => mysqlType !== undefined);
+  return isDeclared && !(shape.sql.includes('DEFERRED') && hasWords(shape.sql, 'deferred')) ? own : [];
+}
+
+/** The condition that `child` has a row which references the one whose columns begin with `row`. */
+const hasChildren = (row: string, child: string, { from, to }: TableShape['foreignKeys'][number]): string =>
+  `(${to.map(name => row + quoteName(name)).join(', ')}) IN (SELECT ${from.map(quoteName).join(', ')} FROM ${quoteName(child)})`;
+
+/** The columns of RETURNING that fail an INSERT of several rows over a parent which follows its child. */
+export function checkingLateParents({ binder }: Printer, shape: TableShape): Fragment[] {
+  const table = quoteName(shape.name);
+  return ownKeys(shape).flatMap(({ from, to }) => {
+    if (!binder.statement.refusesDifferences || isOff(binder, 'foreign_key_checks')) return [];
+    const pairs = from.map((name, at) => `${table}.${quoteName(to[at] ?? '')} = "$child".${quoteName(name)}`);
+    const children = `SELECT 1 FROM ${table} AS "$child" WHERE ${pairs.join(' AND ')} AND "$child"._rowid_ <> ${table}._rowid_`;
+    const refused = refusing(`a row of '${shape.name}' may precede its parent`, 'insert the parents first');
+    return [[`CASE WHEN EXISTS (${children}) THEN ${refused} END AS ${refusingFunction}`]];
+  });
+}
+
 /**
- * A foreign key acts on any change of its parent's bytes in MySQL, and in SQLite only on one that the
- * collation sees. Makes the assignments fail over such a change of a row that has children.
+ * Makes the assignments fail over a change of a parent that MySQL treats otherwise. There, a key to its own
+ * table allows none, and any other acts also on one that the collation does not see.
  */
-export function refusingRespelledParents(
+export function checkingParents(
   { binder }: Printer,
   shape: TableShape | null,
   assignments: readonly StoredAssignment[],
@@ -41,23 +66,23 @@ export function refusingRespelledParents(
   if (shape === null || shapeOf === undefined || shapeOf.portable === true) return assignments;
   if (!binder.statement.refusesDifferences || isOff(binder, 'foreign_key_checks')) return assignments;
   return assignments.map(assignment => {
-    const name = assignment.columns.join();
-    if (!mayBeRespelled(shape, name)) return assignment;
+    const [name, { value }] = [assignment.columns.join(), assignment];
     const old = `${table}${quoteName(name)}`;
-    const children = keysOfChildren(shape, shapeOf).flatMap(({ child, from, to }) => {
-      const own = from[to.findIndex(each => sameName(each, name))];
-      return own === undefined ? [] : `${old} IN (SELECT ${quoteName(own)} FROM ${quoteName(child.name)})`;
-    });
-    if (children.length === 0) return assignment;
-    const { value } = assignment;
-    const refused = refusing(
-      `a foreign key ignores a change of '${name}' in letter case or trailing spaces`,
-      'change it to another value first',
-    );
-    return {
-      ...assignment,
-      value: sql`CASE WHEN ${old} = ${value} AND ${old} COLLATE BINARY <> ${value} AND (${children.join(' OR ')}) THEN ${refused} ELSE ${value} END`,
-    };
+    const isParent = ({ to }: TableShape['foreignKeys'][number]): boolean => changesAny(to, [name]);
+    const respelled = mayBeRespelled(shape, name) ? keysOfChildren(shape, shapeOf).filter(isParent) : [];
+    const cases = [
+      ...ownKeys(shape)
+        .filter(isParent)
+        .map(
+          key =>
+            sql` WHEN ${old} COLLATE BINARY IS NOT ${value} AND ${hasChildren(table, shape.name, key)} THEN ${refusing(`'${name}' may change in a row that its own table references`, 'change the children first')}`,
+        ),
+      ...respelled.map(
+        key =>
+          sql` WHEN ${old} = ${value} AND ${old} COLLATE BINARY <> ${value} AND ${hasChildren(table, key.child.name, key)} THEN ${refusing(`a foreign key ignores a change of '${name}' in letter case or trailing spaces`, 'change it to another value first')}`,
+      ),
+    ];
+    return cases.length === 0 ? assignment : { ...assignment, value: sql`CASE${cases} ELSE ${value} END` };
   });
 }
 

@@ -3,7 +3,7 @@ import type { Cell } from '../../../base/cell.ts';
 import { describeCollation } from '../../../base/collations.ts';
 import type { Binder } from '../bind/binder.ts';
 import { resultValues, roundsItems } from '../bind/queries.ts';
-import { constantOf, isCall, isPlaceholder, type Value, wordOf } from '../bind/typed-tree.ts';
+import { constantOf, isPlaceholder, type Value, wordOf } from '../bind/typed-tree.ts';
 import type { Arguments } from '../operations/operation.ts';
 import { operationOf } from '../operations/table.ts';
 import { call } from '../parse/expressions.ts';
@@ -17,8 +17,11 @@ function hasUncertainDigits(value: Value, isMembership: boolean): boolean {
   return resultValues(body.items).some(item => item.value.type.unrounded === true);
 }
 
-const isRelevance = (value: Value): boolean =>
-  isCall(value.kind === 'item' ? value.value : value, 'match against');
+function isRelevance(value: Value): boolean {
+  if (value.kind !== 'call') return value.kind === 'item' && isRelevance(value.value);
+  const { name } = value.syntax;
+  return name === 'match against' || (/^([-+*/]|round|max|sum)$/.test(name) && value.args.some(isRelevance));
+}
 
 export function refuseInexactOperands({ statement }: Binder, name: string, args: readonly Value[]): void {
   if (!comparisons.test(name)) return;

@@ -17,8 +17,10 @@ export const remedies = {
 export interface TableUse {
   readonly table: string;
   readonly event: 'SELECT' | 'INSERT' | 'UPDATE' | 'DELETE';
-  /** The lower-case names of the columns that an update assigns. Without them, it may be any. */
-  readonly columns?: readonly string[];
+  /** The lower-case names of the columns that a write gives values. Without them, it may be any. */
+  readonly columns?: readonly string[] | undefined;
+  /** What the write does with a duplicate, such as `IGNORE`. Undefined for an upsert and a DELETE. */
+  readonly rule?: string | undefined;
   /** True if SET NEW.column reads the table, which it does only after its row is written. */
   readonly isLate?: boolean;
   /** Undefined for the statement's own use. A foreign key's action fires no triggers. */

@@ -14,7 +14,7 @@ import { areAccepted, kindOf, type ParameterKind } from '../../parameter-kinds.t
 import type { DialectContext, EnginePlan, TableShape } from '../../plan.ts';
 import { knownShape, type ShapeLookup } from '../bind/shape-lookup.ts';
 import { checkDefinitions } from '../differences/definitions.ts';
-import { mayBeRespelled } from '../differences/foreign-keys.ts';
+import { mayBeRespelled, ownKeys } from '../differences/foreign-keys.ts';
 import type { TableUse } from '../differences/refusal.ts';
 import { rowChecksOf } from '../differences/row-checks.ts';
 import { guardingOwnKeys } from '../differences/row-order.ts';
@@ -261,6 +261,7 @@ function assignedValue(shape: TableShape, column: string, value: string, operand
 const needsMore = (shape: TableShape, column: string): boolean =>
   rowChecksOf(shape, [column]).length > 0 ||
   mayBeRespelled(shape, column) ||
+  ownKeys(shape).some(({ to }) => to.some(name => name.toLowerCase() === column.toLowerCase())) ||
   (actedColumns(shape).includes(column.toLowerCase()) && stampedOf(shape).length > 0);
 
 function plainUpdate(text: string, context: DialectContext): EnginePlan | null {

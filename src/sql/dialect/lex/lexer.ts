@@ -55,6 +55,8 @@ export interface LexResult {
   readonly error: LexError | null;
   /** The text of its optimizer hints. */
   readonly hints: string;
+  /** True if it has skipped a versioned comment that MySQL 8 may run. */
+  readonly skipsCode: boolean;
 }
 
 const versionHere = 80_000;
@@ -102,6 +104,7 @@ class Lexer {
   readonly semicolons: number[] = [];
   error: LexError | null = null;
   hints = '';
+  skipsCode = false;
 
   constructor(text: string, mode: LexerMode) {
     this.#text = text;
@@ -186,6 +189,7 @@ class Lexer {
       this.#depthOfVersioned++;
       return true;
     }
+    this.skipsCode ||= head?.[1] === '' && Number(head[2]) < 90_000;
     const end = text.indexOf('*/', this.#at + 2);
     if (end < 0) {
       this.#fail(this.#at, 'an unterminated comment');
@@ -449,8 +453,8 @@ class Lexer {
 export function lex(text: string, mode: LexerMode): LexResult {
   const lexer = new Lexer(text, mode);
   lexer.run();
-  const semicolons = statementEnds(lexer.tokens, lexer.semicolons);
-  return { tokens: lexer.tokens, semicolons, error: lexer.error, hints: lexer.hints };
+  const { tokens, error, hints, skipsCode } = lexer;
+  return { tokens, semicolons: statementEnds(tokens, lexer.semicolons), error, hints, skipsCode };
 }
 
 /** Passes each token to `visit`, up to the first that cannot be read. Throws only what `visit` throws. */

@@ -59,15 +59,19 @@ export class StatementText {
    * True if a client declares something new. A dump and the text of a stored definition must keep loading.
    */
   isNewDefinition = false;
+  /** Set for a client's definition, in which `utf8mb4` without a collation stands for it. */
+  tenantCollation: string | undefined;
 
   /** Throws OBS_SQL_PARSE for text that cannot be read, several statements, or brackets that do not pair. */
   constructor(text: string, mode: LexicalMode) {
-    const { tokens, semicolons, error, hints } = lex(text, mode);
+    const { tokens, semicolons, error, hints, skipsCode } = lex(text, mode);
     this.text = text;
     this.weak = /\bread_consistency\s*\(\s*weak\s*\)/i.test(hints);
     // These variables only tune MySQL's plan and buffers.
     if (/\bset_var\s*\((?!\s*(optimizer_\w+|\w+_(buffer|table)_size)\s*=)/i.test(hints))
       throw notSupported('the hint SET_VAR; use SET before the statement');
+    if (skipsCode && /^(select|with|insert|replace|update|delete)$/.test(tokens[0]?.lower ?? ''))
+      throw notSupported('a comment for a version after 8.0.0 in a query or a write; write its text without it');
     this.refusesDifferences = mode.refusesDifferences === true;
     this.timeZone = mode.timeZone;
     this.pipesAsConcat = mode.pipesAsConcat;

@@ -174,6 +174,9 @@ function search({ args: [query, mode, ...columns], isCondition }: Call, printer:
       'a full-text search ignores case and accents in every collation',
       'give the column the collation utf8mb4_0900_ai_ci',
     );
+  const { statement } = printer.binder;
+  if (!printer.isInCondition && /^(insert|replace|update|delete)$/.test(statement.word(0)))
+    statement.differs("MATCH has another relevance than MySQL's", 'in a write, use it only as a condition');
   const names = fields.map(({ output }) => output.name);
   return matchSql(
     source.shape,

@@ -139,12 +139,15 @@ function refuseInto(parser: Parser): void {
 /** As in SQLite, a comma binds like any other join. This accepts every name that MySQL's rule allows. */
 export function parseFrom(parser: Parser): From {
   let left = parseTableFactor(parser);
-  for (let tables = 1; ; tables++) {
+  for (let tables = 1, hasComma = false; ; tables++) {
     if (tables > joinedTablesMax) throw pastLimit(statementLimits.tables);
     const isNatural = parser.take('natural');
     const operator = parseJoinOperator(parser);
     if (operator === null && isNatural) throw parser.error();
     if (operator === null) return left;
+    if (hasComma && (isNatural || operator === 'RIGHT JOIN'))
+      parser.statement.differs('this join includes the tables before the comma', 'put it in parentheses');
+    hasComma ||= operator === ',';
     const right = parseTableFactor(parser);
     const isUpsert =
       parser.word(1) === 'conflict' || (parser.word(1) === 'duplicate' && parser.word(2) === 'key');
@@ -187,7 +190,7 @@ export function parseTableName(parser: Parser): TableName {
   const { at } = parser;
   const first = parser.peek()?.kind === 'string' ? parser.anyName() : parser.identifier();
   const [database, name] = parser.takeSymbol('.') ? [first, parser.anyName()] : [null, first];
-  if (parser.symbol(1) === '(' && parser.take('partition')) parser.brackets();
+  if (parser.symbol(1) === '(' && parser.word() === 'partition') throw notSupported('PARTITION; use WHERE');
   const table: TableName = { kind: 'table', database, name, alias: null, args: null, hint: '', at };
   parser.tables.push(table);
   return table;

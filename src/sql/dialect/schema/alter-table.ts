@@ -24,7 +24,6 @@ import {
   stampTriggers,
   tableConstraint,
   type TableDefinition,
-  tableOptions,
   withCollation,
 } from './create-table.ts';
 import { quoteName, quoteText, textOf } from '../print/fragment.ts';
@@ -55,6 +54,7 @@ import { Binder } from '../bind/binder.ts';
 import { failingRow, rowChecksOf } from '../differences/row-checks.ts';
 import { Printer } from '../print/printer.ts';
 import { clausesFor } from './table-expressions.ts';
+import { isTableOption, tableOptions } from './table-options.ts';
 
 /** Returns the table's shape, which must be loaded and exist. Throws TableNeeded, OBS_SQL_NO_SUCH_TABLE. */
 export function shapeOrThrow(shapeOf: ShapeLookup, table: string): TableShape {
@@ -80,7 +80,7 @@ export function planAlterTable(
   if (dropsIndex) cursor.expect('on');
   const table = cursor.qualifiedName().name;
   const changes = dropped ?? statement.list(cursor.at, cursor.end);
-  if (changes.length === 1 && /^(enable|disable)$/.test(cursor.word())) return { kind: 'ok' };
+  if (changes.length === 1 && /^(enable|disable)$/.test(cursor.word())) return { kind: 'commit' };
   if (
     changes.length === 1 &&
     /^(engine|force)$/.test(cursor.word()) &&
@@ -117,9 +117,6 @@ async function checkRows(
   );
   await query(`SELECT count(${textOf(failingRow(printer, added))}) FROM ${quoteName(after.name)}`);
 }
-
-const options =
-  /^(engine|default|charset|character|collate|comment|row_format|enable|disable|order|algorithm|lock|force|key_block_size|stats_persistent|stats_auto_recalc|checksum|compression)$/;
 
 class Alteration {
   readonly #query: SchemaQuery;
@@ -246,10 +243,11 @@ class Alteration {
   }
 
   async #options(cursor: TokenCursor, converts: boolean): Promise<void> {
-    if (!converts && !options.test(cursor.word())) throw cursor.error();
+    if (converts) cursor.expect('to');
+    if (!isTableOption(cursor.word())) throw cursor.error();
     const given = tableOptions(cursor);
     if (converts) {
-      // Without COLLATE, a table that is utf8mb4 already keeps its collation.
+      // In a tenant without a collation, a table that is utf8mb4 already keeps its own.
       const { collation = 'utf8mb4_bin' } =
         this.#pending?.options ?? storedTable(this.#shape.name, this.#shape.sql);
       const target = given.collation ?? (collation.startsWith('utf8mb4_') ? undefined : 'utf8mb4_0900_ai_ci');
@@ -262,7 +260,7 @@ class Alteration {
 
   #nextId(last: string): Promise<void> {
     return this.#inPlace(({ name }) => [
-      `UPDATE sqlite_sequence SET seq = max(seq, ${last}) WHERE name = ${quoteText(name)}`,
+      `UPDATE sqlite_sequence SET seq = max((SELECT ifnull(max(_rowid_), 0) FROM ${quoteName(name)}), ${last}) WHERE name = ${quoteText(name)}`,
       newSequenceSql(name, last),
     ]);
   }

@@ -1,5 +1,5 @@
 /** Refuses or warns where a table's text would compare differently than in MySQL. */
-import { describeCollation } from '../../../base/collations.ts';
+import { describeCollation, usualCollation } from '../../../base/collations.ts';
 import { ObError } from '../../../base/errors.ts';
 import type { TableDefinition } from './create-table.ts';
 import type { StatementText } from '../lex/statement-text.ts';
@@ -33,15 +33,15 @@ const defaultCollations: ReadonlyMap<string, string> = new Map([
   ['utf8', 'utf8mb3_general_ci'],
 ]);
 
-/**
- * The collation of a character set that is named without one. `utf8mb4` keeps the tenant's or the table's.
- */
+/** The collation of a character set that is named without one. Undefined if the table's applies. */
 export function collationOfCharacterSet(
   statement: StatementText,
   written: string | undefined,
 ): string | undefined {
   const name = written?.toLowerCase();
-  if (name === undefined || name === 'utf8mb4' || name === 'default' || !/^\w+$/.test(name)) return undefined;
+  if (name === 'utf8mb4')
+    return statement.tenantCollation?.startsWith(name) === false ? usualCollation : statement.tenantCollation;
+  if (name === undefined || name === 'default' || !/^\w+$/.test(name)) return undefined;
   const collation = defaultCollations.get(name) ?? `${name}_general_ci`;
   checkDeclared(statement, collation);
   return collation;

@@ -133,8 +133,8 @@ function columnType(cursor: TokenCursor): ColumnType {
   let word = cursor.word();
   if (word === '') throw cursor.error();
   cursor.at++;
-  if (word === 'national' || word === 'long')
-    word = cursor.word() === '' ? word : cursor.name().toLowerCase();
+  if (word === 'long') cursor.statement.declaresDifference('LONG is no type', 'use MEDIUMTEXT or MEDIUMBLOB');
+  if (word === 'national') word = cursor.name().toLowerCase();
   if (word === 'double') cursor.take('precision');
   if (word === 'character' || word === 'char') word = cursor.take('varying') ? 'varchar' : 'char';
   let size = '';
@@ -166,7 +166,7 @@ function typeAttributes(cursor: TokenCursor): boolean {
   let unsigned = false;
   for (;;) {
     if (cursor.takeOne('unsigned', 'zerofill') !== undefined) unsigned = true;
-    else if (cursor.takeOne('signed', 'ascii', 'unicode', 'byte', 'binary') !== undefined) continue;
+    else if (cursor.takeOne('signed', 'binary') !== undefined) continue;
     else if (cursor.take('character', 'set') || cursor.take('charset')) cursor.nameOrString();
     else return unsigned;
   }
@@ -239,9 +239,8 @@ export function referenceClause(cursor: TokenCursor): string {
       .map(column => quoteName(column.name))
       .join(', ')})`;
   for (;;) {
-    if (cursor.take('match')) {
-      cursor.name();
-    } else if (
+    if (cursor.word() === 'match') throw notSupported('MATCH in a foreign key; leave it out');
+    if (
       cursor.word() === 'on' &&
       (cursor.word(1) === 'delete' || cursor.word(1) === 'update') &&
       cursor.word(2) !== 'current_timestamp'
@@ -250,6 +249,7 @@ export function referenceClause(cursor: TokenCursor): string {
       cursor.at += 2;
       const action = referenceActions.find(words => cursor.take(...words.split(' ')));
       if (action === undefined) throw cursor.error();
+      if (action === 'set default') cursor.statement.declaresDifference('SET DEFAULT acts', 'use RESTRICT');
       text += ` ON ${event} ${action.toUpperCase()}`;
     } else if (cursor.take('deferrable', 'initially', 'deferred')) {
       text += ' DEFERRABLE INITIALLY DEFERRED';
@@ -354,7 +354,10 @@ export function columnDefinition(cursor: TokenCursor): ColumnDefinition {
     } else if (cursor.word() === 'references') clauses.push(referenceClause(cursor));
     else if (!columnOption(cursor, clauses, type.reported ?? '')) throw cursor.error();
   }
-  declared.collation ??= collationOfCharacterSet(cursor.statement, characterSetIn(cursor, typeAt));
+  const set = characterSetIn(cursor, typeAt);
+  if (set?.toLowerCase() === 'binary' && type.text.startsWith('CHAR'))
+    cursor.statement.declaresDifference('a binary CHAR is not padded with zeros', 'use BINARY');
+  declared.collation ??= collationOfCharacterSet(cursor.statement, set);
   if (primaryKey && !autoIncrement && type.text === 'INTEGER') declared.fillsKey = true;
   return {
     name,
@@ -379,7 +382,7 @@ function characterSetIn({ statement, at: end }: TokenCursor, from: number): stri
     if (cursor.symbol() === '(') at = statement.partner(at);
     else if (cursor.take('character', 'set') || cursor.take('charset')) return cursor.nameOrString();
   }
-  return undefined;
+  return /^(national|nchar|nvarchar)$/.test(statement.word(from)) ? 'utf8mb3' : undefined;
 }
 
 /** A column without a MySQL type keeps comparing as it did in SQLite. */

@@ -1,6 +1,7 @@
 /** Runs CREATE TABLE … AS: declares the query's columns, then inserts its rows as INSERT … SELECT does. */
 import type { AlterPlan, DialectContext, SchemaQuery } from '../../plan.ts';
-import { rewriteCreateTable, tableOptions } from './create-table.ts';
+import { rewriteCreateTable } from './create-table.ts';
+import { tableOptions } from './table-options.ts';
 import { finish, quoteName } from '../print/fragment.ts';
 import { reading } from './reading.ts';
 import { defaultMode, mysqlName, portableText } from '../lex/portable-text.ts';

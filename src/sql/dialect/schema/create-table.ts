@@ -1,8 +1,7 @@
 /**
  * Translates CREATE TABLE. Keys become indexes (`indexes.ts`), and the declaration is kept in comments
  * (`stored-schema.ts`). An integer primary key is the rowid, and AUTO_INCREMENT never reuses an id. ON UPDATE
- * CURRENT_TIMESTAMP is implemented with triggers. Of the table options, COLLATE, COMMENT and
- * AUTO_INCREMENT are kept. The others only tune storage, or are refused.
+ * CURRENT_TIMESTAMP is implemented with triggers.
  */
 import { describeCollation } from '../../../base/collations.ts';
 import { hasWords, sqliteTokens } from '../../../base/sqlite-script.ts';
@@ -10,10 +9,9 @@ import { type Declaration, declarationComment, unquoted } from '../../../base/st
 import { valueType } from '../../../builtins/values/value-type.ts';
 import type { TableShape } from '../../plan.ts';
 import { shapeOrThrow } from './alter-table.ts';
-import { collationOfCharacterSet, warnOfBinaryDefault } from './collation-warnings.ts';
+import { warnOfBinaryDefault } from './collation-warnings.ts';
 import {
   type ColumnDefinition,
-  collationName,
   checkClause,
   columnDefinition,
   columnSql,
@@ -37,6 +35,7 @@ import { draftOf, sameName } from './table-rebuild.ts';
 import { TokenCursor } from '../lex/token-cursor.ts';
 import { constraintsSql, freeKeyName } from './generated-names.ts';
 import { clausesFor } from './table-expressions.ts';
+import { tableOptions } from './table-options.ts';
 
 export interface TableDefinition {
   options: Declaration;
@@ -142,7 +141,8 @@ export function rewriteCreateTable(
       ? tableDefinition(cursor, isDump, defaultCollation)
       : copyOf(shapeOrThrow(shapeOf, copied));
   warnOfBinaryDefault(statement, definition);
-  if (cursor.has('select')) throw notSupported('CREATE TABLE with columns and a query');
+  if (cursor.has('myisam') && needsInnodb(definition))
+    statement.declaresDifference('MyISAM enforces foreign keys, and has one counter of ids', 'use InnoDB');
   const known = ifNotExists ? knownShape(table, shapeOf) : null;
   if (known === null) refuseInvalidDefaults(definition.columns);
   const statements = [
@@ -153,6 +153,14 @@ export function rewriteCreateTable(
   // use IF NOT EXISTS.
   return known === null ? statements : statements.slice(0, 1);
 }
+
+/** MyISAM ignores a foreign key, and counts ids for each value of the columns before them in their key. */
+const needsInnodb = ({ columns, constraints, primaryKey }: TableDefinition): boolean =>
+  constraints.some(({ key }) => key !== undefined) ||
+  columns.some(
+    ({ name, autoIncrement }) =>
+      autoIncrement && primaryKey?.columns.some((part, at) => at > 0 && sameName(part.name, name)) === true,
+  );
 
 function likedTable(cursor: TokenCursor): string | null {
   const isBracketed = cursor.symbol() === '(' && cursor.word(1) === 'like';
@@ -168,27 +176,6 @@ function likedTable(cursor: TokenCursor): string | null {
 function copyOf(shape: TableShape): TableDefinition {
   const definition = draftOf(shape, false);
   return { ...definition, constraints: definition.constraints.map(check => ({ ...check, name: null })) };
-}
-
-export function tableOptions(cursor: TokenCursor): Declaration {
-  const valueOf = (word: string): string | undefined => {
-    const option = cursor.ahead(word);
-    if (!option.take(word)) return undefined;
-    option.takeSymbol('=');
-    return option.nameOrString();
-  };
-  if (valueOf('encryption')?.toLowerCase() === 'y')
-    throw notSupported("ENCRYPTION = 'Y'; put the data directory on an encrypted disk");
-  const engine = valueOf('engine') ?? 'innodb';
-  if (!/^(innodb|myisam|aria|memory|heap|csv|archive)$/i.test(engine))
-    throw notSupported(`the engine ${engine.slice(0, 64)}; use InnoDB`);
-  const collation =
-    valueOf('collate') ?? collationOfCharacterSet(cursor.statement, valueOf('charset') ?? valueOf('set'));
-  const comment = valueOf('comment');
-  return {
-    ...(collation === undefined ? {} : { collation: collationName(collation) }),
-    ...(comment === undefined ? {} : { comment }),
-  };
 }
 
 /** Applies a dump's AUTO_INCREMENT option, so that the ids of deleted rows are not reused. */

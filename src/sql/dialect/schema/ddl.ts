@@ -6,7 +6,8 @@ import { ObError } from '../../../base/errors.ts';
 import { triggerHead } from '../../../base/sqlite-script.ts';
 import type { DatabasePlan, DialectContext } from '../../plan.ts';
 import { shapeOrThrow } from './alter-table.ts';
-import { fullTextKey, keyRest, rewriteCreateTable, tableOptions } from './create-table.ts';
+import { fullTextKey, keyRest, rewriteCreateTable } from './create-table.ts';
+import { tableOptions } from './table-options.ts';
 import { quoteName, quoteText } from '../print/fragment.ts';
 import { rewriteCreateFullText } from './full-text.ts';
 import { dropSearchSql, fullTextKeys, searchTable } from './full-text-keys.ts';
@@ -15,7 +16,7 @@ import { knownShapes, type ShapeLookup } from '../bind/shape-lookup.ts';
 import { notSupported, type StatementText } from '../lex/statement-text.ts';
 import { TokenCursor } from '../lex/token-cursor.ts';
 
-/** Plans CREATE or DROP DATABASE, ignoring the character set and other options. Null for other statements. */
+/** Plans CREATE, ALTER or DROP DATABASE. Null for other statements. */
 export function planDatabase(statement: StatementText): DatabasePlan | null {
   const cursor = new TokenCursor(statement);
   const action = cursor.takeOne('create', 'alter', 'drop');

@@ -49,6 +49,7 @@ const refusedSettings: ReadonlyMap<string, string> = new Map([
   ['lc_time_names', 'format dates in the application'],
   ['sql_auto_is_null', 'use LAST_INSERT_ID()'],
   ['sql_generate_invisible_primary_key', 'declare a primary key'],
+  ['sql_require_primary_key', 'check the schema in the application'],
   ['timestamp', 'pass the time as a value'],
   ['HIGH_NOT_PRECEDENCE', 'use parentheses'],
   ['PAD_CHAR_TO_FULL_LENGTH', 'use RPAD'],

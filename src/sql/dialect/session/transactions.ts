@@ -51,7 +51,7 @@ export function planTransaction(statement: StatementText): readonly Plan[] | nul
       return [verb === 'lock' ? lockTables(cursor) : { kind: 'unlock' }];
     case 'flush':
       if (cursor.has('lock', 'export')) throw refusedLock('FLUSH TABLES with a lock');
-      return [{ kind: 'ok' }];
+      return [{ kind: 'commit' }];
     case 'do':
       // The expressions are not evaluated, so none may have an effect.
       if (statement.tokens.some((_, at) => ['(', ':='].includes(statement.symbol(at))))
@@ -65,9 +65,13 @@ export function planTransaction(statement: StatementText): readonly Plan[] | nul
 const refusedLock = (what: string): Error =>
   notSupported(`${what}; dump in one transaction, as mysqldump --single-transaction does`);
 
-/** A read lock blocks no writer, but its holder, such as a dump, sees one snapshot of all tables. */
-const lockTables = (cursor: TokenCursor): Plan =>
-  cursor.has('write') ? { kind: 'lock-tables' } : { kind: 'begin', readOnly: true, locksTables: true };
+/** A read lock blocks no writer, but its holder sees one snapshot. Dumps add LOCAL, and need no more. */
+function lockTables(cursor: TokenCursor): Plan {
+  if (cursor.has('write')) return { kind: 'lock-tables' };
+  if (!cursor.parts().every(part => part.has('local')))
+    cursor.statement.differs('a READ lock blocks no writer', 'use WRITE, or READ LOCAL for a snapshot');
+  return { kind: 'begin', readOnly: true, locksTables: true };
+}
 
 function startTransaction(cursor: TokenCursor): Plan {
   cursor.expect('start');

@@ -14,7 +14,7 @@ import { bare, type Fragment, joined, quoteName, sql } from '../print/fragment.t
 import type { Printer } from '../print/printer.ts';
 import type { Binder } from '../bind/binder.ts';
 import { assignmentList, changesRow, type StoredAssignment, withStamps } from './assignments.ts';
-import { refusingRespelledParents } from '../differences/foreign-keys.ts';
+import { checkingParents } from '../differences/foreign-keys.ts';
 import { hasDeleteTrigger } from './fired-triggers.ts';
 
 /** The writes of a trigger do not count. */
@@ -81,7 +81,7 @@ export function updateList(
   const assignments = withStamps(
     printer,
     shape,
-    refusingRespelledParents(printer, shape, given, table),
+    checkingParents(printer, shape, given, table),
     table,
   );
   // Of two assignments to a column, SQLite evaluates only the last.

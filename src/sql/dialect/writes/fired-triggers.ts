@@ -29,6 +29,12 @@ export const isOff = ({ options }: Binder, variable: string): boolean =>
 export const hasDeleteTrigger = (shape: TableShape | null): boolean =>
   declaredTriggers(shape).some(({ event }) => event === 'DELETE');
 
+/** The lower-case names of the columns in the table's unique keys. An expression has an empty one. */
+export const uniqueColumns = ({ primaryKey, keys }: TableShape): string[] =>
+  [...primaryKey, ...keys.flatMap(key => (key.unique ? key.columns.map(({ name }) => name ?? '') : []))].map(
+    name => name.toLowerCase(),
+  );
+
 /**
  * For a write that skips, updates or replaces a row over a constraint. SQLite looks at the constraints before
  * SET NEW.column takes effect. Throws OBS_SQL_DIFFERENCE_REFUSED.
@@ -37,11 +43,10 @@ export function refuseLateKeys({ binder }: Printer, shape: TableShape | null, ev
   const assigned = declaredTriggers(shape).flatMap(each => (each.event === event ? each.assigns : []));
   if (shape === null || assigned.length === 0) return;
   const constrained = [
-    ...shape.primaryKey,
-    ...shape.keys.flatMap(key => (key.unique ? key.columns.map(({ name }) => name) : [])),
+    ...uniqueColumns(shape),
     ...storedTable(shape.name, shape.sql).checks.flatMap(({ sql }) => [...namesIn(sql)]),
   ];
-  const column = assigned.find(name => constrained.some(other => other?.toLowerCase() === name));
+  const column = assigned.find(name => constrained.includes(name));
   if (column !== undefined)
     binder.statement.differs(
       `IGNORE, REPLACE and upserts test the constraints of '${column}' before a trigger assigns it`,

@@ -19,6 +19,7 @@ import type { Printer } from '../print/printer.ts';
 import { columnsOf, printQuery, reading } from '../print/queries.ts';
 import { raising } from '../print/type-checks.ts';
 import { countingReplaced, countsRows } from './affected-rows.ts';
+import { checkingLateParents } from '../differences/foreign-keys.ts';
 import { checkingRows } from '../differences/row-checks.ts';
 import { contextFor, refuseLateKeys } from './fired-triggers.ts';
 import {
@@ -155,11 +156,8 @@ function rowValue(target: Target, written: WrittenValue, destination: Destinatio
   if (target.shape !== null) refuseOwnColumns(target.shape, written);
   const value = writtenValue(target.printer, written, destination, scope);
   if (written.kind === 'string' || written.kind === 'number' || written.kind === 'bytes') return value;
-  return notNull(
-    target,
-    written.kind === 'parameter' ? zeroAsNull(target, value, destination) : value,
-    destination,
-  );
+  const mayBeZero = written.kind !== 'null' && written.kind !== 'default';
+  return notNull(target, mayBeZero ? zeroAsNull(target, value, destination) : value, destination);
 }
 
 const omittedValues = ({ omitted }: Target): string => omitted.map(({ value }) => `, ${value}`).join('');
@@ -259,11 +257,12 @@ export function translateInsert(printer: Printer, given: Insert, scope: Scope, r
   const reported = maySkipIds || id?.isReported === true ? id : undefined;
   const defaulted =
     shape?.columns.filter(each => each.autoIncrement || !/^null$/i.test(each.defaultSql ?? 'null')) ?? [];
+  const lateParents = isOneRow || hasTail || shape === null ? [] : checkingLateParents(printer, shape);
   const tail = checkingRows(printer, shape, {
     filled: [...names, ...defaulted.map(({ name }) => name)],
     ignores,
     returning,
-    reported: reported ? [firstUsedId(reported)] : [],
+    reported: reported ? [firstUsedId(reported), ...lateParents] : lateParents,
   });
   const written = (rest: Fragment): Write => ({
     steps: [[head, rest, upsert, tail, contextFor(printer, shape, insert.verb === 'replace')]],

@@ -14,7 +14,7 @@ import { countsSkippedRows, uncountingWritten, updateList } from './affected-row
 import { checkingRelatives } from '../differences/foreign-keys.ts';
 import { checkingRows } from '../differences/row-checks.ts';
 import { checkingOrder, firesTriggers } from '../differences/row-order.ts';
-import { contextFor, refuseLateKeys } from './fired-triggers.ts';
+import { contextFor, refuseLateKeys, uniqueColumns } from './fired-triggers.ts';
 import {
   assignedColumns,
   assignmentList,
@@ -153,8 +153,7 @@ export function translateUpdate(printer: Printer, update: Update, table: TableNa
  * inserting each row would have no side effect.
  */
 function dependsOnOrder(shape: TableShape, assignments: readonly StoredAssignment[]): boolean {
-  const unique = shape.keys.flatMap(key => (key.unique ? key.columns.map(({ name }) => name ?? '') : []));
-  const keyed = new Set([...shape.primaryKey, ...unique].map(name => name.toLowerCase()));
+  const keyed = new Set(uniqueColumns(shape));
   // A native primary key may hold NULL, which meets no row.
   const isIdentified = shape.columns.every(
     column =>

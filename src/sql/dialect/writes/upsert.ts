@@ -9,7 +9,7 @@ import { Printer } from '../print/printer.ts';
 import { clause } from '../print/queries.ts';
 import { countingChanged, countsRows } from './affected-rows.ts';
 import { assignmentList, changesRow, translateAssignments, withStamps } from './assignments.ts';
-import { refusingRespelledParents } from '../differences/foreign-keys.ts';
+import { checkingParents } from '../differences/foreign-keys.ts';
 import { assignedBeforeInsert } from './fired-triggers.ts';
 import { foundId, type GeneratedId } from './generated-ids.ts';
 import { printCondition } from '../print/filters.ts';
@@ -40,7 +40,7 @@ export function upsertClauses(
   const conditions = countsRows(printer.binder)
     ? sql` WHERE ${countingChanged(printer.binder, assignments)}${foundId(id, changesRow(assignments))}`
     : [];
-  return sql` ON CONFLICT DO UPDATE SET ${assignmentList(withStamps(printer, target.shape, refusingRespelledParents(printer, target.shape, assignments, '')))}${conditions}`;
+  return sql` ON CONFLICT DO UPDATE SET ${assignmentList(withStamps(printer, target.shape, checkingParents(printer, target.shape, assignments, '')))}${conditions}`;
 }
 
 /** Its assignments all read the old row, but obey strict mode like any other. */

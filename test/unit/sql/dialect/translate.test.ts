@@ -251,11 +251,10 @@ test.each([
   ['', [{ kind: 'ok' }]],
   ['LOCK TABLES t READ, `u` WRITE', [{ kind: 'lock-tables' }]],
   [
-    'LOCK TABLES `t` READ /*!32311 LOCAL */, u AS v READ',
+    'LOCK TABLES `t` READ /*!32311 LOCAL */, u AS v READ LOCAL',
     [{ kind: 'begin', readOnly: true, locksTables: true }],
   ],
-  ['LOCK TABLES t READ', [{ kind: 'begin', readOnly: true, locksTables: true }]],
-  ['FLUSH /*!40101 LOCAL */ TABLES', [{ kind: 'ok' }]],
+  ['FLUSH /*!40101 LOCAL */ TABLES', [{ kind: 'commit' }]],
   ['UNLOCK TABLES', [{ kind: 'unlock' }]],
   [
     'CREATE DATABASE IF NOT EXISTS other',
