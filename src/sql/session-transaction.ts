@@ -97,9 +97,9 @@ export class SessionTransaction {
 
   openEngine(pragmas = (): number => 0): EngineSession {
     const { idleInTransactionMs } = this.#host.limits;
-    const { engine, name } = this.#state.owner.tenant;
-    const session = engine.openSession({ idleInTransactionMs, pragmas });
-    return this.#host.observer?.session(session, name) ?? session;
+    const { tenant, purpose } = this.#state.owner;
+    const session = tenant.engine.openSession({ idleInTransactionMs, pragmas, usesUpIds: !purpose });
+    return this.#host.observer?.session(session, tenant.name) ?? session;
   }
 
   /**

@@ -253,6 +253,8 @@ export interface SessionOptions {
   readonly internal?: boolean;
   /** A write transaction that is idle for longer is rolled back, and the session's next call fails. */
   readonly idleInTransactionMs?: number;
+  /** No proxy replays the session's transactions, so their ids are used up however they end. */
+  readonly usesUpIds?: boolean;
   /** The default for `StatementRequest.weak`. */
   readonly weak?: boolean;
   /** Returns the current bit mask of `write-pragmas.ts`. Called for each statement. */

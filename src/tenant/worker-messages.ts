@@ -226,8 +226,11 @@ export interface WorkerOperations {
     request: { session: SessionHandle; isFinal: boolean; outcome?: CommitOutcome | undefined };
     answer: null;
   };
-  /** Unless the client has asked for it, a proxy may replay the transaction, which must get the same ids. */
-  rollback: { request: { session: SessionHandle; usesUpIds?: boolean }; answer: null };
+  /**
+   * Without `usesUpIds`, a proxy may replay the transaction, which must get the same ids. Answers whether
+   * only memory has the ids that were used up, until the next write.
+   */
+  rollback: { request: { session: SessionHandle; usesUpIds?: boolean }; answer: boolean };
   /** Follower: shows committed groups to readers. */
   apply: { request: { chunk: LogChunk; listsPages?: boolean }; answer: AppliedState };
   promote: { request: Record<never, never>; answer: StorageState };

@@ -12,6 +12,7 @@ import type { Clock, Timer } from '../../platform/clock.ts';
 import {
   type BeginOptions,
   type CommitOutcome,
+  type EngineSession,
   isProvisional,
   type SessionOptions,
   type StatementRequest,
@@ -33,6 +34,7 @@ export interface TransactionHost extends RequestHost {
   readonly clock: Clock;
   readonly limits: Pick<EngineLimits, 'lockWaitMs' | 'idleInTransactionMs'>;
   refuseWrites(): void;
+  openSession(options: SessionOptions): EngineSession;
   /** Returns the current leader term, or undefined on a follower, whose replies may be stale. */
   term(): number | undefined;
 }
@@ -69,6 +71,7 @@ export class EngineTransaction {
   readonly #session: SessionHandle;
   readonly #internal: boolean;
   readonly #idleMs: number;
+  readonly #usesUpIds: boolean;
   #open: Open | undefined;
   /** The error for the client's next call, if the engine ended its transaction. */
   #notice: ObError | undefined;
@@ -82,6 +85,7 @@ export class EngineTransaction {
     this.#session = session;
     this.#internal = options.internal ?? false;
     this.#idleMs = options.idleInTransactionMs ?? host.limits.idleInTransactionMs;
+    this.#usesUpIds = options.usesUpIds ?? false;
   }
 
   get isOpen(): boolean {
@@ -441,7 +445,7 @@ export class EngineTransaction {
     });
   }
 
-  async rollback(usesUpIds: boolean = false): Promise<void> {
+  async rollback(usesUpIds: boolean = this.#usesUpIds): Promise<void> {
     const open = this.#open;
     if (open === undefined) throw stateError('an open transaction');
     const request = { session: this.#session, usesUpIds };
@@ -451,7 +455,7 @@ export class EngineTransaction {
     }
     const rolledBack = this.#host.channel.ask('rollback', request);
     this.#ended(open);
-    await rolledBack;
+    if (await rolledBack) void storeIds(this.#host);
     // Like a COMMIT, this confirms what the transaction has shown. The writer is already free.
     if (open.isUnconfirmed === true && this.#closedBy === undefined)
       await new Promise<void>((resolve, reject) => {
@@ -469,7 +473,11 @@ export class EngineTransaction {
     this.stopIdleTimer();
     const isUnconfirmed = open.kind === 'write' && open.isUnconfirmed === true;
     this.#notice = isUnconfirmed ? new ObError(notice.code, { ...notice.details, isUnconfirmed }) : notice;
-    if (!rolledBack) this.#host.channel.send('rollback', { session: this.#session }, ignored);
+    const usesUpIds = this.#usesUpIds || notice.code === 'OBS_TENANT_TRANSACTION_IDLE';
+    const settle = (settled: Settled<boolean>): void => {
+      if (settled.kind === 'answer' && settled.value) void storeIds(this.#host);
+    };
+    if (!rolledBack) this.#host.channel.send('rollback', { session: this.#session, usesUpIds }, { settle });
     this.#ended(open);
   }
 
@@ -512,6 +520,21 @@ export class EngineTransaction {
       };
       const turn: WriterTurn = this.#host.writers.exclusive(waitMs, grant, reject);
     });
+  }
+}
+
+/** An empty write stores the ids that a rollback has used up, so that they outlast this leader. */
+async function storeIds(host: TransactionHost): Promise<void> {
+  let session: EngineSession | undefined;
+  try {
+    session = host.openSession({ internal: true });
+    await session.begin('write');
+    await session.commit();
+  } catch (error) {
+    // The next write stores them, or reports what keeps it from that.
+    if (!isObError(error)) throw error;
+  } finally {
+    await session?.close();
   }
 }
 

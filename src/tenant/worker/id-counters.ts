@@ -43,7 +43,7 @@ function unlessFileFails(writer: SqlConnection, work: (database: Connection) => 
 
 /**
  * The counters of the MySQL dialect's tables that a rollback has lowered. A rollback commits nothing, so they
- * stay in memory until the next write stores them. SQLite's own tables issue such ids again, as in a file.
+ * stay in memory until a write stores them. SQLite's own tables issue such ids again, as in a file.
  */
 export class RolledBackIds {
   readonly #lastIds = new Map<string, bigint>();
@@ -61,19 +61,25 @@ export class RolledBackIds {
       if (lastId > (this.#lastIds.get(name) ?? 0n)) this.#lastIds.set(name, lastId);
   }
 
-  /** Call before a write. That may be rolled back too, so a counter is kept until it is found raised. */
-  restore(writer: SqlConnection): void {
-    if (this.#lastIds.size > 0) unlessFileFails(writer, database => this.#restore(database));
+  /** Whether a counter is still too low. A write may be rolled back too, so it is kept until found raised. */
+  areUnstored(writer: SqlConnection): boolean {
+    if (this.#lastIds.size === 0) return false;
+    unlessFileFails(writer, database => {
+      const counters = readCounters(database);
+      for (const [name, lastId] of this.#lastIds)
+        if ((counters.get(name) ?? lastId) >= lastId) this.#lastIds.delete(name);
+    });
+    return this.#lastIds.size > 0;
   }
 
-  #restore(database: Connection): void {
-    const counters = readCounters(database);
-    for (const [name, lastId] of this.#lastIds)
-      if ((counters.get(name) ?? lastId) >= lastId) this.#lastIds.delete(name);
-    if (this.#lastIds.size === 0) return;
-    database.transaction(() => {
-      for (const [name, lastId] of this.#lastIds) setCounter(database, name, lastId);
-    })();
+  /** Call before a write. */
+  restore(writer: SqlConnection): void {
+    if (!this.areUnstored(writer)) return;
+    unlessFileFails(writer, database =>
+      database.transaction(() => {
+        for (const [name, lastId] of this.#lastIds) setCounter(database, name, lastId);
+      })(),
+    );
   }
 
   /** Call after a schema change, which may have reset a counter on purpose. */

@@ -318,9 +318,9 @@ export class TenantRequestHandler {
         return undefined;
       case 'rollback': {
         const wasWriting = core.runner.inWriteTransaction;
-        core.runner.rollback(request.session, request.usesUpIds);
+        const hasUnstoredIds = core.runner.rollback(request.session, request.usesUpIds);
         if (wasWriting) core.shrinkWal();
-        return null;
+        return hasUnstoredIds;
       }
       case 'continueStaged':
         if (core.staged.isActive) this.#continueStaged(core);

@@ -450,12 +450,13 @@ export class StatementRunner {
     return true;
   }
 
-  rollback(session: SessionHandle, usesUpIds: boolean = false): void {
+  rollback(session: SessionHandle, usesUpIds: boolean = false): boolean {
     this.#optimistic.delete(session);
     this.#endRead(session);
-    if (this.#writing !== session) return;
+    if (this.#writing !== session) return false;
     if (usesUpIds && this.#hasWritten) this.#rolledBackIds.note(this.#writer);
     this.#rollbackWriter();
+    return usesUpIds && this.#rolledBackIds.areUnstored(this.#writer);
   }
 
   #rollbackWriter(): void {

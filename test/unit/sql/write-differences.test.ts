@@ -5,7 +5,7 @@ import { DialectSession } from '../../support/dialect-session.ts';
 import { answered, answeringClient } from '../../support/mysql-answers/steps.ts';
 import { rowsOf, useSqlClients } from '../../support/sql-clients.ts';
 
-const { connect } = useSqlClients();
+const { connect, site } = useSqlClients();
 let client: Connection;
 
 beforeEach(async () => {
@@ -94,12 +94,16 @@ test.each([
   expect((await client.query(sql))[0]).toMatchObject({ affectedRows });
 });
 
-test('an id is used up by a ROLLBACK, but not by a lost connection, whose transaction a proxy may replay', async () => {
-  await client.query('BEGIN; INSERT INTO t (n) VALUES (3); ROLLBACK');
+test.each(['a ROLLBACK', 'a lost connection'])('an id that %s undoes is used up, also for the next leader', async end => {
   const other = await connect(answeringClient);
-  await other.query('BEGIN; INSERT INTO t (n) VALUES (4)');
-  other.destroy();
-  expect((await client.query('INSERT INTO t (n) VALUES (4)'))[0]).toMatchObject({ insertId: 4 });
+  await other.query('BEGIN; INSERT INTO t (n) VALUES (3)');
+  if (end === 'a ROLLBACK') await other.query('ROLLBACK');
+  else other.destroy();
+  const nextId = "SELECT auto_increment FROM information_schema.tables WHERE table_name = 't'";
+  await expect.poll(() => rowsOf(client, nextId)).toEqual([['4']]);
+  await site().engine.demote();
+  await site().engine.promote();
+  expect((await client.query('INSERT INTO t (n) VALUES (3)'))[0]).toMatchObject({ insertId: 4 });
 });
 
 test("SQLite's own table generates an id again after a rollback, as a file does", async () => {
