@@ -1,5 +1,6 @@
 /** Applies an `AlterPlan` in a write transaction of its own, with foreign keys off. */
 import type { EngineSession } from '../tenant/engine.ts';
+import { queryIn } from './internal-session.ts';
 import type { AlterPlan } from './plan.ts';
 import { withUtf8Conversions } from './utf16-text.ts';
 
@@ -17,12 +18,8 @@ export async function runAlter(
 ): Promise<void> {
   await engine.setForeignKeys(false);
   await engine.begin('write', { lockWaitMs });
-  const encoding = await engine.execute({ sql: 'PRAGMA encoding', parameters: [], rowsMax });
-  const isUtf16 = encoding.kind === 'rows' && encoding.rows[0]?.[0] !== 'UTF-8';
-  await plan.apply(async (text, parameters = []) => {
-    const sql = isUtf16 ? withUtf8Conversions(text) : text;
-    const result = await engine.execute({ sql, parameters, rowsMax, timeoutMs });
-    return result.kind === 'rows' ? result : { kind: 'rows', columns: [], rows: [] };
-  });
+  const query = queryIn(engine, { rowsMax, timeoutMs });
+  const isUtf16 = (await query('PRAGMA encoding')).rows[0]?.[0] !== 'UTF-8';
+  await plan.apply((sql, parameters) => query(isUtf16 ? withUtf8Conversions(sql) : sql, parameters));
   await engine.commit();
 }

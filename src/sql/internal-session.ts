@@ -1,8 +1,10 @@
 /** Sessions for the server's own statements on a tenant, outside the client's session and transaction. */
 import type { Cell } from '../base/cell.ts';
 import { failureOf } from '../base/errors.ts';
-import type { EngineSession, TenantEngine } from '../tenant/engine.ts';
+import type { EngineSession, StatementRequest, TenantEngine } from '../tenant/engine.ts';
 import type { TenantAccess } from './directory.ts';
+import { resultRowsMaxDefault } from './limits.ts';
+import type { SchemaQuery } from './plan.ts';
 import { tableShapesOf } from './table-shapes.ts';
 
 type Work<Result> = (session: EngineSession) => Promise<Result>;
@@ -48,6 +50,13 @@ export async function rewriteDefinitions(tenant: TenantAccess, work: Work<void>)
   if (!tenant.writable()) return false;
   return (await failureOf(tableShapesOf(engine).change(() => writeInternally(engine, work)))) === null;
 }
+
+export const queryIn =
+  (session: EngineSession, limits: Partial<StatementRequest> = {}): SchemaQuery =>
+  async (sql, parameters = []) => {
+    const result = await session.execute({ rowsMax: resultRowsMaxDefault, ...limits, sql, parameters });
+    return result.kind === 'rows' ? result : { kind: 'rows', columns: [], rows: [] };
+  };
 
 /** Empty if the statement returns no row. */
 export async function firstRow(

@@ -7,18 +7,9 @@ import { remedies } from './dialect/differences/refusal.ts';
 import { withShapes } from './dialect/schema/table-shape.ts';
 import { arrangeTriggers, retranslateTriggers } from './dialect/schema/triggers.ts';
 import type { TenantAccess } from './directory.ts';
-import { rewriteDefinitions, withInternalSession } from './internal-session.ts';
-import { resultRowsMaxDefault } from './limits.ts';
+import { queryIn, rewriteDefinitions, withInternalSession } from './internal-session.ts';
 import { mayBeDeclaredTriggerSql } from './native/tenant-dialect.ts';
-import type { SchemaQuery } from './plan.ts';
 import { tableShapesOf } from './table-shapes.ts';
-
-const queryIn =
-  (session: EngineSession): SchemaQuery =>
-  async (sql, parameters = []) => {
-    const result = await session.execute({ sql, parameters, rowsMax: resultRowsMaxDefault });
-    return result.kind === 'rows' ? result : { kind: 'rows', columns: [], rows: [] };
-  };
 
 const isOutdated = (table: string, shapeOf: ShapeLookup): boolean =>
   (['INSERT', 'UPDATE', 'DELETE'] as const).some(event => {

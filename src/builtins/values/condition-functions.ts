@@ -23,6 +23,9 @@ import { runningContext } from './trigger-context.ts';
  */
 export const cascadeFunction = `${functionPrefix}checked_condition`;
 
+/** In a trigger: whether the write has `checksRows`. It is NULL in an export, and for a server of 0.8. */
+export const checksRowsSql = `${cascadeFunction}(NULL, NULL)`;
+
 const lastCharacter = '\u{10ffff}';
 
 /** The first digits of all integers that round to the same double. */
@@ -95,12 +98,13 @@ export const conditionFunctions: FunctionTable = {
   },
   /**
    * Fails a write if its condition holds for a row and has met an invalid value in it. Also
-   * `cascadeFunction`.
+   * `cascadeFunction` and `checksRowsSql`.
    */
   checked_condition: {
     volatile: true,
     scalar: (holds, table) => {
       const context = runningContext();
+      if (table === null) return BigInt(context.checksRows === true);
       if (table !== undefined) return table === context.table || context.keysOff === true ? 0n : holds;
       if (holds === 1n) failOnWarning();
       else tolerateWarnings();

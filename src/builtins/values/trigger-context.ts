@@ -12,6 +12,8 @@ export interface TriggerContext {
   readonly replaces?: boolean;
   /** True if the session has turned foreign keys off, so that none of them acts. */
   readonly keysOff?: true;
+  /** True if the session refuses a row that is not stored as in MySQL. */
+  readonly checksRows?: boolean;
 }
 
 const opening = ' /*triggers ';

@@ -59,7 +59,8 @@ const cases: Record<string, readonly Step[]> = {
     'RENAME TABLE t TO renamed',
     ['INSERT INTO renamed (n) VALUES (3), (2)', { errno: 1644 }],
     ['INSERT INTO renamed (n) VALUES (3)', 1],
-    ['SELECT u, c FROM renamed', 'B,ä'],
+    'SET ob_refuse_differences = OFF; INSERT INTO renamed (n) VALUES (1)',
+    ['SELECT u, c FROM renamed', 'B,ä|é,a'],
   ],
   'the expressions and keys of earlier releases are checked too': [
     ...stored(

@@ -15,7 +15,7 @@ import { declarationComment, declarationOf, storedTable } from '../../../base/st
 import { namesIn, sqliteTokens } from '../../../base/sqlite-script.ts';
 import { refuseLateAssignments } from '../differences/definitions.ts';
 import type { AlterPlan, Privilege, SchemaQuery, TableShape } from '../../plan.ts';
-import { cascadeFunction } from '../../../builtins/values/condition-functions.ts';
+import { cascadeFunction, checksRowsSql } from '../../../builtins/values/condition-functions.ts';
 import { declaredTriggers, type Trigger } from '../writes/fired-triggers.ts';
 import { actedColumns, stampedColumns, stampName } from './create-table.ts';
 import { quoteName, quoteText } from '../print/fragment.ts';
@@ -250,7 +250,7 @@ function stepSql(
     .map(name => `${quoteName(name)} = ${quoteName(name)}, `)
     .join('');
   const update = `UPDATE ${table} SET ${kept}${quoteName(assigns)} = ${sql} WHERE rowid = NEW.rowid`;
-  const checked = check === undefined ? '' : ` SELECT ${check} FROM ${table} WHERE rowid = NEW.rowid;`;
+  const checked = check === undefined ? '' : ` SELECT ${check} FROM ${table} WHERE rowid = NEW.rowid AND ${checksRowsSql};`;
   return `AFTER ${head} BEGIN ${marked(update)};${checked} END`;
 }
 

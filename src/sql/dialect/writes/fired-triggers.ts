@@ -68,6 +68,7 @@ export function contextFor({ binder, zone }: Printer, shape: TableShape | null, 
     zone,
     table,
     replaces,
+    checksRows: binder.statement.refusesDifferences,
     ...(isOff(binder, 'foreign_key_checks') && { keysOff: true }),
   });
 }
