@@ -134,6 +134,7 @@ test.each([
   'CREATE TABLE m (s CHAR(4) CHARACTER SET binary)',
   'DELETE FROM l /*!80013 WHERE n = 1 */',
   'SET sql_require_primary_key = 1',
+  'SHOW WARNINGS LIMIT 1',
   "SELECT CONVERT('é' USING latin1)",
   "SELECT CAST('a' AS CHAR CHARACTER SET utf16)",
 ])('%s would have no effect, and is refused', async sql => {

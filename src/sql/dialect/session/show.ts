@@ -361,12 +361,8 @@ class ShowPlanner {
   }
 
   #warnings(errorsOnly: boolean): Plan {
-    const cursor = this.#cursor;
-    if (cursor.take('limit')) {
-      cursor.integer();
-      if (cursor.takeSymbol(',')) cursor.integer();
-    }
-    cursor.expectEnd();
+    if (this.#cursor.word() === 'limit') throw notSupported('LIMIT in SHOW WARNINGS and SHOW ERRORS');
+    this.#cursor.expectEnd();
     return { kind: 'warnings', errorsOnly, countOnly: false };
   }
 

@@ -244,7 +244,7 @@ test.each([
   ['SAVEPOINT `s`', [{ kind: 'engine', class: 'savepoint', sql: 'SAVEPOINT "s"' }]],
   ['USE `my db`', [{ kind: 'use', schema: 'my db' }]],
   ['KILL QUERY 12', [{ kind: 'kill', connectionId: 12, query: true }]],
-  ['SHOW WARNINGS LIMIT 5', [{ kind: 'warnings', errorsOnly: false, countOnly: false }]],
+  ['SHOW WARNINGS', [{ kind: 'warnings', errorsOnly: false, countOnly: false }]],
   ['SHOW COUNT(*) ERRORS', [{ kind: 'warnings', errorsOnly: true, countOnly: true }]],
   ['/* nothing */ -- at all', [{ kind: 'ok' }]],
   ['/*M!100100 SET @x = 1 */', [{ kind: 'ok' }]],
