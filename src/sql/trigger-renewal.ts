@@ -5,10 +5,9 @@ import { knownShapes, type ShapeLookup } from './dialect/bind/shape-lookup.ts';
 import { checkDefinitions } from './dialect/differences/definitions.ts';
 import { remedies } from './dialect/differences/refusal.ts';
 import { withShapes } from './dialect/schema/table-shape.ts';
-import { arrangeTriggers, retranslateTriggers } from './dialect/schema/triggers.ts';
+import { arrangeTriggers, retranslateTriggers, tablesWithTriggers } from './dialect/schema/triggers.ts';
 import type { TenantAccess } from './directory.ts';
 import { queryIn, rewriteDefinitions, withInternalSession } from './internal-session.ts';
-import { mayBeDeclaredTriggerSql } from './native/tenant-dialect.ts';
 import { tableShapesOf } from './table-shapes.ts';
 
 const isOutdated = (table: string, shapeOf: ShapeLookup): boolean =>
@@ -24,9 +23,9 @@ const isOutdated = (table: string, shapeOf: ShapeLookup): boolean =>
 
 async function outdatedTables(session: EngineSession): Promise<readonly string[]> {
   const query = queryIn(session);
-  const { rows } = await query(`SELECT DISTINCT tbl_name FROM sqlite_schema WHERE ${mayBeDeclaredTriggerSql}`);
+  const tables = await tablesWithTriggers(query);
   return withShapes(query, shapeOf =>
-    knownShapes(rows.map(String), shapeOf).flatMap(shape =>
+    knownShapes(tables, shapeOf).flatMap(shape =>
       shape !== null && isOutdated(shape.name, shapeOf) ? shape.name : [],
     ),
   );

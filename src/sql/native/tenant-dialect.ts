@@ -3,6 +3,7 @@ import type { Cell } from '../../base/cell.ts';
 import { ObError } from '../../base/errors.ts';
 import { tokenUserPrefix } from '../../base/tenant-token.ts';
 import type { TenantEngine } from '../../tenant/engine.ts';
+import { mayBeDeclaredTriggerSql } from '../dialect/schema/shadow-tables.ts';
 import { firstRow, withInternalSession, writeInternally } from '../internal-session.ts';
 import { mayNestJsonSql } from './stored-json.ts';
 import { mentionsModifierSql } from './local-zone.ts';
@@ -28,9 +29,6 @@ export const storeDialectSql = (dialect: DialectName): readonly string[] => [
   'CREATE TABLE IF NOT EXISTS __obs_dialect (name TEXT NOT NULL)',
   `REPLACE INTO __obs_dialect (rowid, name) VALUES (1, '${dialect}')`,
 ];
-
-/** A condition on a row of `sqlite_schema`. */
-export const mayBeDeclaredTriggerSql = "type = 'trigger' AND instr(sql, '/*mysql ')";
 
 interface TenantDialect {
   readonly dialect: DialectName;

@@ -137,6 +137,13 @@ export const definitionCases: Cases = {
     ["UPDATE u SET email = ' root@x' WHERE id = 3", { errno: 3819 }],
     ['SELECT email FROM u ORDER BY id', 'ann@x|éve@x|Bob@y'],
   ],
+  'an AFTER trigger sees the timestamp of its row after TRUNCATE, and after the rename of another table': [
+    `CREATE TABLE t (n INT, at DATETIME NULL ON UPDATE CURRENT_TIMESTAMP); CREATE TABLE o (n INT); ${createLog}`,
+    'CREATE TRIGGER g AFTER UPDATE ON t FOR EACH ROW INSERT INTO log (s) SELECT COUNT(at) FROM t',
+    ...logged('t', 'AFTER DELETE'),
+    'RENAME TABLE o TO other; TRUNCATE t; INSERT INTO t (n) VALUES (1); UPDATE t SET n = 2; DELETE FROM t',
+    [log, '1|AFTER DELETE'],
+  ],
   'a cascade fires no trigger': [
     `${createLog}; CREATE TABLE p (id INT PRIMARY KEY);
       CREATE TABLE c (id INT PRIMARY KEY, p INT, FOREIGN KEY (p) REFERENCES p (id) ON DELETE CASCADE ON UPDATE CASCADE);

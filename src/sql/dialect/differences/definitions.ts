@@ -4,7 +4,7 @@
  * again, and the translation is discarded. Definitions of the SQLite dialect keep SQLite's meaning.
  */
 import { isObError } from '../../../base/errors.ts';
-import { callsOf, namesIn } from '../../../base/sqlite-script.ts';
+import { callsOf, namesIn, triggerHead } from '../../../base/sqlite-script.ts';
 import { declarationOf, isNativeTrigger } from '../../../base/stored-schema.ts';
 import { localFunction, utcFunction } from '../../../builtins/values/value-functions.ts';
 import type { TableShape } from '../../plan.ts';
@@ -125,8 +125,10 @@ function checkTrigger(shape: TableShape, trigger: Trigger, shapeOf: ShapeLookup)
     outdatedFor(statement).length === 0 ? [] : outdatedFor(new StatementText(statement.text, defaultMode));
   if (followsRename(statement, outdated.join(';'), stored))
     throw refusal('a trigger has followed a rename of what it names', remedies.again);
-  const attached = shape.attached.filter(({ name, sql }) => !isNativeTrigger(name, sql));
-  if (outdated.length > 0 || !isArranged({ ...shape, attached }))
+  const attached = shape.attached.filter(
+    ({ name, sql }) => !isNativeTrigger(name, sql) && triggerHead(sql).event === trigger.event,
+  );
+  if (outdated.length > 0 || (trigger.timing === 'AFTER' && !isArranged({ ...shape, attached })))
     throw refusal(
       'a trigger was translated for other tables, or by an earlier release',
       remedies.retranslate(shape.name),

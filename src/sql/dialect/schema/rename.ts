@@ -11,7 +11,7 @@ import { notSupported, type StatementText } from '../lex/statement-text.ts';
 import { TokenCursor } from '../lex/token-cursor.ts';
 import { quoteName } from '../print/fragment.ts';
 import { existingShape, renameTable } from './table-shape.ts';
-import { retranslateTriggers } from './triggers.ts';
+import { arrangeTriggers, retranslateTriggers, tablesWithTriggers } from './triggers.ts';
 import { retranslateDependents } from './views.ts';
 
 interface Dependent {
@@ -64,6 +64,7 @@ export async function renameKeepingDependents(
     const isOwn = type === 'trigger' && triggerHead(sql).table === shape.name.toLowerCase();
     await query(isOwn ? withTableRenamed(sql, shape.name, newName) : sql);
   }
+  for (const each of await tablesWithTriggers(query)) await arrangeTriggers(query, each);
   await retranslateDependents(query, newName);
   // The triggers of its children name it too.
   await retranslateTriggers(query, shape.name);

@@ -21,6 +21,9 @@ const shadowSuffixes =
     ' ',
   );
 
+/** Of a row of `sqlite_schema`: it may be a trigger of this dialect. */
+export const mayBeDeclaredTriggerSql = "type = 'trigger' AND instr(sql, '/*mysql ')";
+
 /** Of a row of `sqlite_schema`: it is a virtual table. */
 export const isFullTextSql = "sql GLOB 'CREATE VIRTUAL TABLE *'";
 

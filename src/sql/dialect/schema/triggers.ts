@@ -20,7 +20,7 @@ import { declaredTriggers, type Trigger } from '../writes/fired-triggers.ts';
 import { actedColumns, stampedColumns, stampName } from './create-table.ts';
 import { quoteName, quoteText } from '../print/fragment.ts';
 import { definitionAt, nativeStatements } from './native-definitions.ts';
-import { assigningTable, isFullTextTrigger } from './shadow-tables.ts';
+import { assigningTable, isFullTextTrigger, mayBeDeclaredTriggerSql } from './shadow-tables.ts';
 import { knownShape, type ShapeLookup } from '../bind/shape-lookup.ts';
 import { defaultMode, portableText } from '../lex/portable-text.ts';
 import { warnOfServerFunction } from './schema-warnings.ts';
@@ -287,6 +287,11 @@ export async function arrangeTriggers(query: SchemaQuery, table: string): Promis
   }
 }
 
+export async function tablesWithTriggers(query: SchemaQuery): Promise<readonly string[]> {
+  const { rows } = await query(`SELECT DISTINCT tbl_name FROM sqlite_schema WHERE ${mayBeDeclaredTriggerSql}`);
+  return rows.map(String);
+}
+
 async function storedTriggers(query: SchemaQuery, name: string): Promise<readonly string[]> {
   const { rows } = await query(
     "SELECT name FROM sqlite_schema WHERE type = 'trigger' AND (lower(name) = lower(?) OR instr(lower(name), lower(?)) = 1)",
@@ -302,7 +307,9 @@ function planDrop(cursor: TokenCursor): AlterPlan {
   const apply = async (query: SchemaQuery): Promise<void> => {
     const stored = await storedTriggers(query, name);
     if (stored.length === 0 && !ifExists) throw new ObError('OBS_SQL_NO_SUCH_TRIGGER', { name });
+    const { rows } = await query('SELECT tbl_name FROM sqlite_schema WHERE name = ?', [stored[0] ?? '']);
     for (const trigger of stored) await query(`DROP TRIGGER ${quoteName(trigger)}`);
+    for (const table of rows) await retranslateTriggers(query, String(table));
   };
   return { kind: 'alter', apply };
 }
