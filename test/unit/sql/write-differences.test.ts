@@ -94,17 +94,20 @@ test.each([
   expect((await client.query(sql))[0]).toMatchObject({ affectedRows });
 });
 
-test.each(['a ROLLBACK', 'a lost connection'])('an id that %s undoes is used up, also for the next leader', async end => {
-  const other = await connect(answeringClient);
-  await other.query('BEGIN; INSERT INTO t (n) VALUES (3)');
-  if (end === 'a ROLLBACK') await other.query('ROLLBACK');
-  else other.destroy();
-  const nextId = "SELECT auto_increment FROM information_schema.tables WHERE table_name = 't'";
-  await expect.poll(() => rowsOf(client, nextId)).toEqual([['4']]);
-  await site().engine.demote();
-  await site().engine.promote();
-  expect((await client.query('INSERT INTO t (n) VALUES (3)'))[0]).toMatchObject({ insertId: 4 });
-});
+test.each(['a ROLLBACK', 'a lost connection'])(
+  'an id that %s undoes is used up, also for the next leader',
+  async end => {
+    const other = await connect(answeringClient);
+    await other.query('BEGIN; INSERT INTO t (n) VALUES (3)');
+    if (end === 'a ROLLBACK') await other.query('ROLLBACK');
+    else other.destroy();
+    const nextId = "SELECT auto_increment FROM information_schema.tables WHERE table_name = 't'";
+    await expect.poll(() => rowsOf(client, nextId)).toEqual([['4']]);
+    await site().engine.demote();
+    await site().engine.promote();
+    expect((await client.query('INSERT INTO t (n) VALUES (3)'))[0]).toMatchObject({ insertId: 4 });
+  },
+);
 
 test("SQLite's own table generates an id again after a rollback, as a file does", async () => {
   await client.query("SET ob_sql_dialect = 'sqlite'");

@@ -39,7 +39,12 @@ export function writtenTables(write: Write): TableUse[] {
   const rule = write.kind === 'delete' ? undefined : (write.resolution ?? (isUpsert ? undefined : 'ABORT'));
   const inserted = write.kind === 'insert' ? write.columns?.map(lower) : undefined;
   return changedTables(write).flatMap(({ name }) =>
-    events.map(event => ({ table: name.text, event, rule, columns: event === 'INSERT' ? inserted : columns })),
+    events.map(event => ({
+      table: name.text,
+      event,
+      rule,
+      columns: event === 'INSERT' ? inserted : columns,
+    })),
   );
 }
 

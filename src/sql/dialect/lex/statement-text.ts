@@ -71,7 +71,9 @@ export class StatementText {
     if (/\bset_var\s*\((?!\s*(optimizer_\w+|\w+_(buffer|table)_size)\s*=)/i.test(hints))
       throw notSupported('the hint SET_VAR; use SET before the statement');
     if (skipsCode && /^(select|with|insert|replace|update|delete)$/.test(tokens[0]?.lower ?? ''))
-      throw notSupported('a comment for a version after 8.0.0 in a query or a write; write its text without it');
+      throw notSupported(
+        'a comment for a version after 8.0.0 in a query or a write; write its text without it',
+      );
     this.refusesDifferences = mode.refusesDifferences === true;
     this.timeZone = mode.timeZone;
     this.pipesAsConcat = mode.pipesAsConcat;

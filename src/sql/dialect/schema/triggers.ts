@@ -250,7 +250,8 @@ function stepSql(
     .map(name => `${quoteName(name)} = ${quoteName(name)}, `)
     .join('');
   const update = `UPDATE ${table} SET ${kept}${quoteName(assigns)} = ${sql} WHERE rowid = NEW.rowid`;
-  const checked = check === undefined ? '' : ` SELECT ${check} FROM ${table} WHERE rowid = NEW.rowid AND ${checksRowsSql};`;
+  const checked =
+    check === undefined ? '' : ` SELECT ${check} FROM ${table} WHERE rowid = NEW.rowid AND ${checksRowsSql};`;
   return `AFTER ${head} BEGIN ${marked(update)};${checked} END`;
 }
 
@@ -288,7 +289,9 @@ export async function arrangeTriggers(query: SchemaQuery, table: string): Promis
 }
 
 export async function tablesWithTriggers(query: SchemaQuery): Promise<readonly string[]> {
-  const { rows } = await query(`SELECT DISTINCT tbl_name FROM sqlite_schema WHERE ${mayBeDeclaredTriggerSql}`);
+  const { rows } = await query(
+    `SELECT DISTINCT tbl_name FROM sqlite_schema WHERE ${mayBeDeclaredTriggerSql}`,
+  );
   return rows.map(String);
 }
 

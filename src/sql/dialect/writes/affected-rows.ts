@@ -78,12 +78,7 @@ export function updateList(
   countsSkipped: boolean,
   table = '',
 ): Fragment {
-  const assignments = withStamps(
-    printer,
-    shape,
-    checkingParents(printer, shape, given, table),
-    table,
-  );
+  const assignments = withStamps(printer, shape, checkingParents(printer, shape, given, table), table);
   // Of two assignments to a column, SQLite evaluates only the last.
   const last = assignments.at(-1);
   if (countsSkipped && last !== undefined)
