@@ -44,12 +44,15 @@ export async function renewTriggers(tenant: TenantAccess): Promise<void> {
       : await unlessFailed(withInternalSession(engine, { weak: true }, outdatedTables));
   if (tables === undefined) return;
   searches.set(engine, { version, tables });
-  if (tables.length === 0) return;
-  const isRenewed = await rewriteDefinitions(tenant, async session => {
-    for (const table of tables) {
+  const left: string[] = [];
+  // One table that fails must not hold up the others.
+  for (const table of tables) {
+    const isRenewed = await rewriteDefinitions(tenant, async session => {
       await arrangeTriggers(queryIn(session), table);
       await retranslateTriggers(queryIn(session), table);
-    }
-  });
-  if (isRenewed) searches.set(engine, { version: tableShapesOf(engine).version, tables: [] });
+    });
+    if (!isRenewed) left.push(table);
+    if (!tenant.writable()) return;
+  }
+  if (tables.length > 0) searches.set(engine, { version: tableShapesOf(engine).version, tables: left });
 }
