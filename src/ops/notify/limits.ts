@@ -6,6 +6,15 @@ export const lookMs = (tenants: number): number => Math.min(60_000, Math.max(4_0
 /** How long a look waits for the root service, and how long it may take in all. */
 export const lookRootMs = 10_000;
 export const lookMsMax = 30_000;
+/**
+ * New causes are posted once they have stayed the same this long. A handover, a failover and a start all pass
+ * through critical states, of which clients notice only a pause.
+ */
+export const settleMs = 10_000;
+/** Causes that keep changing are posted after this long. */
+export const settleMsMax = 60_000;
+/** After this many messages about causes within `heartbeatMs`, the next one waits for `settleMsMax`. */
+export const quickMessagesMax = 5;
 /** A batch of role changes that is still running after this long is reported so far. */
 export const roleBatchMsMax = 60_000;
 /** The messages that wait for the receiver. The oldest is dropped first. */

@@ -5,7 +5,16 @@
  * Role changes are found by comparing looks, because a cold tenant changes its role without an event.
  */
 import type { Cause } from '../../api/status/cause.ts';
-import { heartbeatMs, lookMs, outboxMax, postRetry, roleBatchMsMax } from './limits.ts';
+import {
+  heartbeatMs,
+  lookMs,
+  outboxMax,
+  postRetry,
+  quickMessagesMax,
+  roleBatchMsMax,
+  settleMs,
+  settleMsMax,
+} from './limits.ts';
 import {
   causesMessage,
   heartbeatMessage,
@@ -30,11 +39,11 @@ export class NotifyCore {
   readonly #site: string;
   readonly #outbox: Message[] = [];
   #retryMs = 0;
-  #toldCauses = keyOf([]);
-  /**
-   * The last look found other causes than were told. A second one must too, so a brief state stays untold.
-   */
-  #isDoubting = false;
+  #toldCauses: readonly Cause[] = [];
+  /** The times of the latest messages about causes. */
+  #toldAt: readonly number[] = [];
+  /** The looks have found other causes than were told since `since`, and those of `key` since `keySince`. */
+  #change: { readonly since: number; readonly key: string; readonly keySince: number } | null = null;
   /** The last known role of each tenant, by incarnation. */
   #roles = new Map<string, { readonly role: Role; readonly epoch: number }>();
   #batch: { readonly since: number; readonly changed: Map<string, { name: string; role: Role }> } | null =
@@ -47,20 +56,15 @@ export class NotifyCore {
 
   /** Returns the pause before the next look. */
   looked(look: SiteLook, now: number): number {
-    this.#compareRoles(look, now);
-    const key = keyOf(look.causes);
-    const differs = key !== this.#toldCauses;
-    if (differs && this.#isDoubting) {
-      this.#toldCauses = key;
-      this.#enqueue(causesMessage(this.#site, look));
-    }
-    this.#isDoubting = differs && !this.#isDoubting;
-    if (now >= this.#heartbeatAt && !this.#isDoubting) {
+    this.#compareCauses(look, now);
+    // A role change is found amid passing causes, which its message must not carry either.
+    this.#compareRoles({ ...look, causes: this.#toldCauses }, now);
+    if (now >= this.#heartbeatAt && this.#change === null) {
       this.#heartbeatAt = now + heartbeatMs;
       this.#enqueue(heartbeatMessage(this.#site, look));
     }
     const pauseMs = lookMs(look.tenants?.length ?? 0);
-    return this.#isDoubting || this.#batch !== null
+    return this.#change !== null || this.#batch !== null
       ? pauseMs / 2
       : Math.min(pauseMs, this.#heartbeatAt - now);
   }
@@ -68,8 +72,8 @@ export class NotifyCore {
   /** Call while another server reports. What changes meanwhile is not this one's to tell. */
   lookedAway(): void {
     this.#roles = new Map();
-    this.#toldCauses = keyOf([]);
-    this.#isDoubting = false;
+    this.#toldCauses = [];
+    this.#change = null;
     this.#heartbeatAt = Number.NEGATIVE_INFINITY;
   }
 
@@ -87,6 +91,22 @@ export class NotifyCore {
     this.#retryMs = 0;
     if (this.#outbox[0] === message) this.#outbox.shift();
     return 0;
+  }
+
+  #compareCauses(look: SiteLook, now: number): void {
+    const key = keyOf(look.causes);
+    if (key !== keyOf(this.#toldCauses)) {
+      const since = this.#change?.since ?? now;
+      const keySince = this.#change?.key === key ? this.#change.keySince : now;
+      this.#change = { since, key, keySince };
+      this.#toldAt = this.#toldAt.filter(at => now - at < heartbeatMs);
+      const isSettled = now - keySince >= settleMs && this.#toldAt.length < quickMessagesMax;
+      if (!isSettled && now - since < settleMsMax) return;
+      this.#toldAt = [...this.#toldAt, now];
+      this.#enqueue(causesMessage(this.#site, look));
+    }
+    this.#toldCauses = look.causes;
+    this.#change = null;
   }
 
   /** A batch ends at the first look that finds no further change. */

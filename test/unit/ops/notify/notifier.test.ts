@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { outboxMax } from '../../../../src/ops/notify/limits.ts';
+import { outboxMax, quickMessagesMax } from '../../../../src/ops/notify/limits.ts';
 import { inertLine } from '../../../../src/ops/notify/message.ts';
 import { Notifier } from '../../../../src/ops/notify/notifier.ts';
 import { silentLogger } from '../../../../src/platform/logger.ts';
@@ -89,12 +89,52 @@ test('causes are posted when they change, but not for a passing state or a growi
     {
       kind: 'causes',
       severity: 'critical',
-      text: 'Site rome has 1 problem.\nCRITICAL: oslo is 5 s behind. Affected: shop.',
+      text: 'Site rome has 1 problem.\nCRITICAL: oslo is 15 s behind. Affected: shop.',
     },
   ]);
   site.causes = [];
-  await pass(10);
+  await pass(15);
   expect(take()).toMatchObject([{ kind: 'causes', severity: 'ok', causes: [] }]);
+});
+
+test('a handover raises no alarm, and the warning that it leaves is posted', async () => {
+  const { site, pass, take } = await notifying({ tenants: tenants(5) });
+  take();
+  for (let switched = 0; switched < 5; switched++) {
+    site.tenants = tenants(5, switched);
+    site.causes = [cause('a role change is unfinished', { names: [`t${switched}`] })];
+    await pass(5);
+  }
+  site.tenants = tenants(5, 5);
+  site.causes = [cause('oslo has been unreachable', { severity: 'warning' })];
+  await pass(15);
+  const messages = take();
+  expect(JSON.stringify(messages)).not.toMatch(/critical/i);
+  expect(messages.flatMap(({ roles = [] }) => roles.flatMap(({ names }) => names))).toHaveLength(5);
+  expect(messages.at(-1)).toMatchObject({ kind: 'causes', severity: 'warning' });
+});
+
+test('causes that never settle are posted once a minute', async () => {
+  const { site, pass, take } = await notifying();
+  take();
+  for (let count = 0; count < 40; count++) {
+    site.causes = [cause('it broke', { names: [`t${count}`] })];
+    await pass(5);
+  }
+  expect(take().map(({ severity }) => severity)).toEqual(['critical', 'critical', 'critical']);
+});
+
+test('a cause that comes and goes floods nobody, and is still posted once it stays', async () => {
+  const { site, pass, take } = await notifying();
+  take();
+  for (let count = 0; count < 12; count++) {
+    site.causes = count % 2 === 0 ? [cause('it broke')] : [];
+    await pass(16);
+  }
+  expect(take()).toHaveLength(quickMessagesMax);
+  site.causes = [cause('another thing broke')];
+  await pass(65);
+  expect(take().at(-1)).toMatchObject({ text: expect.stringContaining('another thing broke') });
 });
 
 test("a site's batch of role changes is one message, and a new tenant is none", async () => {
@@ -123,9 +163,10 @@ test('a receiver that was down gets the newest messages in order, and its URL is
   const { site, ports, notifier, pass, take } = await notifying({ failure: { why: 'ECONNREFUSED' } });
   for (let count = 1; count <= 50; count++) {
     site.causes = [cause('it broke', { names: [`t${count}`] })];
-    await pass(10);
+    await pass(70);
   }
-  expect(ports.post.mock.calls.length).toBeLessThan(20);
+  // The pause between two attempts soon reaches a minute.
+  expect(ports.post.mock.calls.length).toBeLessThan(70);
   expect(ports.logger.warn).toHaveBeenCalledOnce();
   expect(notifier.warnings).toMatchObject([{ problem: expect.stringContaining('ECONNREFUSED') }]);
   expect(JSON.stringify([ports.logger.warn.mock.calls, notifier.warnings])).not.toMatch(/s3cret|chat/);
@@ -140,7 +181,7 @@ test('a receiver that was down gets the newest messages in order, and its URL is
 test('a message that the receiver rejects does not hold up the next', async () => {
   const { site, pass, take } = await notifying({ failure: { why: 'HTTP status 400', isFinal: true } });
   Object.assign(site, { failure: null, causes: [cause('it broke')] });
-  await pass(10);
+  await pass(15);
   expect(take()).toMatchObject([{ kind: 'causes' }]);
 });
 
