@@ -10,7 +10,7 @@ import {
 } from '../../api/site/auto-failover-types.ts';
 import { defeatsFailover, type UnreadyTenant } from '../../api/status/readiness.ts';
 import type { FailoverPlan } from '../../role/observer/eligibility.ts';
-import { holdsWrites, isDropped, type RoleRow } from '../../role/row.ts';
+import { decidedOrder, holdsWrites, isDropped, type RoleRow } from '../../role/row.ts';
 import type { Compared } from '../site/uncopied.ts';
 import { namesMax } from './limits.ts';
 
@@ -19,35 +19,58 @@ export interface Census {
   readonly primaries: number;
   /** Those of them that had no copy at the other site at the last comparison. */
   readonly ownUncopied: readonly string[];
-  /** The other site's primaries that have no copy here. */
+  /** The other site's primaries that have no standby here. A fenced or unfinished copy is none. */
   readonly theirUncopied: readonly string[];
+  /** The further copies here, such as a delayed one, of tenants that another copy takes over. */
+  readonly spares: readonly string[];
   /** The obstacles of the copies here. */
   readonly unready: readonly UnreadyTenant[];
 }
 
-export const emptyCensus: Census = { primaries: 0, ownUncopied: [], theirUncopied: [], unready: [] };
+export const emptyCensus: Census = {
+  primaries: 0,
+  ownUncopied: [],
+  theirUncopied: [],
+  spares: [],
+  unready: [],
+};
+
+const incarnationsOf = (rows: readonly RoleRow[]): Set<string> =>
+  new Set(rows.map(({ incarnation }) => incarnation));
 
 /** The rows are newer than the comparison, so they decide where the two differ. */
-export function censusOf(rows: readonly RoleRow[], compared: Compared | undefined): Census {
-  const { own = [], theirs = [] } = compared?.uncopied ?? {};
-  const here = new Set(rows.map(({ incarnation }) => incarnation));
+export function censusOf(
+  rows: readonly RoleRow[],
+  { promote, stay }: FailoverPlan,
+  compared: Compared | undefined,
+): Census {
+  const { own = [], theirs = [], theirCopied = [] } = compared?.uncopied ?? {};
+  const here = incarnationsOf(rows);
+  const taken = incarnationsOf([
+    ...rows.filter(row => holdsWrites(row) || decidedOrder(row) !== undefined),
+    ...promote.map(({ row }) => row),
+  ]);
+  const counted = taken.union(incarnationsOf([...stay.map(({ row }) => row), ...rows.filter(isDropped)]));
+  // A tenant whose copy has gone since the comparison was probably dropped.
+  const others = [...theirs, ...theirCopied.filter(({ incarnation }) => here.has(incarnation))];
   return {
     primaries: rows.filter(row => holdsWrites(row) && !isDropped(row)).length,
     ownUncopied: own.flatMap(({ name, incarnation }) => (here.has(incarnation) ? name : [])),
-    theirUncopied: theirs.flatMap(({ name, incarnation }) => (here.has(incarnation) ? [] : name)),
+    theirUncopied: others.flatMap(({ name, incarnation }) => (counted.has(incarnation) ? [] : name)),
+    spares: stay.flatMap(({ row }) => (taken.has(row.incarnation) ? row.tenant : [])),
     unready: compared?.unready.filter(({ remote }) => remote === undefined) ?? [],
   };
 }
 
-/** Moves the standbys whose promotion would fail to those that stay. */
-export function withoutUnready(
-  plan: FailoverPlan,
-  unready: readonly UnreadyTenant[],
-  usesArchive: boolean,
-): FailoverPlan {
-  const problems = new Map(
-    unready.filter(each => defeatsFailover(each, usesArchive)).map(({ tenant, kind }) => [tenant, kind]),
-  );
+function withoutSpares({ stay }: FailoverPlan, { spares }: Census): FailoverPlan['stay'] {
+  const names = new Set(spares);
+  return stay.filter(({ row }) => !names.has(row.tenant));
+}
+
+/** What would come of the plan for each tenant. A standby whose promotion would fail stays. */
+export function expectedOf(plan: FailoverPlan, census: Census, usesArchive: boolean): FailoverPlan {
+  const unready = census.unready.filter(each => defeatsFailover(each, usesArchive));
+  const problems = new Map(unready.map(({ tenant, kind }) => [tenant, kind]));
   const failing = plan.promote.flatMap(({ row }) => {
     const kind = problems.get(row.tenant);
     if (kind === undefined) return [];
@@ -55,7 +78,7 @@ export function withoutUnready(
     return { row, why: `its standby ${kind === 'refused' ? 'cannot use the archive' : state}` };
   });
   const promote = plan.promote.filter(({ row }) => !problems.has(row.tenant));
-  return { ...plan, promote, stay: [...plan.stay, ...failing] };
+  return { ...plan, promote, stay: [...withoutSpares(plan, census), ...failing] };
 }
 
 export const stayingOf = ({ stay }: FailoverPlan): Takeover['staying'] =>
@@ -105,10 +128,10 @@ export function withAllPrimaries(
 
 /** The tenants whose primary is at the other site, after its lease was revoked. */
 export const leftBehindOf = (
-  { stay, promote }: FailoverPlan,
-  { theirUncopied }: Census,
+  plan: FailoverPlan,
+  census: Census,
 ): NonNullable<AutoFailoverInfo['leftBehind']> => [
-  ...stay.map(({ row, why }) => ({ tenant: row.tenant, why })),
-  ...theirUncopied.map(tenant => ({ tenant, why: noStandbyAt('this site') })),
-  ...promote.map(({ row }) => ({ tenant: row.tenant, why: 'its promotion is still to come' })),
+  ...withoutSpares(plan, census).map(({ row, why }) => ({ tenant: row.tenant, why })),
+  ...census.theirUncopied.map(tenant => ({ tenant, why: noStandbyAt('this site') })),
+  ...plan.promote.map(({ row }) => ({ tenant: row.tenant, why: 'its promotion is still to come' })),
 ];

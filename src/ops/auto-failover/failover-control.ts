@@ -233,14 +233,14 @@ export class FailoverControl implements AutoFailoverOperations {
       site.plan(),
       isSilent ? undefined : this.#failures.attempt("get the other site's report", ask()),
     ]);
-    const census = await this.#census(site.routes);
+    const census = await this.#census(site.routes, plan);
     this.#last = { site, plan, outgoing, census };
     return infoOf(site.view, plan, outgoing, census);
   }
 
-  async #census({ user }: Routes): Promise<Census> {
+  async #census({ user }: Routes, plan: FailoverPlan): Promise<Census> {
     const { store, compared } = this.#ports;
-    return censusOf(await store.recentRows(), compared?.(user));
+    return censusOf(await store.recentRows(), plan, compared?.(user));
   }
 
   /**
@@ -310,10 +310,11 @@ export class FailoverControl implements AutoFailoverOperations {
       id: random.uuid(),
       sites: [own, there.site],
     });
-    const previews = { incoming: await this.#preview(there.site, others), outgoing: there.takeover };
+    const { plan, takeover: incoming } = await this.#preview(there.site, others);
+    const previews = { incoming, outgoing: there.takeover };
     const names = { own: own.name, other: there.site.name };
     const takeovers =
-      request.manual === true ? [] : withAllPrimaries(previews, names, await this.#census(routes));
+      request.manual === true ? [] : withAllPrimaries(previews, names, await this.#census(routes, plan));
     const reached = { holdsLease: true, reachesObserver: true, reachesSite: true };
     const planned: AutoFailoverInfo = {
       ...settingsOf(enrolment),
@@ -391,19 +392,12 @@ export class FailoverControl implements AutoFailoverOperations {
         return (await site?.serve(request.renewal)) ?? { outcome: 'unknown' };
       case 'report':
         // Until 0.10: without `isThisRelease`, a site of 0.8.0 refuses `--manual` and `--observer archive`.
-        return {
-          takeover: site && incomingTakeover(site.view, await site.plan(), await this.#census(site.routes)),
-          isThisRelease: true,
-        };
+        return { takeover: site && (await this.#incoming(site)), isThisRelease: true };
       case 'check': {
         const servers = await this.#check(routesOf(request.observer));
         const last = this.#site?.core.state.enrolment.id ?? null;
-        return {
-          site: this.#ports.site,
-          last,
-          servers,
-          takeover: await this.#preview(request.from, request.others),
-        };
+        const { takeover } = await this.#preview(request.from, request.others);
+        return { site: this.#ports.site, last, servers, takeover };
       }
       case 'disable':
         if (site !== null) await this.#disable(false);
@@ -412,6 +406,11 @@ export class FailoverControl implements AutoFailoverOperations {
         await this.#enrol(request.enrolment, request.after, routesOf(request.observer));
         return {};
     }
+  }
+
+  async #incoming(site: EnrolledSite): Promise<Takeover | null> {
+    const plan = await site.plan();
+    return incomingTakeover(site.view, plan, await this.#census(site.routes, plan));
   }
 
   // --- this site's part of a command ---
@@ -438,10 +437,13 @@ export class FailoverControl implements AutoFailoverOperations {
    * Predicts what this site could take over. No promises exist before the enrolment, so the tenants are
    * judged by their protection modes, as in observe-only mode.
    */
-  async #preview(from: Site, others: Enrolment['others']): Promise<Takeover | null> {
+  async #preview(
+    from: Site,
+    others: Enrolment['others'],
+  ): Promise<{ readonly plan: FailoverPlan; readonly takeover: Takeover | null }> {
     const terms = { enrolment: { id: '', others, observeOnly: true }, peer: from.id };
     const plan = planFailover(await this.#ports.store.rows(), terms, () => null);
-    return takeoverOf(plan, { from: from.name, to: this.#ports.site.name });
+    return { plan, takeover: takeoverOf(plan, { from: from.name, to: this.#ports.site.name }) };
   }
 
   async #disable(force: boolean): Promise<void> {

@@ -7,14 +7,7 @@ import type { Answer, Enrolment, Instant } from '../../role/observer/protocol.ts
 import type { Grantor, SiteCore } from '../../role/observer/site-core.ts';
 import { protectionOf, wantsStandby } from '../../role/protection/record.ts';
 import type { RoleRow } from '../../role/row.ts';
-import {
-  type Census,
-  emptyCensus,
-  leftBehindOf,
-  stayingOf,
-  withAllPrimaries,
-  withoutUnready,
-} from './census.ts';
+import { type Census, emptyCensus, expectedOf, leftBehindOf, stayingOf, withAllPrimaries } from './census.ts';
 
 export interface SiteView {
   readonly core: SiteCore;
@@ -128,12 +121,12 @@ function siteObstacles(view: SiteView): SiteFinding[] {
 export function incomingTakeover(
   view: SiteView,
   plan: FailoverPlan,
-  { unready }: Census = emptyCensus,
+  census: Census = emptyCensus,
 ): Takeover | null {
   const { core, heard, archive, name } = view;
   const { revocation, enrolment } = core.state;
   if (revocation !== null || enrolment.manual === true) return null;
-  const expected = withoutUnready(plan, unready, archive !== undefined);
+  const expected = expectedOf(plan, census, archive !== undefined);
   const takeover = takeoverOf(plan, { from: core.peer.name, to: name }, siteObstacles(view), expected);
   return (
     takeover && {

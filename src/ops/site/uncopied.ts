@@ -1,4 +1,4 @@
-/** Finds the primaries of two paired sites that have no copy at the other one. Pure. */
+/** Sorts the primaries of two paired sites by whether they have a copy at the other one. Pure. */
 import type { UnreadyTenant } from '../../api/status/readiness.ts';
 import { knowsRole } from '../../api/status/tenant-state.ts';
 import type { TenantInfo } from '../../api/tenant-types.ts';
@@ -12,6 +12,8 @@ export interface Uncopied {
   readonly own: readonly Named[];
   /** The primaries of the paired site. */
   readonly theirs: readonly Named[];
+  /** The other primaries of the paired site. Their copies here may still be unable to take over. */
+  readonly theirCopied: readonly Named[];
 }
 
 export interface Compared {
@@ -27,9 +29,17 @@ export function uncopiedOf(local: readonly TenantInfo[], listed: readonly Remote
     incarnation: info.incarnation,
     role: info.status === 'NORMAL' && knowsRole(info) ? info.role : null,
   }));
-  const lacking = (primaries: readonly Copy[], copies: readonly Copy[]): Named[] => {
-    const copied = new Set(copies.flatMap(({ role, incarnation }) => (role === null ? [] : incarnation)));
-    return primaries.filter(({ role, incarnation }) => role === 'PRIMARY' && !copied.has(incarnation));
-  };
-  return { own: lacking(here, listed), theirs: lacking(listed, here) };
+  const [own, theirs] = [primariesAmong(here, listed), primariesAmong(listed, here)];
+  return { own: own.uncopied ?? [], theirs: theirs.uncopied ?? [], theirCopied: theirs.copied ?? [] };
+}
+
+function primariesAmong(
+  tenants: readonly Copy[],
+  copies: readonly Copy[],
+): Partial<Record<'copied' | 'uncopied', Named[]>> {
+  const copied = new Set(copies.flatMap(({ role, incarnation }) => (role === null ? [] : incarnation)));
+  return Object.groupBy(
+    tenants.filter(({ role }) => role === 'PRIMARY'),
+    ({ incarnation }) => (copied.has(incarnation) ? 'copied' : 'uncopied'),
+  );
 }

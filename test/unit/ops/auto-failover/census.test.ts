@@ -10,7 +10,7 @@ import { censusOf, emptyCensus } from '../../../../src/ops/auto-failover/census.
 import { infoOf, takeoverOf } from '../../../../src/ops/auto-failover/report.ts';
 import { uncopiedOf } from '../../../../src/ops/site/uncopied.ts';
 import { gradeAutoFailover } from '../../../../src/server/doctor/production.ts';
-import { down, failoverPlan, siteView } from '../../../support/failover-view.ts';
+import { down, failoverPlan, siteView, staying } from '../../../support/failover-view.ts';
 import { tenantInfo } from '../../../support/tenant-info.ts';
 
 const textOf = info => linesText(autoFailoverText(info, 'status'));
@@ -71,12 +71,45 @@ test('a site that cannot see the waivers promises nothing while the other one is
   expect(textWith({ doubt: null })).toContain(lossless);
 });
 
-test('after a failover, a tenant without a copy is left behind until it has one', () => {
-  const compared = { unready: [], uncopied: { own: [], theirs: [named('new')] } };
-  const view = siteView({ peer: down, state: { revocation: 'promoting' } });
-  const leftBehind = rows => infoOf(view, failoverPlan([]), undefined, censusOf(rows, compared)).leftBehind;
-  expect(leftBehind([])).toEqual([{ tenant: 'new', why: 'it has no standby at this site' }]);
-  expect(leftBehind([named('new')])).toBeUndefined();
+const rowOf = (tenant, more = {}) => ({
+  tenant,
+  incarnation: tenant,
+  role: 'STANDBY',
+  fenced: null,
+  ...more,
+});
+const failedOver = siteView({ peer: down, state: { revocation: 'promoting' } });
+const reportOf = (view, rows, plan, uncopied = {}) =>
+  infoOf(view, plan, view === failedOver ? undefined : null, censusOf(rows, plan, { unready: [], uncopied }));
+
+test('after a failover, a tenant without a copy is left behind until it is primary here', () => {
+  const leftBehind = rows =>
+    reportOf(failedOver, rows, failoverPlan([]), { theirs: [named('new')] }).leftBehind;
+  for (const rows of [[], [rowOf('new')]])
+    expect(leftBehind(rows)).toEqual([{ tenant: 'new', why: 'it has no standby at this site' }]);
+  expect(leftBehind([rowOf('new', { role: 'PRIMARY' })])).toBeUndefined();
+});
+
+test.each([
+  ['is still being created', 'theirs', {}, true],
+  ['is a fenced primary', 'theirCopied', { role: 'PRIMARY', fenced: {} }, true],
+  ['was promoted since the comparison', 'theirCopied', { role: 'PRIMARY' }, false],
+  ['was promoted while cold', 'theirCopied', { epoch: 1, order: { isDecided: true, oldEpoch: 1 } }, false],
+  ['is closed by a drop', 'theirCopied', { epoch: 1, droppedIn: 1 }, false],
+])('the standby site accounts for a tenant whose copy %s', (_, list, more, stays) => {
+  const rows = [rowOf('t1'), rowOf('t2', more)];
+  const plan = { ...failoverPlan(), promote: [{ row: rows[0], maxLossMs: 0 }] };
+  const [incoming] = reportOf(siteView(), rows, plan, { [list]: [named('t2')] }).takeovers;
+  expect(incoming.staying.flatMap(({ tenants }) => tenants)).toEqual(stays ? ['t2'] : []);
+});
+
+test('a second copy of a tenant neither counts as a tenant, nor is left behind', () => {
+  const stay = [staying('delayed', 'it is not the standby that commits wait for', { incarnation: 't1' })];
+  const before = { ...failoverPlan([0], stay), promote: [{ row: rowOf('t1'), maxLossMs: 0 }] };
+  expect(failoverVerdict(reportOf(siteView(), [], before))).toMatchObject({ readyFor: 1, tenants: 1 });
+  const leftBehind = rows => reportOf(failedOver, rows, failoverPlan([], stay)).leftBehind;
+  expect(leftBehind([])).toMatchObject([{ tenant: 'delayed' }]);
+  expect(leftBehind([rowOf('t1', { role: 'PRIMARY' })])).toBeUndefined();
 });
 
 test('a copy that is still being created is no standby', () => {
@@ -85,9 +118,12 @@ test('a copy that is still being created is no standby', () => {
     { ...named('copied'), role: 'STANDBY' },
     { ...named('copying'), role: null },
     { ...named('theirs'), role: 'PRIMARY' },
+    { ...named('followed'), role: 'PRIMARY' },
   ];
-  expect(uncopiedOf(local, listed)).toMatchObject({
+  const standby = tenantInfo({ ...named('followed'), role: 'STANDBY' });
+  expect(uncopiedOf([...local, standby], listed)).toMatchObject({
     own: [named('copying'), named('alone')],
     theirs: [named('theirs')],
+    theirCopied: [named('followed')],
   });
 });
