@@ -272,6 +272,15 @@ tests:
         exp_samples:
           - { labels: '{alertname="ObstandbyFailoverLeavesTenants"}', value: 1 }
 
+  - name: the operator has chosen manual failovers
+    interval: 1m
+    input_series:
+      - { series: 'obstandby_auto_failover_state{site="a", instance="a1", state="manual"}', values: '1+0x90' }
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 6m
+        exp_samples: []
+
   - name: the observer is down
     interval: 1m
     input_series:

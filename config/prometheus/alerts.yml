@@ -241,7 +241,7 @@ groups:
           description: "Run obstandby status at both sites. Reinstate the old primaries, and set the protection modes again."
 
       - alert: ObstandbyFailoverNotPossible
-        expr: max by (site) (obstandby_auto_failover_state{state!~"ready|observe-only"}) == 1
+        expr: max by (site) (obstandby_auto_failover_state{state!~"ready|manual|observe-only"}) == 1
         for: 5m
         labels: { severity: warning }
         annotations:
