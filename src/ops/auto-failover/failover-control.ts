@@ -198,9 +198,11 @@ export class FailoverControl implements AutoFailoverOperations {
       'archive' in route
         ? { observer: archiveAsObserver }
         : { observer: route.address, secret: route.secret };
-    const { thresholdMs, intervalMs, others, reinstates, observeOnly, manual } = site.core.state.enrolment;
+    const { enrolment } = site.core.state;
+    const { thresholdMs, intervalMs, others, reinstates, observeOnly, manual } = enrolment;
     return {
-      thresholdMs,
+      // The short timers are a default, which an explicit threshold would turn off.
+      ...(enrolment.peerLeaseMs === undefined && { thresholdMs }),
       intervalMs,
       others,
       reinstates,

@@ -224,7 +224,7 @@ function siteFinding(
       `this site ${replaced} ${site}, which is not back yet`,
       enrolment.observeOnly
         ? `Start ${site}, or begin a failover by hand with obstandby failover --all --plan.`
-        : `Start ${site}. If it is gone for good, run obstandby auto-failover disable.${rest}`,
+        : `Start ${site}. If it is gone for good, invite a new machine with obstandby invite site ${site} --replace.${rest}`,
     );
   if (core.isRevoked)
     return finding(

@@ -4,6 +4,8 @@
  *
  * Must never give up a site that responds, or that is still the primary of a tenant.
  */
+import { isLed, isSealed } from '../../api/status/tenant-state.ts';
+import type { TenantInfo } from '../../api/tenant-types.ts';
 import { namesText } from '../catalogue/differences.ts';
 import { userOf } from './credential.ts';
 import { refusedError } from './invitation-text.ts';
@@ -19,6 +21,13 @@ interface ReplacementOptions extends Pick<SiteControlOptions, 'store' | 'catalog
 /** Null once that pairing has ended. */
 export const pairingOfLost = ({ pairings }: SiteState, { user }: LostSite): Pairing | null =>
   pairings.find(({ secret }) => secret !== null && userOf(secret) === user) ?? null;
+
+/** A copy that is fenced, sealed or not open does not show where its primary is. */
+function mayFollow(info: TenantInfo, pairing: Pairing): boolean {
+  if (info.fenced === true) return true;
+  if (info.role === 'PRIMARY') return false;
+  return usesCredential(info, pairing) || isSealed(info) || (info.status === 'NORMAL' && !isLed(info));
+}
 
 export class SiteReplacement {
   readonly #options: ReplacementOptions;
@@ -38,6 +47,7 @@ export class SiteReplacement {
       );
     await this.#mustBeLost(pairing);
     const user = userOf(pairing.secret);
+    await this.#endAutoFailover(user, true);
     const enrolment = ports.autoFailover?.().settingsWith(user) ?? pairing.awaitsEnrolment;
     const ids = [...(pairing.replaced ?? []), ...(pairing.id === undefined ? [] : [pairing.id])];
     return { user, ids: ids.slice(-replacedSitesMax), ...(enrolment !== undefined && { enrolment }) };
@@ -48,13 +58,13 @@ export class SiteReplacement {
    * with the observer's consent, so that the old machine could not take over if it returned.
    */
   async release(lost: LostSite): Promise<Pick<SiteState, 'keptArchive'>> {
-    const { store, ports, archiveToKeep } = this.#options;
+    const { store, archiveToKeep } = this.#options;
     const pairing = pairingOfLost(store.state, lost);
     if (pairing === null) return {};
     await this.#mustBeLost(pairing);
-    const failover = ports.autoFailover?.();
-    if (failover?.settingsWith(lost.user) !== undefined)
-      await failover.disableAutoFailover({ force: false, planOnly: false });
+    // A refused request would stay pending, and end automatic failover although nothing is replaced.
+    await this.#endAutoFailover(lost.user, true);
+    await this.#endAutoFailover(lost.user, false);
     return archiveToKeep(pairing);
   }
 
@@ -64,14 +74,19 @@ export class SiteReplacement {
     await this.#options.store.forgetStandbys(ids);
   }
 
+  /** Throws if the other site has taken over from this one, or the observer does not respond. */
+  async #endAutoFailover(user: string, planOnly: boolean): Promise<void> {
+    const failover = this.#options.ports.autoFailover?.();
+    if (failover?.settingsWith(user) !== undefined)
+      await failover.disableAutoFailover({ force: false, planOnly });
+  }
+
   async #mustBeLost(pairing: Pairing): Promise<void> {
     const { catalogue, ports } = this.#options;
     const { site } = pairing;
     if (await catalogue.sites.ask(pairing, siteCallMs, true))
       throw refusedError(`${site} still responds`, 'stop its servers, and repeat the command');
-    const standbys = (await ports.tenants()).filter(
-      info => info.role !== 'PRIMARY' && usesCredential(info, pairing),
-    );
+    const standbys = (await ports.tenants()).filter(info => mayFollow(info, pairing));
     const missing = (await catalogue.operations.missingTenants()).filter(each => each.site === site);
     const names = [...standbys, ...missing].map(({ name }) => name);
     if (names.length > 0)

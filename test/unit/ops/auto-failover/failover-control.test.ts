@@ -141,3 +141,12 @@ test('a failure that no command returns is logged once for its cause, however of
     [expect.objectContaining({ code: down.code }), 'automatic failover: failed to review the assurance'],
   ]);
 });
+
+test.each([
+  [{ thresholdMs: 3_000, peerLeaseMs: 2_000 }, undefined],
+  [{ thresholdMs: 3_000 }, 3_000],
+])('a replacement of a site with the timers %j asks for the threshold %s', async (settings, thresholdMs) => {
+  const { control } = await oslo({ settings });
+  expect(control.settingsWith('u')).toMatchObject({ others: 'leave' });
+  expect(control.settingsWith('u').thresholdMs).toBe(thresholdMs);
+});

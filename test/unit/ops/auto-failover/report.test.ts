@@ -110,6 +110,7 @@ test('after a failover, each site says which one was replaced', () => {
   const info = () => infoOf(view, failoverPlan(), undefined);
   expect(info()).toMatchObject({ replaced: 'other', holdsLease: true, takeovers: [] });
   expect(problems(info())).toEqual([expect.stringContaining('rome, which is not back yet')]);
+  expect(problems(info())[0]).toContain('obstandby invite site rome --replace');
   expect(problems(infoOf(view, failoverPlan([], [staying('shop')]), undefined))[0]).toContain(
     'failover --all',
   );
