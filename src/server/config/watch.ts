@@ -4,6 +4,7 @@
  * overriding the file.
  */
 import { unwatchFile, watchFile } from 'node:fs';
+import { stat } from 'node:fs/promises';
 import { isObError } from '../../base/errors.ts';
 import type { Logger } from '../../platform/logger.ts';
 import { readConfig } from './server-config.ts';
@@ -14,6 +15,13 @@ import { valueAt } from './values.ts';
 const pollMs = 1_000;
 /** The file may still be being written when a poll finds it changed. */
 const settleMs = 200;
+
+/** False for a pipe, which cannot be read again, and for a file that is gone. */
+const wasChangedSinceStart = (path: string): Promise<boolean> =>
+  stat(path).then(
+    found => found.isFile() && found.ctimeMs >= performance.timeOrigin,
+    () => false,
+  );
 
 /**
  * Returns the function that stops watching. `onChange` gets the new values of reloadable keys, and
@@ -53,17 +61,23 @@ export function watchConfig(
     current = next;
   };
   let settling: NodeJS.Timeout | undefined;
+  let isStopped = false;
   const onChanged = (): void => {
     clearTimeout(settling);
-    settling = setTimeout(reload, settleMs);
+    if (!isStopped) settling = setTimeout(reload, settleMs);
   };
-  if (path !== null) watchFile(path, { interval: pollMs }, onChanged);
+  if (path !== null) {
+    watchFile(path, { interval: pollMs }, onChanged);
+    // The first poll compares nothing, and `initial` was read before the server began to start.
+    void wasChangedSinceStart(path).then(wasChanged => wasChanged && onChanged());
+  }
   const onHangUp = (): void => {
     logger.info({ path }, 'reloading the configuration');
     reload();
   };
   process.on('SIGHUP', onHangUp);
   return () => {
+    isStopped = true;
     process.off('SIGHUP', onHangUp);
     if (path !== null) unwatchFile(path, onChanged);
     clearTimeout(settling);

@@ -192,6 +192,14 @@ test('changes are noticed after the directory of the file has been replaced', as
   await applied().toBe('warn');
 });
 
+test('an edit that was made while the server started is applied', async () => {
+  const write = (level: string) => fileWith('early.yaml', `dataDirectory: /data\nlogLevel: ${level}`);
+  const [initial, onChange] = [readConfig(write('info')), vi.fn()];
+  const logger = { info: vi.fn(), warn: vi.fn(), error: vi.fn() };
+  onTestFinished(watchConfig(write('debug'), initial, logger, onChange));
+  await expect.poll(() => onChange.mock.lastCall?.[0].logLevel, { timeout: 20_000 }).toBe('debug');
+});
+
 test('an edit that needs a restart is reported until it is undone', async () => {
   const edit = (text: string) => fileWith('edited.yaml', `dataDirectory: /data\n${text}`);
   const [path, onUnapplied] = [edit(''), vi.fn()];
