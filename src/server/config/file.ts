@@ -104,7 +104,9 @@ function yamlOf(source: string): unknown {
   } catch (error) {
     // The parser throws other errors too: an empty alias, as in `host: *`, is a ReferenceError.
     const message = messageOf(error);
-    throw invalidConfig([`(file): ${message.split('\n')[0] ?? 'not YAML'}`], error);
+    // Some messages quote the text that the parser has rejected, which may be a secret.
+    const [problem = 'not YAML'] = message.replace(/: ".*"/, '').split('\n');
+    throw invalidConfig([`(file): ${problem}`], error);
   }
 }
 
@@ -125,7 +127,9 @@ function issueTexts(issue: z.core.$ZodIssue): string[] {
   if (issue.code === 'invalid_type' && issue.expected === 'string' && issue.message.endsWith('number'))
     return [`${path}: must be text; put a number in quotes`];
   if (issue.code !== 'unrecognized_keys') return [`${path || '(file)'}: ${issue.message}`];
-  return issue.keys.map(key => `${path === '' ? key : `${path}.${key}`}: unknown key`);
+  // Without a space after its colon, a key includes its value, which may be a secret.
+  const keys = issue.keys.map(key => key.replace(/(?<=[:=]).+/s, '…'));
+  return keys.map(key => `${path === '' ? key : `${path}.${key}`}: unknown key`);
 }
 
 const overrideOf = (path: string, overrides: readonly Override[]): Override | undefined =>

@@ -89,3 +89,16 @@ test('a star that YAML reads as an alias is a mistake of the file like any other
   for (const host of ['*all', '*:2881', '*'])
     expect(problemsOf(`dataDirectory: d\nsql: { port: 2881 }\nhttp:\n  host: ${host}`)).toContain('(file): ');
 });
+
+test.each([
+  'notify: {url:https://chat.example/s3cret}',
+  'notify:\n  url:https://chat.example/s3cret',
+  'notify:\n  url: chat.example/s3cret',
+  'notify:\n  url: "https://chat.example/s3cret',
+  'notify:\n  url: ""https://chat.example/s3cret',
+  'notify:\nurl: https://chat.example/s3cret',
+  'notify: {}\n  https://chat.example/s3cret',
+  'notify: {}}https://chat.example/s3cret',
+])('the error for %j does not show the URL', text => {
+  expect(problemsOf(`dataDirectory: d\n${text}`)).not.toContain('s3cret');
+});
