@@ -77,7 +77,7 @@ export function portsFrom(text: string): FirstSettings['ports'] {
 /** Returns the paths of the configuration, the password and any other secrets, and the archive's location. */
 export function writeFirstFiles(
   directory: string,
-  options: InitOptions & Pick<FirstSettings, 'routeTo' | 'sharedKeyFile' | 'notifyUrl'>,
+  options: InitOptions & Pick<FirstSettings, 'routeTo' | 'sharedKeyFile'>,
 ): { readonly files: readonly [string, string, ...string[]]; readonly location: string | null } {
   const { name, data, archive = null, keep, host, cluster = false, encrypt = false } = options;
   const ports = portsFrom(options.port);
@@ -97,7 +97,6 @@ export function writeFirstFiles(
     sharedKeyFile: encrypt ? archiveKeyFile : options.sharedKeyFile,
     clusterSecretFile: cluster ? clusterSecretFile : undefined,
     keep,
-    notifyUrl: options.notifyUrl,
     libsql: options.libsql === true,
     host,
     routeTo: cluster ? undefined : options.routeTo,

@@ -162,10 +162,9 @@ async function joinAsSite(joining: Joining): Promise<number> {
   const { output, options, text, invitation, steps, machine, path, newFile } = joining;
   let written: readonly string[] = [];
   if (newFile !== null) {
-    const { retentionMs, notifyUrl } = await withRetries(joining, () => machine.check());
+    const { retentionMs } = await withRetries(joining, () => machine.check());
     const own = {
       keep: options.keep ?? (retentionMs > 0 ? durationText(retentionMs) : defaultKeep),
-      notifyUrl,
       name: invitation.invitee,
       host: options.host ?? machine.host,
       routeTo: routeTo(joining),
@@ -186,6 +185,8 @@ async function joinAsSite(joining: Joining): Promise<number> {
       const follow = withRetries(joining, () => connectTarget(target).call('standby-follow', request));
       const followed = await Promise.race([follow, ...(server === undefined ? [] : [server.ended])]);
       if (typeof followed === 'number') return followed;
+      // A server that was already running may belong to another user, who could not read a rewritten file.
+      await steps.inheritNotifyUrl(config, isRunning ? null : path);
       await steps.writePrivate(accepted, invitation.id);
       output.result(
         { ok: true, joined: true, ...followed },

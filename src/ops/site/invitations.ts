@@ -74,7 +74,7 @@ interface InvitationsOptions {
 
 const claim = hexDigits(64);
 const redemption = z.discriminatedUnion('kind', [
-  /** Uses nothing up. */
+  /** Uses nothing up and leaves no record, so its response must have no secret. */
   z.object({ kind: z.literal('check') }),
   z.object({ kind: z.literal('site'), claim, pin: hexDigits(32) }),
   /** A server asks twice: for the cluster secret, and with its address once it listens. */
@@ -192,7 +192,7 @@ export class Invitations implements InvitationOperations {
     const refusal = this.#refusal(this.#get(user), null);
     const { retentionMs, sharedKey } = this.#options.ports;
     return refusal === null
-      ? { retentionMs, keyFile: sharedKey?.file, ...(kind === 'site' && { notifyUrl: this.#notifyUrl }) }
+      ? { retentionMs, keyFile: sharedKey?.file }
       : audited(() => Promise.reject(refusal));
   }
 
@@ -240,7 +240,7 @@ export class Invitations implements InvitationOperations {
     const secret = store.state.pairings.find(each => each.secret?.startsWith(`obsite_${id}_`))?.secret;
     // The pairing was ended since.
     if (secret === undefined) throw new ObError('OBS_INVITATION_USED');
-    return { secret, archiveKey };
+    return { secret, archiveKey, notifyUrl: this.#notifyUrl };
   }
 
   get #notifyUrl(): string | undefined {

@@ -10,7 +10,6 @@ export interface FirstSettings {
   readonly archive: string | null;
   readonly sharedKeyFile?: string | undefined;
   readonly clusterSecretFile?: string | undefined;
-  readonly notifyUrl?: string | undefined;
   readonly keep: string;
   readonly libsql: boolean;
   /** The address at which other machines reach this one. */
@@ -25,9 +24,15 @@ const scalar = (text: string): string => stringify(text, { lineWidth: 0, blockQu
 const optionalKey = (key: string, value: string | undefined, comment: string): string =>
   value === undefined ? '' : `\n  # ${comment}\n  ${key}: ${scalar(value)}`;
 
+/** The section is a comment too, because YAML would refuse the one that an operator appends. */
+const notifySample = '# notify:\n#   url: https://chat.example.com/hooks/SECRET';
+
+/** Changes only a text of `firstConfigText` that has no such section yet. */
+export const withNotifyUrl = (text: string, url: string): string =>
+  /^notify\b/m.test(text) ? text : text.replace(notifySample, () => `notify:\n  url: ${JSON.stringify(url)}`);
+
 export function firstConfigText(settings: FirstSettings): string {
-  const { clusterName, dataDirectory, sysPasswordFile, archive, keep, libsql, host, ports, notifyUrl } =
-    settings;
+  const { clusterName, dataDirectory, sysPasswordFile, archive, keep, libsql, host, ports } = settings;
   const route = optionalKey(
     'routeTo',
     settings.routeTo,
@@ -86,8 +91,7 @@ archive:
 jobs:
   # Any moment within this window can be restored. Older backups and log are deleted.
   ${isDefaultWindow ? '# ' : ''}retentionMs: ${scalar(keep)}
-notify:
-  # Problems, role changes and a heartbeat are posted here. Invited servers and sites receive this secret.
-  ${notifyUrl === undefined ? '# url: https://chat.example.com/hooks/SECRET' : `url: ${scalar(notifyUrl)}`}
+# Problems, role changes and a heartbeat are posted here. Invited servers and sites receive this secret.
+${notifySample}
 `;
 }

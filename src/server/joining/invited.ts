@@ -30,6 +30,7 @@ import { listening } from '../network/listening.ts';
 import type { ProxySite } from '../proxy/config.ts';
 
 export { parseInvitation } from '../../ops/site/invitation-text.ts';
+export { inheritNotifyUrl } from './inherited-url.ts';
 export { type Invitation, readText, writePrivate };
 
 const section = z.record(z.string(), z.unknown());
@@ -77,12 +78,8 @@ export class InvitedMachine {
   }
 
   /** Throws unless the invitation is open. `retentionMs` is 0 if the inviting site reports no window. */
-  async check(): Promise<{ readonly retentionMs: number; readonly notifyUrl?: string | undefined }> {
-    const response = z.object({
-      retentionMs: z.int().min(0).default(0),
-      keyFile: z.string().optional(),
-      notifyUrl: z.string().optional(),
-    });
+  async check(): Promise<{ readonly retentionMs: number }> {
+    const response = z.object({ retentionMs: z.int().min(0).default(0), keyFile: z.string().optional() });
     const site = await callInviter(this.#invitation, { kind: 'check' }, response, { net: this.#net });
     this.inviterKeyFile = site.keyFile;
     return site;

@@ -54,6 +54,7 @@ import { memberSettings } from '../config/member-settings.ts';
 import type { ServerConfig } from '../config/schema.ts';
 import type { ServerSettings } from '../config/shared-settings.ts';
 import { sealForFleet } from '../security/fleet-keys.ts';
+import { keepNotifyUrl } from '../joining/inherited-url.ts';
 import { callInviter, redeemOp } from '../joining/invitation-call.ts';
 import { readSharedKey, storeSecret } from '../joining/private-file.ts';
 import { leadPromises } from './archive-promises.ts';
@@ -500,11 +501,13 @@ export class SiteComponents implements Service {
         const response = z.object({
           secret: z.string(),
           archiveKey: z.object({ key: z.string() }).optional(),
+          notifyUrl: z.string().optional(),
         });
         const request = { kind: 'site', claim, pin: pin() } as const;
-        const { secret, archiveKey } = await callInviter(invitation, request, response, own);
+        const { secret, archiveKey, notifyUrl } = await callInviter(invitation, request, response, own);
         if (archiveKey !== undefined && sharedKeyFile !== null)
           await storeSecret(sharedKeyFile, archiveKey.key, 'archive');
+        if (notifyUrl !== undefined) await keepNotifyUrl(config, notifyUrl);
         return secret;
       },
       requestListing: (from, secret, body) => requestListing(client, { from, secret }, body),

@@ -144,12 +144,13 @@ test('the text survives line breaks, and no wrong or missing character', async (
       expect(() => parseInvitation(text.slice(0, at) + instead + text.slice(at + 1))).toThrow('mistyped');
 });
 
-test('only an invited site or server learns notify.url', async () => {
+test('only a site or a server that uses its invitation up learns notify.url', async () => {
   const url = 'https://chat.example/s3cret';
   const a = await site({ notifyUrl: () => url, cluster: { secret: 's', settings: {} } });
   const checked = async kind => a.redeem(await a.invite(kind, kind), { kind: 'check' });
-  expect(await checked('site')).toMatchObject({ notifyUrl: url });
-  for (const kind of ['proxy', 'observer']) expect(JSON.stringify(await checked(kind))).not.toContain(url);
+  for (const kind of ['site', 'server', 'proxy', 'observer'])
+    expect(JSON.stringify(await checked(kind))).not.toContain(url);
+  expect(await a.redeem(await a.invite(), asSite('1'))).toMatchObject({ notifyUrl: url });
   const asServer = { kind: 'server', claim: '1'.repeat(64), address: null };
   expect(await a.redeem(await a.invite('z2', 'server'), asServer)).toMatchObject({
     settings: { notify: { url } },
