@@ -23,10 +23,9 @@ export const pairingOfLost = ({ pairings }: SiteState, { user }: LostSite): Pair
   pairings.find(({ secret }) => secret !== null && userOf(secret) === user) ?? null;
 
 /** A copy that is fenced, sealed or not open does not show where its primary is. */
-function mayFollow(info: TenantInfo, pairing: Pairing): boolean {
+function hasUnknownPrimary(info: TenantInfo): boolean {
   if (info.fenced === true) return true;
-  if (info.role === 'PRIMARY') return false;
-  return usesCredential(info, pairing) || isSealed(info) || (info.status === 'NORMAL' && !isLed(info));
+  return info.role !== 'PRIMARY' && (isSealed(info) || (info.status === 'NORMAL' && !isLed(info)));
 }
 
 export class SiteReplacement {
@@ -86,13 +85,20 @@ export class SiteReplacement {
     const { site } = pairing;
     if (await catalogue.sites.ask(pairing, siteCallMs, true))
       throw refusedError(`${site} still responds`, 'stop its servers, and repeat the command');
-    const standbys = (await ports.tenants()).filter(info => mayFollow(info, pairing));
+    const tenants = await ports.tenants();
+    const standbys = tenants.filter(info => info.role !== 'PRIMARY' && usesCredential(info, pairing));
     const missing = (await catalogue.operations.missingTenants()).filter(each => each.site === site);
     const names = [...standbys, ...missing].map(({ name }) => name);
     if (names.length > 0)
       throw refusedError(
         `${site} is still the primary of ${namesText(names)}`,
         'run obstandby failover --all here, and repeat the command',
+      );
+    const unknown = tenants.filter(hasUnknownPrimary).map(({ name }) => name);
+    if (unknown.length > 0)
+      throw refusedError(
+        `${site} may still be the primary of ${namesText(unknown)}`,
+        `take the step that obstandby status ${unknown[0]} gives here, and repeat the command`,
       );
   }
 }

@@ -26,7 +26,7 @@ test.each([
   ['is fenced', { role: 'PRIMARY', fenced: true }],
 ])('a site is not given up while a copy here %s', async (_, more) => {
   const replacement = survivor([tenantInfo({ role: 'STANDBY', ...more })]);
-  await expect(replacement.describe('rome')).rejects.toThrow('rome is still the primary of t1');
+  await expect(replacement.describe('rome')).rejects.toThrow('rome may still be the primary of t1');
 });
 
 test('an unopened primary and a restored copy do not stand in the way', async () => {
