@@ -21,7 +21,7 @@ export interface Census {
   readonly ownUncopied: readonly string[];
   /** The other site's primaries that have no standby here. A fenced or unfinished copy is none. */
   readonly theirUncopied: readonly string[];
-  /** The further copies here, such as a delayed one, of tenants that another copy takes over. */
+  /** The further copies here, such as a delayed one, of tenants for which another copy counts. */
   readonly spares: readonly string[];
   /** The obstacles of the copies here. */
   readonly unready: readonly UnreadyTenant[];
@@ -51,13 +51,16 @@ export function censusOf(
     ...promote.map(({ row }) => row),
   ]);
   const counted = taken.union(incarnationsOf([...stay.map(({ row }) => row), ...rows.filter(isDropped)]));
+  const spares = [...Map.groupBy(stay, ({ row }) => row.incarnation)].flatMap(([incarnation, copies]) =>
+    taken.has(incarnation) ? copies : copies.slice(1),
+  );
   // A tenant whose copy has gone since the comparison was probably dropped.
   const others = [...theirs, ...theirCopied.filter(({ incarnation }) => here.has(incarnation))];
   return {
     primaries: rows.filter(row => holdsWrites(row) && !isDropped(row)).length,
     ownUncopied: own.flatMap(({ name, incarnation }) => (here.has(incarnation) ? name : [])),
     theirUncopied: others.flatMap(({ name, incarnation }) => (counted.has(incarnation) ? [] : name)),
-    spares: stay.flatMap(({ row }) => (taken.has(row.incarnation) ? row.tenant : [])),
+    spares: spares.map(({ row }) => row.tenant),
     unready: compared?.unready.filter(({ remote }) => remote === undefined) ?? [],
   };
 }

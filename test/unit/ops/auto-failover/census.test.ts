@@ -110,6 +110,8 @@ test('a second copy of a tenant neither counts as a tenant, nor is left behind',
   const leftBehind = rows => reportOf(failedOver, rows, failoverPlan([], stay)).leftBehind;
   expect(leftBehind([])).toMatchObject([{ tenant: 'delayed' }]);
   expect(leftBehind([rowOf('t1', { role: 'PRIMARY' })])).toBeUndefined();
+  const both = failoverPlan([], [staying('t1', 'it is degraded', { incarnation: 't1' }), ...stay]);
+  expect(failoverVerdict(reportOf(siteView(), [], both))).toMatchObject({ readyFor: 0, tenants: 1 });
 });
 
 test('a copy that is still being created is no standby', () => {
