@@ -8,6 +8,7 @@ import { WorkerSignals } from '../isolation/worker-signals.ts';
 import { excuseParent } from '../pages/recovery-guard.ts';
 import { holdWorkerLock } from '../worker-lock.ts';
 import { workerDescriptors, type WorkerStart } from '../worker-start.ts';
+import { endProcessWithThread } from './process-end.ts';
 
 export interface ServerLink {
   readonly signals: WorkerSignals;
@@ -20,6 +21,7 @@ type Listener = (message: unknown) => void;
 
 export function linkToServer(start: WorkerStart, listener: Listener): ServerLink {
   if (start.kind === 'thread') return linkByPort(start.port, new WorkerSignals(start.signals), listener);
+  endProcessWithThread();
   if (start.lockPath !== undefined) holdWorkerLock(start.lockPath);
   excuseParent();
   const work = new WorkCounter(start.work);

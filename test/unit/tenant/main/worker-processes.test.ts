@@ -1,8 +1,12 @@
 /** A statement ends only its worker process. It alone fails, and its tenant then runs apart. */
+import { subscribe, unsubscribe } from 'node:diagnostics_channel';
+import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { expect, test, vi } from 'vitest';
 import { ObError } from '../../../../src/base/errors.ts';
+import { databasePath } from '../../../../src/tenant/database-path.ts';
 import { awaitOldWorkers } from '../../../../src/tenant/worker-lock.ts';
+import { workerDescriptors } from '../../../../src/tenant/worker-start.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 import { outcomeOf, run, runOnce } from '../../../support/tenant-site.ts';
 import { until } from '../../../support/wait.ts';
@@ -81,4 +85,18 @@ test('a table made by a query is no maintenance, and maintenance ends if it is a
   clock.advance(1.2 * stuckMs);
   expect(await indexing.outcome).toBe('OBS_SQL_ENGINE_ENDED');
   expect(losses.map(({ cause }) => cause)).toEqual(['stuck', 'stuck']);
+});
+
+test('a worker that loses its server copies no WAL into a database file', async () => {
+  let child;
+  const noteChild = message => (child = message.process);
+  subscribe('child_process', noteChild);
+  const { sites } = await server(...'abcdef');
+  unsubscribe('child_process', noteChild);
+  const files = () => sites.flatMap(({ directory }) => ['', '-wal'].map(end => readFileSync(databasePath(directory) + end)));
+  const before = files();
+  child.stdio[workerDescriptors.requests].destroy();
+  await once(child, 'exit');
+  expect(files()).toEqual(before);
+  expect(await Promise.all(sites.map(numbers))).toEqual(sites.map(() => [1]));
 });
