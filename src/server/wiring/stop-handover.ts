@@ -27,7 +27,7 @@ export interface StopComponentsOptions {
   readonly record: (event: NewEvent) => void;
 }
 
-/** More than an operator's default, because the time is limited. More still would lengthen each pause. */
+/** The most switchovers at a time. A distant site or archive needs that many to finish in time. */
 const parallel = 16;
 const relayed = z.object({ user: z.string(), request: handoverPoll });
 
