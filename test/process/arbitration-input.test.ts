@@ -112,7 +112,7 @@ test('commands: three full replicas, a second arbiter, one in use, one that is a
   const { secretFile } = cluster;
   if (secretFile === null) throw new Error('a cluster of three has a secret');
   const arbiter = arbiterIn(directory, [{ name: 'rome', secretFile }]);
-  const foreign = arbiterIn(directory, [{ name: 'oslo', secretFile: secretIn(directory, 'oslo.secret') }]);
+  const foreign = arbiterIn(directory, [{ name: 'oslo', secretFile }]);
   const stranger = arbiterIn(directory, [{ name: 'rome', secretFile: secretIn(directory, 'other.secret') }]);
   await Promise.all([cluster.start(), arbiter.start(), foreign.start(), stranger.start()]);
   const [first] = cluster.servers;

@@ -119,10 +119,10 @@ test('a server that lost its data directory under load comes back as a new one, 
 
 /** Three full replicas that count, none of them damaged, of the tenant and of the root service. */
 async function wholeAgain({ cluster }: TestCluster): Promise<void> {
-  for (const of of [tenant, 'sys'])
+  for (const name of [tenant, 'sys'])
     await until(
-      `all three servers have a full replica of ${of}, and nobody else counts`,
-      async () => [...(await cluster.replicasOf(of)).values()],
+      `all three servers have a full replica of ${name}, and nobody else counts`,
+      async () => [...(await cluster.replicasOf(name)).values()],
       replicas => {
         const here = replicas.map(({ nodeId }) => nodeId).toSorted();
         const counts = (members: readonly string[]): boolean => members.toSorted().join() === here.join();

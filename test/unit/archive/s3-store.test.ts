@@ -58,7 +58,9 @@ describe('with faults', () => {
   beforeEach(async () => {
     const started = await start();
     server = started.server;
-    store = await open(started.endpoint, '&create=true', { requestMs: 300, operationMs: 900 });
+    // Setting the store up takes many concurrent requests, for which the short limits are too short.
+    await (await open(started.endpoint, '&create=true')).close();
+    store = await open(started.endpoint, '', { requestMs: 300, operationMs: 900 }, 'existing');
   });
   afterEach(() => store.close());
 
