@@ -35,4 +35,7 @@ export function startThread(module: string, beside: string, options: WorkerOptio
  * can use the bytecode that Node ships for its own modules, which V8 rejects once a flag has changed.
  */
 export const startOnlyThread = (module: string, beside: string, options: WorkerOptions = {}): Worker =>
-  new Worker(moduleBeside(module, beside), { ...options, resourceLimits: { stackSizeMb, ...options.resourceLimits } });
+  new Worker(moduleBeside(module, beside), {
+    ...options,
+    resourceLimits: { stackSizeMb, ...options.resourceLimits },
+  });

@@ -228,26 +228,29 @@ test('an uncatalogued error is thrown after the other tenants have had their tur
 test.for([
   ['the network', () => 40, 16],
   ['the CPU', running => running * 10, 4],
-])('a handover whose switchovers wait for %s runs as many together as helps', async ([, durationOf, most]) => {
-  const counts = [];
-  let [running, isOver] = [0, false];
-  const changeTenant = async () => {
-    counts.push((running += 1));
-    await turn();
-    await new Promise(resolve => clock.after(durationOf(running), resolve));
-    running -= 1;
-    return done;
-  };
-  const warm = coldNames(60).map(name => candidate(name));
-  const { clock, outcomes } = start({ warm, parallel: 16, keepsPausesShort: true, changeTenant });
-  void outcomes.then(() => (isOver = true));
-  while (!isOver) {
-    await turn();
-    clock.advance(1);
-  }
-  expect(counts).toHaveLength(60);
-  expect(Math.max(...counts)).toBeOneOf([most, most + 1]);
-});
+])(
+  'a handover whose switchovers wait for %s runs as many together as helps',
+  async ([, durationOf, most]) => {
+    const counts = [];
+    let [running, isOver] = [0, false];
+    const changeTenant = async () => {
+      counts.push((running += 1));
+      await turn();
+      await new Promise(resolve => clock.after(durationOf(running), resolve));
+      running -= 1;
+      return done;
+    };
+    const warm = coldNames(60).map(name => candidate(name));
+    const { clock, outcomes } = start({ warm, parallel: 16, keepsPausesShort: true, changeTenant });
+    void outcomes.then(() => (isOver = true));
+    while (!isOver) {
+      await turn();
+      clock.advance(1);
+    }
+    expect(counts).toHaveLength(60);
+    expect(Math.max(...counts)).toBeOneOf([most, most + 1]);
+  },
+);
 
 test('switchovers that hang do not hold up the rest of a handover', async () => {
   const warm = ['a', 'b', 'c', 'd'].map(name => candidate(name));

@@ -93,7 +93,8 @@ test('a worker that loses its server copies no WAL into a database file', async 
   subscribe('child_process', noteChild);
   const { sites } = await server(...'abcdef');
   unsubscribe('child_process', noteChild);
-  const files = () => sites.flatMap(({ directory }) => ['', '-wal'].map(end => readFileSync(databasePath(directory) + end)));
+  const files = () =>
+    sites.flatMap(({ directory }) => ['', '-wal'].map(end => readFileSync(databasePath(directory) + end)));
   const before = files();
   child.stdio[workerDescriptors.requests].destroy();
   await once(child, 'exit');
