@@ -91,10 +91,18 @@ test('servers whose workers are killed under load lose nothing, and clients of a
     client.catch((error: unknown) => errors.push(error)),
   );
 
+  const untilLargeHasLogged = async (bytes: number): Promise<void> => {
+    const end = async () => (await a.api.call('tenant-show', { name: 'large' })).log.endLsn;
+    const from = await until(end);
+    await until('the large tenant writes its log', end, lsn => errors.length > 0 || lsn >= from + bytes);
+  };
+
   const faults = seededFaults();
   const pausesMs: number[] = [];
   for (let kill = 0; kill < kills && errors.length === 0; kill++) {
-    await sleep(faults.between(0, 1_500));
+    // The large tenant needs longer than a usual interval to recover and to reach its commit.
+    if (kill % 10 === 0) await untilLargeHasLogged(faults.between(1, 1.5 * largeRows) * 1_024);
+    else await sleep(faults.between(0, 1_500));
     const victim = kill % 3 === 2 ? b : a;
     await until('the server has a worker', () => killWorkers(victim), Boolean);
     const [before, killedMs] = [[...commits], performance.now()];
