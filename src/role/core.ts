@@ -109,6 +109,8 @@ interface Running {
   readonly row: RoleRow;
   readonly procedure: Procedure<CommandResult | ControlReply | undefined>;
   effects: number;
+  /** The id of its pending effect, if that waits for another site. */
+  remoteWait: number | null;
 }
 
 /** A role change that wants the lane. */
@@ -163,6 +165,8 @@ export class RoleCore {
    */
   #waiver: Waiver = noWaiver;
   readonly #waiting = new Map<number, Running>();
+  /** The pending effects whose results no procedure waits for any more. */
+  readonly #abandoned = new Set<number>();
   #outputs: RoleOutput[] = [];
   #active: Running | null = null;
   readonly #stepStarts = new Map<StepId, WallMicros>();
@@ -240,6 +244,7 @@ export class RoleCore {
         this.#startErrands();
         break;
       case 'done': {
+        if (this.#abandoned.delete(input.effectId)) break;
         const running = must(this.#waiting.get(input.effectId), 'procedure that waits for the effect');
         this.#waiting.delete(input.effectId);
         this.#resume(running, input.outcome);
@@ -369,11 +374,14 @@ export class RoleCore {
    * do not, because two sites could then wait for each other.
    */
   #enterLane(entrant: Entrant): void {
-    const { name, token, procedure } = entrant;
-    const awaitsRecovery = this.#lane?.name === ownRecovery && entrant.command !== undefined;
-    if (awaitsRecovery || (this.#isSettling && name !== ownOpening)) {
+    const { name, token, procedure, command } = entrant;
+    const awaitsRecovery = this.#lane?.name === ownRecovery && command !== undefined;
+    const isAutomatic = command?.kind === 'activate' && command.automatic !== undefined;
+    const switchover = isAutomatic && this.#lane?.name.startsWith('switchover ') === true ? this.#lane : null;
+    if (awaitsRecovery || switchover !== null || (this.#isSettling && name !== ownOpening)) {
       if (this.#queue.length < roleProceduresMax) this.#queue.push(entrant);
       else this.#refuseLane(entrant);
+      if (switchover !== null) this.#interrupt(switchover);
     } else if (this.#lane === null) {
       this.#lane = this.#start(name, procedure, token, true);
       if (this.#lane !== null && !this.#isWaiting(this.#lane)) this.#lane = null;
@@ -382,6 +390,15 @@ export class RoleCore {
     } else {
       this.#refuseLane(entrant);
     }
+  }
+
+  /** A switchover that waits for a lost primary would keep the automatic failover out until a timeout. */
+  #interrupt(switchover: Running): void {
+    const { remoteWait } = switchover;
+    if (remoteWait === null || !this.#waiting.delete(remoteWait)) return;
+    this.#abandoned.add(remoteWait);
+    const details = { operation: 'automatic failover', tenant: this.#row.tenant };
+    this.#resume(switchover, { kind: 'failed', error: new ObError('OBS_ROLE_OPERATION_RUNNING', details) });
   }
 
   #refuseLane({ token, command }: Entrant): void {
@@ -595,7 +612,7 @@ export class RoleCore {
       return null;
     }
     const tokens = token === null ? [] : [token];
-    const running: Running = { name, lane, tokens, row: this.#row, procedure, effects: 0 };
+    const running: Running = { name, lane, tokens, row: this.#row, procedure, effects: 0, remoteWait: null };
     this.#resume(running, { kind: 'ok', value: undefined });
     return running;
   }
@@ -616,6 +633,7 @@ export class RoleCore {
       const effectId = this.#nextEffectId;
       this.#nextEffectId += 1;
       this.#waiting.set(effectId, running);
+      running.remoteWait = ['peers.control', 'local.caughtUpTo'].includes(next.value.kind) ? effectId : null;
       this.#outputs.push({ kind: 'effect', effectId, effect: next.value });
     } catch (error) {
       if (!(error instanceof ObError)) throw error;

@@ -49,6 +49,7 @@ const workByField: Record<keyof RoleRow, PendingWork | null> = {
   heirs: null,
   siblings: null,
   protection: null,
+  promisedEpoch: null,
   olderCopyIn: null,
   droppedIn: null,
 };

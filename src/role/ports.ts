@@ -196,6 +196,8 @@ export interface ArchiveFence {
    * is there already is enough, even when the next epoch has been claimed since.
    */
   seal(record: SealRecord): Promise<void>;
+  /** Archives the log up to `to`, and writes no seal. */
+  flushTo(to: Lsn, withinMs: number): Promise<void>;
   /** The newest seal in the chain, if no newer epoch has been opened after it. */
   sealed(): Promise<SealRecord | null>;
 }

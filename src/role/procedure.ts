@@ -95,7 +95,7 @@ export interface RoleSettings {
   /** The site is enrolled for automatic failover. */
   readonly isEnrolled?: boolean;
   /** The site's lease, while this server holds it. */
-  readonly heldLease?: Pick<ServerGrant, 'peer' | 'isAssured' | 'failoverMs'> | null;
+  readonly heldLease?: Pick<ServerGrant, 'enrolment' | 'peer' | 'isAssured' | 'failoverMs'> | null;
   /** Other tenants of this one's automatic failover are still being promoted. `batch-ended` ends this. */
   readonly awaitsBatch?: boolean;
 }

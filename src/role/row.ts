@@ -339,6 +339,11 @@ export interface RoleRow {
   readonly siblings?: readonly { readonly site: string; readonly address: string }[];
   /** Absent until a protection mode is set. */
   readonly protection?: ProtectionRecord;
+  /**
+   * The other site may rely on a promise up to this epoch that a switchover has left without a waiver
+   * (`switchover/seal-promise.ts`). A later epoch ends that, and so does that site's own promise in this one.
+   */
+  readonly promisedEpoch?: RoleEpoch | undefined;
   /** Present while the tenant belongs to a group. */
   readonly group?: Membership;
   /** A failover that was stored while this standby was cold. */

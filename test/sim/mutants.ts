@@ -26,6 +26,7 @@ import { lostWorkerMutants } from './lost-workers/mutants.ts';
 import { type Mutant, tryMutant } from './mutation.ts';
 import { archiveObserverMutants } from './observer/archive-mutants.ts';
 import { manualMutants, observerMutants, rearmingMutants } from './observer/mutants.ts';
+import { lostSwitchoverMutants } from './observer/switchover-mutants.ts';
 import { overloadMutants } from './overload/mutants.ts';
 import { pruningMutants } from './pruning/mutants.ts';
 import { quietMutants } from './quiet/mutants.ts';
@@ -62,6 +63,7 @@ export const allMutants = [
   ...inSwarm('absent', absentMutants),
   ...inSwarm('mistaken', mistakenMutants),
   ...inSwarm('observer', observerMutants),
+  ...inSwarm('observer', lostSwitchoverMutants),
   ...inSwarm('archive-observer', archiveObserverMutants),
   ...inSwarm('manual', manualMutants),
   ...inSwarm('rearming', rearmingMutants),

@@ -131,6 +131,7 @@ const situations: Record<SwarmName, Counts> = {
     'jumps of a wall clock',
     'runs with one grantor',
     'sites lost for good',
+    'sealed sites lost for good',
   ),
   'archive-observer': once(
     'promotions of synchronous tenants',

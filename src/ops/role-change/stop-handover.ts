@@ -4,7 +4,7 @@
  * promise, and fails over as after a crash.
  *
  * Must never take a tenant for a server that is stopping too, or leave while a switchover that could finish
- * is running: a sealed tenant does not fail over (W43).
+ * is running: not every sealed tenant can fail over (W43).
  */
 import { z } from 'zod';
 import type { RoleChangeOutcome } from '../../api/site/site-types.ts';

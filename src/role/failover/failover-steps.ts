@@ -27,6 +27,7 @@ import { afterFailover, beforeFailover, protectionOf } from '../protection/recor
 import { verdictAtCut } from '../protection/verdict.ts';
 import type { LossCertificate, RoleOperation, RoleRow } from '../row.ts';
 import type { StepId } from '../steps.ts';
+import { waivePromisedEpoch } from '../switchover/seal-promise.ts';
 import { advance, claimLost, current } from '../transition.ts';
 import { isOrdered, looksForPrimary, refuseReturnedPrimary } from './failover.ts';
 
@@ -129,6 +130,8 @@ export function* claimAndActivate(context: RoleContext, row: RoleRow): Procedure
   // and one that has already returned responds here.
   if (looksForPrimary(context, operation)) yield* requireStopped(context, operation);
   else if (!operation.forced) yield* refuseReturnedPrimary(context);
+  // After an automatic failover, the other site gets no lease until it has learned the new epoch.
+  if (operation.automatic === undefined || operation.forced) yield* waivePromisedEpoch(context);
   const claimed = yield* claimForFailover(context, operation, cut);
   if (claimed.lostTo !== null) {
     // Another site was promoted or reopened.

@@ -123,7 +123,7 @@ function refuseNoActivation(context: RoleContext, row: RoleRow, { force, automat
   const stuck =
     row.switchoverStatus === 'PREPARE SWITCHING TO PRIMARY' &&
     (operation?.kind === 'switchover' || operation?.kind === 'to-primary' || operation?.kind === 'undo');
-  const cannotReopen = force && (step === 'S5' || step === 'S6' || step === 'R2');
+  const cannotReopen = step === 'S5' || step === 'S6' ? force || isPromised : force && step === 'R2';
   if (row.switchoverStatus === 'NORMAL' || stuck || cannotReopen) return;
   throw new ObError('OBS_ROLE_OPERATION_UNFINISHED', {
     status: row.switchoverStatus,
@@ -380,8 +380,7 @@ function* checkAndRecord(context: RoleContext, before: RoleRow, order: ActivateO
       recoveryUntilScn: local.end.scn,
       sealed: null,
       fenced: null,
-      // The switchover target may have opened under the next epoch, and must not win a tie when it returns.
-      ceded: mayHaveSuccessor(row) ? roleEpoch(Math.max(row.ceded, row.epoch + 1)) : row.ceded,
+      ceded: cededByFailover(row),
       // The failover cancels a stuck switchover and this site's own seal. A rollback restores the seal.
       cancelled: cancelledBy(row),
     }),
@@ -437,6 +436,13 @@ export function* forceActivate(
 const mayHaveSuccessor = ({ sealed, fenced }: RoleRow): boolean =>
   (fenced !== null && fenced.heir !== null) ||
   (sealed !== null && (sealed.target !== null || sealed.arbiter === 'archive'));
+
+/**
+ * A switchover's target may have opened under the next epoch, and must not win a tie when it returns. And the
+ * target's own failover skips that epoch, because the sealed site would take it to have a promise.
+ */
+const cededByFailover = (row: RoleRow): RoleEpoch =>
+  roleEpoch(Math.max(row.ceded, mayHaveSuccessor(row) ? row.epoch + 1 : 0, row.promisedEpoch ?? 0));
 
 function cancelledBy(row: RoleRow): readonly string[] {
   const first = row.operation === null ? row.cancelled : withCancelled(row, row.operation.id);

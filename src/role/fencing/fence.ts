@@ -313,10 +313,20 @@ function* settleSealed(context: RoleContext, sign: EpochSign): Procedure<RoleRow
     sealed !== null &&
     cut.lsn === sealed.position.lsn &&
     cut.checksum === sealed.position.checksum;
+  const isPastPromise = sealed !== null && isTargetPastPromise(sealed, sign);
+  // A target that has failed over sends no request to follow it.
+  if (continued && isPastPromise && sign.address !== null) {
+    yield* call('local', 'demote');
+    yield* call('local', 'follow', sign.address);
+  }
   if (continued) return yield* releaseSeal(context, sign, archivedSealOf(context.row()));
-  if (cut === null) return context.row();
+  if (cut === null && !isPastPromise) return context.row();
   return yield* fenceSealed(context, sign);
 }
+
+/** The target has left the epoch in which it promised, so this site must not keep the seal and rely on it. */
+const isTargetPastPromise = ({ promisedIn, target, epoch }: SealRecord, sign: EpochSign): boolean =>
+  promisedIn !== undefined && sign.site === target?.site && sign.epoch > epoch + 1;
 
 function* fenceSealed(context: RoleContext, sign: EpochSign): Procedure<RoleRow> {
   const seal = archivedSealOf(context.row());

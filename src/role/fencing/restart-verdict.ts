@@ -45,7 +45,7 @@ export interface StandIns {
   readonly isArchiveCleared: boolean;
   /** The site takes part in automatic failover. */
   readonly isEnrolled: boolean;
-  readonly lease: NonNullable<RoleSettings['heldLease']> | null;
+  readonly lease: Omit<NonNullable<RoleSettings['heldLease']>, 'enrolment'> | null;
   /** The operator's decision to open without some witnesses. */
   readonly excused: Excused | undefined;
   /** The sites that have made the archive promise for this tenant's archive. */

@@ -55,7 +55,8 @@ export function eligibilityOf(row: RoleRow, terms: FailoverTerms, waiver: Waiver
     promise.standby.site === row.site &&
     promise.standby.tenant === row.tenant;
   const granted = row.sealed?.target?.site === peer ? promiseOn(row.sealed, row) : undefined;
-  if (granted?.enrolment === enrolment.id && row.operation === null && row.fenced === null)
+  const isSealed = row.operation === null || row.operation.kind === 'to-standby';
+  if (granted?.enrolment === enrolment.id && isSealed && row.fenced === null)
     return covers(waiver, granted)
       ? stays('its new primary has stopped waiting for it')
       : { kind: 'promote', maxLossMs: 0 };

@@ -289,7 +289,12 @@ export function withChange(row: RoleRow, asked: ProtectionChange, now: WallMicro
     synchronizedIn,
     ...(promise && { promise }),
   };
-  return { ...row, protection: { ...withoutPromise(record), ...copy } };
+  const hasMovedOn = (promise?.epoch ?? 0) >= (row.promisedEpoch ?? Number.POSITIVE_INFINITY);
+  return {
+    ...row,
+    protection: { ...withoutPromise(record), ...copy },
+    ...(hasMovedOn && { promisedEpoch: undefined }),
+  };
 }
 
 /**

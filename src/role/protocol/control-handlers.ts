@@ -89,7 +89,7 @@ function* seal(context: RoleContext, request: Request<'seal'>): Procedure<Contro
       ? sealed.target?.site !== target.site
       : asksForGrant(request, sealed.archiveName);
   if (needsGrant) {
-    return { kind: 'sealed', seal: yield* grantTo(context, sealed, target, request.promisedIn) };
+    return { kind: 'sealed', seal: yield* grantTo(context, sealed, target) };
   }
   return { kind: 'sealed', seal: sealed };
 }
@@ -118,7 +118,6 @@ function* grantTo(
   context: RoleContext,
   sealed: SealRecord,
   target: Request<'grant'>['target'],
-  promisedIn?: string,
 ): Procedure<SealRecord> {
   const refuse = (row: RoleRow): void => {
     refuseFenced(context, row);
@@ -138,12 +137,7 @@ function* grantTo(
   }
   const row = yield* change(context, refuse, each => ({
     ...each,
-    sealed: {
-      ...must(each.sealed, 'seal to grant'),
-      arbiter: 'network',
-      target,
-      ...(promisedIn && { promisedIn }),
-    },
+    sealed: { ...must(each.sealed, 'seal to grant'), arbiter: 'network', target },
   }));
   return must(row.sealed, 'granted seal');
 }

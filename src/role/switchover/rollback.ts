@@ -26,6 +26,7 @@ import {
   type SealRecord,
   withCancelled,
 } from '../row.ts';
+import { waivePromisedEpoch } from './seal-promise.ts';
 import { describePeer, primaryToldBy, unexpected } from './seal-search.ts';
 import { announceTarget } from './target-notice.ts';
 import { askLeader } from '../protocol/site-request.ts';
@@ -237,6 +238,7 @@ export function* claimAndReopen(context: RoleContext, row: RoleRow): Procedure<R
     if (isObError(error, 'OBS_ROLE_CLAIM_LOST')) yield* giveWay(context, row, seal);
     throw error;
   }
+  yield* waivePromisedEpoch(context);
   const claimed =
     archive === null
       ? { epoch: roleEpoch(seal.epoch + 1), detail: 'no archive' }

@@ -1,26 +1,41 @@
 /**
- * Carries the promise of automatic failover across a switchover. Pure. A target that is granted the seal may
- * open at any moment, so the sealed site could never take the tenant back from a dead one. The target
- * therefore makes its first promise with the request for the seal, and opens with it. The sealed site has the
- * whole log, and is then a standby like any other that holds a promise (W44).
+ * Carries the promise of automatic failover across a switchover, so that either site can take over if the
+ * other is lost.
  *
- * Must never let a site open on such a seal without the promise (X2).
+ * The target makes its first promise with the request for the seal, and opens with it. The sealed site has
+ * the whole log, and is then a standby like any other that holds a promise (W44). The primary grants such a
+ * seal as it makes it. No third site can then open, so its own promise stands without a waiver (W45).
+ *
+ * Must never let a site open in another way before those promises are waived or the other site's lease is
+ * revoked, or open on such a seal without the promise (X2).
  */
 import { roleEpoch } from '../../base/scalars.ts';
 import type { EpochClaim } from '../ports.ts';
-import type { RoleSettings } from '../procedure.ts';
-import { type FailoverPromise, protectionOf, type StandbyId, withoutPromise } from '../protection/record.ts';
+import { call, type Procedure, type RoleContext, type RoleSettings } from '../procedure.ts';
+import {
+  type FailoverPromise,
+  isSynchronous,
+  protectionOf,
+  type StandbyId,
+  withoutPromise,
+} from '../protection/record.ts';
 import type { RoleRow, SealRecord } from '../row.ts';
 
-/** The enrolment in which a target promises: that in which it holds its primary's synchronous promise. */
+/** The enrolment in which the target of a synchronous tenant promises, if its primary is the paired site. */
 export function enrolmentToPromiseIn(
   row: RoleRow,
   primary: string,
   { heldLease }: RoleSettings,
 ): string | undefined {
-  const { promise } = protectionOf(row);
   const isPair = row.group === undefined && heldLease?.peer === primary;
-  return isPair && promise?.maxLagMs === 0 ? promise.enrolment : undefined;
+  return isPair && isSynchronous(protectionOf(row).mode) ? heldLease.enrolment : undefined;
+}
+
+/** Call before a rollback or an operator's failover claims its epoch. Throws OBS_FAILOVER_NO_CONSENT. */
+export function* waivePromisedEpoch(context: RoleContext): Procedure<void> {
+  const { promisedEpoch, epoch } = context.row();
+  if (promisedEpoch !== undefined && promisedEpoch >= epoch && context.settings.isEnrolled === true)
+    yield* call('lease', 'waiveEpoch', promisedEpoch);
 }
 
 /** Both sites derive the same promise. Its version is below that of every later one. */

@@ -195,7 +195,11 @@ export function* beginSwitchover(context: RoleContext, operationId: string): Pro
     ],
     next: 'T1',
     guard: row => refuseNoStandby(context, row),
-    build: row => ({ ...row, switchoverStatus: 'PREPARE SWITCHING TO PRIMARY' }),
+    build: row => ({
+      ...row,
+      switchoverStatus: 'PREPARE SWITCHING TO PRIMARY',
+      ...(promisedIn && { promisedEpoch: roleEpoch(row.epoch + 1) }),
+    }),
   });
 }
 

@@ -8,6 +8,8 @@
 
 import { assert, must } from '../../base/assert.ts';
 import { isObError, ObError } from '../../base/errors.ts';
+import { archiveSealMs } from '../../base/limits.ts';
+import { roleEpoch } from '../../base/scalars.ts';
 import { refuseAlone } from '../group/membership.ts';
 import { call, type Procedure, type RoleContext } from '../procedure.ts';
 import { awaitLeaseEnd } from '../protection/record.ts';
@@ -16,6 +18,7 @@ import { newOperation, type RoleOperation, type RoleRow, type SealRecord, type S
 import {
   advance,
   begin,
+  claimLost,
   current,
   finish,
   load,
@@ -73,8 +76,10 @@ export function* beginSeal(context: RoleContext, order: SealOrder): Procedure<Ro
   const found = yield* checkSealable(context, order);
   if (context.settings.isStopping === true) throw new ObError('OBS_SQL_SERVER_SHUTDOWN');
   const archive = yield* call('archive', 'configured');
-  // The seal is written to the archive, where any standby can find it, whichever site requested it.
-  const chainDecides = archive !== null;
+  const isForPeer = order.target !== null && order.target.site === context.settings.heldLease?.peer;
+  const promisedIn = isForPeer ? order.asks?.promisedIn : undefined;
+  // Any other seal is written to the archive, where any standby can find it, whichever site requested it.
+  const chainDecides = archive !== null && promisedIn === undefined;
   const operation: RoleOperation = {
     ...newOperation(order.operationId, 'to-standby', context.now()),
     peer: order.target,
@@ -87,6 +92,7 @@ export function* beginSeal(context: RoleContext, order: SealOrder): Procedure<Ro
       arbiter: chainDecides ? 'archive' : 'network',
       archiveName: archive,
       target: chainDecides ? null : order.target,
+      ...(promisedIn && { promisedIn }),
     },
   };
   return yield* begin(context, {
@@ -111,6 +117,7 @@ export function* beginSeal(context: RoleContext, order: SealOrder): Procedure<Ro
       ...row,
       switchoverStatus: 'PREPARE SWITCHING TO STANDBY',
       ...(order.target && { sealRequest: { operationId: order.operationId, address: order.target.address } }),
+      ...(promisedIn && { promisedEpoch: row.epoch }),
     }),
   });
 }
@@ -123,7 +130,8 @@ export function* drainAndSeal(context: RoleContext, row: RoleRow): Procedure<Rol
   // Ending the lease needs a stored change at each site. Writes continue, and still await the standby (P4).
   yield* awaitLeaseEnd(context);
   // A site that knows nothing of the seal must not promote its standby beside the next primary (X1).
-  if (context.settings.isEnrolled === true) yield* call('lease', 'waiveEpoch', row.epoch);
+  if (context.settings.isEnrolled === true && seal.promisedIn === undefined)
+    yield* call('lease', 'waiveEpoch', row.epoch);
   yield* call('local', 'drainWrites', `switchover ${operation.id}`, context.settings.drainMs);
   const { accessMode, end } = yield* call('local', 'observe');
   if (accessMode !== 'APPEND') return yield* advance(context, row, 'S4', each => each, `at LSN ${end.lsn}`);
@@ -164,7 +172,7 @@ export function* leaveAppend(context: RoleContext, row: RoleRow): Procedure<Role
   );
 }
 
-/** S5: the engine follows, the archive holds everything up to the seal, and the seal itself. */
+/** S5: the engine follows, and the archive holds everything up to the seal, and the seal or a claim. */
 export function* archiveSeal(context: RoleContext, row: RoleRow): Procedure<RoleRow> {
   const { operation } = current(row);
   const seal = must(operation.seal, 'seal under way');
@@ -174,6 +182,7 @@ export function* archiveSeal(context: RoleContext, row: RoleRow): Procedure<Role
     const left = `${seal.archiveName} is no longer configured; the seal is stored only at this site`;
     return yield* advance(context, row, 'S6', each => each, left);
   }
+  if (seal.promisedIn !== undefined) return yield* claimForTarget(context, row, seal);
   let detail = `seal written to ${seal.archiveName}`;
   try {
     // Any site that finds the seal in the archive may open on it.
@@ -184,6 +193,26 @@ export function* archiveSeal(context: RoleContext, row: RoleRow): Procedure<Role
     if (!isObError(error) || error.kind !== 'fenced') throw error;
     detail = `${seal.archiveName} belongs to a newer epoch`;
   }
+  return yield* advance(context, row, 'S6', each => each, detail);
+}
+
+/**
+ * A seal in the archive would let a third site open while the target fails over. So the archive gets the log,
+ * and the target's claim in place of the seal.
+ */
+function* claimForTarget(context: RoleContext, row: RoleRow, seal: SealRecord): Procedure<RoleRow> {
+  const { site } = must(seal.target, 'target of a promised seal');
+  yield* confirmSeal(context, seal);
+  try {
+    yield* call('archive', 'flushTo', seal.position.lsn, archiveSealMs);
+  } catch (error) {
+    // The chain has a newer claim, which may be from an earlier run of this step.
+    if (!isObError(error) || error.kind !== 'fenced') throw error;
+  }
+  const epoch = roleEpoch(seal.epoch + 1);
+  const answer = yield* call('archive', 'claim', { epoch, site, operationId: seal.operationId });
+  if (answer.kind === 'lost') throw claimLost(row, answer.to);
+  const detail = `epoch ${epoch} claimed for site ${site} in ${seal.archiveName}`;
   return yield* advance(context, row, 'S6', each => each, detail);
 }
 

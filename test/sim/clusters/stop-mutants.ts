@@ -1,9 +1,9 @@
 /** Mistakes in a clean stop, and in a switchover that loses a site. */
 import { StopHandover } from '../../../src/ops/role-change/stop-handover.ts';
 import { PrimaryCore } from '../../../src/role/protection/primary-core.ts';
-import { RoleCore } from '../../../src/role/core.ts';
 import type { Mutant } from '../mutation.ts';
 import { wrap } from '../patch.ts';
+import { alterEffects, ignoresPromise } from '../role/altered-core.ts';
 
 export const stopMutants: readonly Mutant[] = [
   {
@@ -37,19 +37,7 @@ export const stopMutants: readonly Mutant[] = [
   },
   {
     mistake: 'a sealed primary waits for its dead target',
-    patches: [
-      wrap(
-        RoleCore.prototype,
-        it => it.step,
-        (real, input, now) =>
-          real(
-            input.kind === 'control' && input.request.op === 'seal'
-              ? { ...input, request: { ...input.request, promisedIn: undefined } }
-              : input,
-            now,
-          ),
-      ),
-    ],
+    patches: [ignoresPromise],
     caughtBy: /W44/,
     seed: 5,
     seedsMax: 1,
@@ -70,6 +58,19 @@ export const stopMutants: readonly Mutant[] = [
     ],
     caughtBy: /^X2/,
     seed: 7,
+    seedsMax: 1,
+  },
+  {
+    mistake: 'a seal that has no waiver is written to the archive',
+    patches: [
+      alterEffects((effect, { sealed }) =>
+        effect.kind === 'archive.flushTo'
+          ? { kind: 'archive.seal', port: 'archive', method: 'seal', parameters: [sealed] }
+          : effect,
+      ),
+    ],
+    caughtBy: /^W45.*third site/,
+    seed: 9,
     seedsMax: 1,
   },
 ];

@@ -3,6 +3,7 @@
  * are busy and two are cold. A seed chooses one script and the moments of its events.
  */
 import type { TenantInfo } from '../../../src/api/tenant-types.ts';
+import type { RoleRow } from '../../../src/role/row.ts';
 import { SimRandom } from '../../support/sim/random.ts';
 import { Violation } from './history.ts';
 import { SimObserver } from './observer.ts';
@@ -15,6 +16,8 @@ type Script = (pair: Pair, random: SimRandom) => Promise<void>;
 const busy = ['t0', 't1'];
 /** This is below every timeout, so waiting out any of them fails. */
 const pauseMsMax = 500;
+/** Two thresholds, which is less than the timeouts of a switchover. */
+const failoverMsMax = 10_000;
 
 function check(holds: boolean, what: string): void {
   if (!holds) throw new Violation(what);
@@ -191,6 +194,28 @@ const degradedTarget: Script = async pair => {
   check(!(await world.write(a, 't0')), 'X2: a sealed primary has reopened without commits of its target');
 };
 
+/** The primary's machine falls silent when its row has reached a point of a switchover. */
+const lostPrimary =
+  (isDue: (row: RoleRow) => boolean): Script =>
+  async pair => {
+    const { world } = pair;
+    const { a, b, network } = world;
+    const { role } = a.servers[0].serving.parts.registry.find('t0').leadership;
+    void unlessRefused(world.call(b, 'switchover', { name: 't0' }));
+    while (!isDue(role.view().row)) await world.scheduler.sleep(0.25);
+    network.partition(a.hosts, b.hosts);
+    world.kill(a);
+    const ms = await pair.pauseMs('W45');
+    check(ms <= failoverMsMax, `W45: the lost primary paused writes for ${ms} ms`);
+    await pair.mustServeAll(b, 'W45');
+    const { epochs } = await (await world.fenceOf(b, 't0')).head();
+    const isOpenToAll = epochs.some(({ epoch, sealed }) => epoch === world.firstEpoch && sealed !== null);
+    check(!isOpenToAll, 'W45: a third site could have opened on the seal in the archive');
+    network.heal();
+    await world.start(a);
+    await untilArmed(world, a);
+  };
+
 const scripts = [
   reboots,
   together,
@@ -199,6 +224,8 @@ const scripts = [
   lostTarget('a', 'S4'),
   lostTarget('b', 'O8'),
   degradedTarget,
+  lostPrimary(({ step }) => step === 'S4'),
+  lostPrimary(({ sealed, step }) => sealed !== null && step === null),
   lostTarget('b', 'O4'),
   lostTarget('b', 'O7'),
 ];

@@ -4,6 +4,7 @@
 import { expect, test } from 'vitest';
 import { runWithCrash } from '../observer/crash-run.ts';
 import { Sim, simulate } from '../observer/machines.ts';
+import { type Fault, faults, lostAtAnyStep } from '../observer/switchover-runs.ts';
 import { ObserverWorld } from '../observer/world.ts';
 import { runSeeds } from '../simulators.ts';
 import { testSwarm } from '../swarm-tests.ts';
@@ -27,6 +28,25 @@ test.for(modes)('a failover in %s survives a crash at every step', async mode =>
     }
   expect(crashed).toEqual(new Set(['A', 'B', 'observer']));
 });
+
+test.for(['A', 'B'].flatMap(site => Object.keys(faults).map(fault => [site, fault])))(
+  'a switchover from A to B leaves a primary if %s %s at any step',
+  async ([site, fault]) => {
+    const outcomes = new Set<string>();
+    for (let step = 1; ; step += 1) {
+      const counts = await lostAtAnyStep(
+        site,
+        fault as Fault,
+      )(step).catch((error: unknown) => {
+        throw new Error(`at step ${step}`, { cause: error });
+      });
+      const outcome = ['failovers', 'losses without a failover'].find(each => each in counts);
+      if (outcome === undefined) break;
+      outcomes.add(outcome);
+    }
+    expect(outcomes).toEqual(new Set(['failovers', 'losses without a failover']));
+  },
+);
 
 test.for([
   [[1, 1], {}, [3_000, 2_000]],

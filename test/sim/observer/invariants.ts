@@ -89,10 +89,18 @@ export class Invariants {
       const promotesOthers = this.#world.site(name).stored?.state.enrolment.others === 'promote';
       history.judged.set(name, { row: before, promotesOthers });
     }
+    const { promise } = protectionOf(row);
+    // Only the promise that comes with a seal has this version.
+    const sealEpoch = promise?.version === 0 ? promise.epoch : null;
+    if (history.openings.some(each => each.epoch === sealEpoch && each.isFailover))
+      this.#broken(`W44: ${name} relies on a promise in epoch ${sealEpoch}, which a failover has opened`);
     const { opening, certificate } = row;
     if (opening === null || opening.epoch === before.opening?.epoch) return;
     const isFailover = opening.kind === 'activate';
-    const rival = history.openings.find(each => each.epoch >= opening.epoch);
+    // A target that has promised may open below the failover that took the tenant back. It has no lease.
+    const rival = history.openings.find(({ epoch }) =>
+      sealEpoch === opening.epoch ? epoch === opening.epoch : epoch >= opening.epoch,
+    );
     if (rival !== undefined)
       this.#broken(
         `X1: ${name} opened epoch ${opening.epoch} of ${tenant.name} after ${rival.site} opened epoch ${rival.epoch}`,

@@ -29,6 +29,14 @@ export const countsAllSilence = wrap(
   },
 );
 
+export const waivesNoEpoch = wrap(
+  SiteCore.prototype,
+  it => it.request,
+  (real, waiver) => {
+    if (waiver.version !== wholeEpoch) real(waiver);
+  },
+);
+
 export const observerMutants: readonly Mutant[] = [
   {
     mistake: 'a site revokes a lease without waiting for its own grant to end',
@@ -170,15 +178,7 @@ export const observerMutants: readonly Mutant[] = [
   },
   {
     mistake: 'a primary is sealed without a waiver',
-    patches: [
-      wrap(
-        SiteCore.prototype,
-        it => it.request,
-        (real, waiver) => {
-          if (waiver.version !== wholeEpoch) real(waiver);
-        },
-      ),
-    ],
+    patches: [waivesNoEpoch],
     caughtBy: /^X1.*opened/,
     seed: 196,
   },
@@ -212,7 +212,7 @@ export const observerMutants: readonly Mutant[] = [
       ),
     ],
     caughtBy: /^X2/,
-    seed: 136,
+    seed: 163,
   },
   {
     mistake: "a failover ignores the observer's waivers",

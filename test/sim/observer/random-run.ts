@@ -324,10 +324,20 @@ class RandomRun {
     if (world.hasCommand || due.length !== before.length || due.some(tenant => !before.includes(tenant)))
       return;
     if (due.length > 1) this.#flicker(lost);
+    else for (const tenant of due) this.#beginSwitchover(tenant, lost);
     if (sim.chance(0.5)) world.crash(lost.machines);
     else world.isolate(lost.name);
     mustFailOver(world, lost, due);
     sim.count('sites lost for good');
+  }
+
+  /** W45. In maximum protection, a target that finishes the switchover would wait for the lost site. */
+  #beginSwitchover(tenant: Tenant, lost: Site): void {
+    const sim = this.#sim;
+    if (tenant.primary?.row.protection?.mode !== 'maximum-availability' || sim.chance(0.3)) return;
+    tenant.command(this.#world.peerOf(lost).name, freshCommand(tenant.roles, 'switchover'));
+    sim.runFor(sim.upTo(80));
+    if (tenant.roles.sites.some(({ row }) => row.sealed !== null)) sim.count('sealed sites lost for good');
   }
 
   /** Orders get lost, and after the first promotion the lost site asks for a lease once more. */

@@ -529,6 +529,8 @@ export class World {
       }
       case 'archive.mustTakeSeal':
         return undefined;
+      case 'archive.flushTo':
+        throw new Error('these sites make no promise with a seal that is archived');
       case 'archive.seal': {
         this.chain.mustAnswer();
         const [record] = effect.parameters;
