@@ -37,6 +37,8 @@ export interface Handover {
   readonly from: SiteAddress;
   /** This site's uptime period (`ColdSite`) in which it was made, under its stored name. */
   readonly run: number;
+  /** Until 0.10: the giver has said that it keeps its promise, which a site of 0.8.0 drops. */
+  readonly keepsPromise?: true;
 }
 
 /** A cold standby's part in its site's failover. It also serves as the request to a returning primary. */
@@ -128,6 +130,8 @@ export function given(row: RoleRow, oldEpoch: RoleEpoch, start: EpochStart, addr
     primary: { epoch, site, address },
     unopened: undefined,
     unfollowed: address,
+    // The taker may not learn of this, and may then fail over on the old promise.
+    ...(row.protection?.promise && { promisedEpoch: epoch }),
   };
 }
 

@@ -72,8 +72,13 @@ export const handoverRequest = z.object({
   tenants: z.array(wanted).max(coldRolesPageMax),
   /** The response waits for the giver's next site poll. The name is fixed by the wire. */
   awaitsBeat: z.boolean().optional(),
+  /** Until 0.10: asks, in a request without tenants, whether the giver keeps its promises. */
+  asksForPromise: z.boolean().optional(),
 });
 export type HandoverRequest = z.output<typeof handoverRequest>;
+
+/** The response to `asksForPromise`. A site of 0.8.0 ignores the question. */
+const keepsPromiseToken = 'keeps-promise';
 
 /** Asks a primary of the warm set to cool, so that it can be handed over. */
 export const coolingRequest = z.object({ kind: z.literal('cool-primary'), name: z.string().max(128) });
@@ -111,6 +116,8 @@ export interface ColdRolesOptions {
   readonly logger: Logger;
   readonly onFatal: (error: unknown) => void;
 }
+
+type RequestExtras = Pick<HandoverRequest, 'awaitsBeat' | 'asksForPromise'>;
 
 type Terms = Pick<FailoverOrder, 'time' | 'overrides' | 'automatic'>;
 
@@ -332,7 +339,11 @@ export class ColdRoles {
   ): Promise<RoleRow[]> {
     const { archives, clock } = this.#options;
     return this.#during(planOnly ? [] : idsOf(standbys), true, async () => {
-      if (!(await this.#options.hasLease()) || !(await this.#responds(peer))) return [];
+      if (!(await this.#options.hasLease())) return [];
+      const asksForPromise = standbys.some(({ row }) => row.protection?.promise !== undefined);
+      const response = await this.#probe(peer, asksForPromise ? { asksForPromise } : {});
+      if (response === undefined) return [];
+      const terms = response.includes(keepsPromiseToken) && ({ keepsPromise: true } as const);
       const intact = await this.#intact(standbys);
       const fit = await withLease(clock, () => archives.continued(intact, planOnly));
       if (planOnly) return fit.map(({ row, request }) => taken(row, request));
@@ -340,7 +351,9 @@ export class ColdRoles {
       for (const page of pagesOf(fit)) {
         if (isOver()) break;
         await this.#rewrite(page, (row, { request, row: judged }) =>
-          row.revision === judged.revision ? { ...row, handover: row.handover ?? request } : null,
+          row.revision === judged.revision
+            ? { ...row, handover: row.handover ?? { ...request, ...terms } }
+            : null,
         );
         const take = () => this.#failures.attempt('take tenants over', this.#take(peer, idsOf(page)));
         // If this loop gives up, all the remaining tenants are woken for a warm switchover. That is costly,
@@ -361,7 +374,7 @@ export class ColdRoles {
   async rearm(peer: string): Promise<boolean> {
     const { nextSitePoll, clock } = this.#options;
     for (const deadline = clock.now() + rearmMsMax; clock.now() < deadline;) {
-      const copied = nextSitePoll(peer).then(() => this.ask(peer, [], true));
+      const copied = nextSitePoll(peer).then(() => this.ask(peer, [], { awaitsBeat: true }));
       if ((await this.#failures.attempt('renew protection', copied)) !== undefined) return true;
       await sleep(clock, handoverRetryMs);
       if (!(await this.#responds(peer))) break;
@@ -370,10 +383,11 @@ export class ColdRoles {
   }
 
   /** Answers the request of the paired site `site` with the tokens of the tenants that it may take. */
-  async give(site: string, { address, tenants, awaitsBeat: awaitsPoll }: HandoverRequest): Promise<string[]> {
+  async give(site: string, request: HandoverRequest): Promise<string[]> {
+    const { address, tenants, awaitsBeat: awaitsPoll, asksForPromise } = request;
     const { nextSitePoll, publish } = this.#options;
     if (awaitsPoll === true) await nextSitePoll(site);
-    if (tenants.length === 0) return [];
+    if (tenants.length === 0) return asksForPromise === true ? [keepsPromiseToken] : [];
     const tokens = await this.#give(site, address, tenants);
     await publish();
     return tokens;
@@ -404,7 +418,7 @@ export class ColdRoles {
   async ask(
     peer: string,
     tenants: HandoverRequest['tenants'],
-    awaitsPoll = false,
+    extras: RequestExtras = {},
   ): Promise<readonly string[]> {
     const address = this.#options.advertise();
     if (address === null) return [];
@@ -412,7 +426,7 @@ export class ColdRoles {
       kind: 'hand-over',
       address,
       tenants,
-      awaitsBeat: awaitsPoll,
+      ...extras,
     });
     return z.array(token).safeParse(response).data ?? [];
   }
@@ -443,7 +457,11 @@ export class ColdRoles {
   }
 
   async #responds(peer: string): Promise<boolean> {
-    return (await this.#failures.attempt('reach the paired site', this.ask(peer, []))) !== undefined;
+    return (await this.#probe(peer)) !== undefined;
+  }
+
+  #probe(peer: string, extras: RequestExtras = {}): Promise<readonly string[] | undefined> {
+    return this.#failures.attempt('reach the paired site', this.ask(peer, [], extras));
   }
 
   /** Sends these tenants' stored requests. A refused tenant wakes, and its leader settles the request. */

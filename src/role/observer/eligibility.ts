@@ -69,10 +69,12 @@ export function eligibilityOf(row: RoleRow, terms: FailoverTerms, waiver: Waiver
   if (row.sealed !== null || (row.operation !== null && !isSwitching))
     return stays('it has an unfinished role change');
   if (isPaused) return stays('it stops at a recovery target');
+  const { handover } = row;
+  if (isPromised && !covers(waiver, promise) && (handover === undefined || handover.keepsPromise === true))
+    return { kind: 'promote', maxLossMs: promise.maxLagMs };
   // A cold primary gives its tenant away without a waiver, so the request counts as one.
-  if (row.handover !== undefined || covers(waiver, { epoch: row.epoch, version: wholeEpoch }))
+  if (handover !== undefined || covers(waiver, { epoch: row.epoch, version: wholeEpoch }))
     return stays('its primary began a switchover');
-  if (isPromised && !covers(waiver, promise)) return { kind: 'promote', maxLossMs: promise.maxLagMs };
   if (mode !== 'maximum-performance')
     // No promises are made in observe-only mode.
     return enrolment.observeOnly

@@ -1,4 +1,5 @@
 /** Mistakes in a clean stop, and in a switchover that loses a site. */
+import { ColdRoles } from '../../../src/ops/role-change/cold-roles.ts';
 import { StopHandover } from '../../../src/ops/role-change/stop-handover.ts';
 import { PrimaryCore } from '../../../src/role/protection/primary-core.ts';
 import type { Mutant } from '../mutation.ts';
@@ -71,6 +72,19 @@ export const stopMutants: readonly Mutant[] = [
     ],
     caughtBy: /^W45.*third site/,
     seed: 9,
+    seedsMax: 1,
+  },
+  {
+    mistake: 'a request for a cold tenant always counts as a waiver',
+    patches: [
+      wrap(
+        ColdRoles.prototype,
+        it => it.give,
+        (real, site, request) => real(site, { ...request, asksForPromise: false }),
+      ),
+    ],
+    caughtBy: /W45/,
+    seed: 10,
     seedsMax: 1,
   },
 ];

@@ -3,8 +3,10 @@
  * are busy and two are cold. A seed chooses one script and the moments of its events.
  */
 import type { TenantInfo } from '../../../src/api/tenant-types.ts';
+import { ColdRoles } from '../../../src/ops/role-change/cold-roles.ts';
 import type { RoleRow } from '../../../src/role/row.ts';
 import { SimRandom } from '../../support/sim/random.ts';
+import { applyPatches, wrap } from '../patch.ts';
 import { Violation } from './history.ts';
 import { SimObserver } from './observer.ts';
 import { enable, protect, untilArmed } from './protected-runs.ts';
@@ -216,6 +218,26 @@ const lostPrimary =
     await untilArmed(world, a);
   };
 
+/** The primary dies when it has given its cold tenants up, and before it has said so. */
+const lostGiver: Script = async pair => {
+  const { world } = pair;
+  const { a, b } = world;
+  const die = wrap(
+    ColdRoles.prototype,
+    it => it.give,
+    async (real, site, request) => {
+      const tokens = await real(site, request);
+      if (request.tenants.length > 0) world.kill(a);
+      return tokens;
+    },
+  );
+  await unlessRefused(world.changeRoles(b, { kind: 'switchover' })).finally(applyPatches([die]));
+  check(a.isDown, 'no cold tenant was handed over');
+  await pair.mustServeAll(b, 'W45');
+  await world.start(a);
+  await untilArmed(world, a);
+};
+
 const scripts = [
   reboots,
   together,
@@ -226,6 +248,7 @@ const scripts = [
   degradedTarget,
   lostPrimary(({ step }) => step === 'S4'),
   lostPrimary(({ sealed, step }) => sealed !== null && step === null),
+  lostGiver,
   lostTarget('b', 'O4'),
   lostTarget('b', 'O7'),
 ];

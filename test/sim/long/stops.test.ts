@@ -4,7 +4,7 @@ import { runSeeds } from '../simulators.ts';
 import { testMutants } from '../swarm-tests.ts';
 
 test('no stop and no lost switchover leaves a tenant without a primary', async () => {
-  expect(await runSeeds('stops', [1, 2, 3, 4, 5, 6, 7, 8, 9])).toHaveLength(9);
+  expect(await runSeeds('stops', [1, 2, 3, 4, 5, 6, 7, 8, 9, 10])).toHaveLength(10);
 });
 
 testMutants('stops');

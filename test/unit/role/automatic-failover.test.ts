@@ -1,8 +1,10 @@
 /** Rare cases of automatic failover at one tenant. `test/sim/observer` has the rest. */
 import { expect, test } from 'vitest';
 import { ObError } from '../../../src/base/errors.ts';
+import { given } from '../../../src/role/deferred.ts';
+import { eligibilityOf } from '../../../src/role/observer/eligibility.ts';
 import { PrimaryCore } from '../../../src/role/protection/primary-core.ts';
-import { protectionOf } from '../../../src/role/protection/record.ts';
+import { initialProtection, protectionOf, withChange } from '../../../src/role/protection/record.ts';
 import { freshCommand } from '../../sim/role/scenario.ts';
 import { World } from '../../sim/role/world.ts';
 
@@ -113,4 +115,39 @@ test('during a switchover, the lease ends before a promise does', () => {
   );
   expect(core.plan(end, 0, 999, 0)).toBeNull();
   expect(core.plan(end, 0, 1_000, 0)).toMatchObject({ lease: null, promise });
+});
+
+const protection = { ...initialProtection, ...setting, promise };
+
+test.for([
+  [{ keepsPromise: true }, 'promote'],
+  [{}, 'stays'],
+])('a standby with the unanswered request %j for its cold tenant: %s', ([handover, kind]) => {
+  const { row } = new World({ sites: 2, transport: 'network' }).site('B');
+  const terms = { enrolment: { id: 'one', others: 'promote', observeOnly: false }, peer: 'A' };
+  expect(eligibilityOf({ ...row, protection, handover }, terms, null)).toMatchObject({ kind });
+});
+
+test.for([
+  { isAnswered: false, waived: [2] },
+  { isAnswered: true, waived: [] },
+])("an operator's failover at a cold tenant's giver waives its old promise: %j", ({ isAnswered, waived }) => {
+  const epochs = [];
+  const world = new World({
+    sites: 2,
+    transport: 'network',
+    mutant: (_site, { kind, parameters }) => void (kind === 'lease.waiveEpoch' && epochs.push(...parameters)),
+  });
+  const a = world.site('A');
+  for (const name of ['A', 'B']) world.crash(name);
+  a.row = given({ ...a.row, protection }, 1, { epoch: 2, site: 'B', cut: a.end }, 'B:2882');
+  const copy = { kind: 'copy', setting, promise: { ...promise, epoch: 2 } };
+  if (isAnswered) a.row = withChange(a.row, copy, world.now);
+  world.start('A');
+  world.settle();
+  world.command('A', freshCommand(world, 'activate', true));
+  world.wake();
+  world.settle();
+  expect(a.row).toMatchObject({ role: 'PRIMARY', epoch: 3 });
+  expect(epochs).toEqual(waived);
 });
