@@ -112,7 +112,7 @@ function autoFailoverText(event: string, field: (key: string) => string): [strin
     case 'AUTO_FAILOVER_LEASE_REVOKED':
       return [`The lease of ${site} was revoked for a manual failover`, note(silence)];
     case 'AUTO_FAILOVER_READMITTED':
-      return [`${site} is back, and may hold its lease again`, ''];
+      return [`${site} may hold its lease again`, ''];
     case 'AUTO_FAILOVER_REINSTATED':
       return [`Automatic reinstatement as standbys of ${site}`, outcome];
     case 'AUTO_FAILOVER_LEASE_LOST':

@@ -18,6 +18,7 @@ import { waiversPerRenewalMax } from '../../role/limits.ts';
 import {
   blocksAssurance,
   type FailoverPlan,
+  mayUseRevocation,
   pastWaivers,
   planFailover,
   replacesManually,
@@ -400,6 +401,8 @@ export class EnrolledSite {
     const silentMs = core.peerSilentMs(clock.now());
     const decision = await this.#settled(core.consider(hasPlan, momentOf(clock), hasManual));
     if (plan === null || decision === 'ask') return decision === 'ask';
+    // The operator has rolled the failover back, so the revocation can end.
+    if (core.isManuallyRevoked && !rows.some(row => mayUseRevocation(row, core.peer.id))) this.#work.wake();
     const evidence = { silentMs, observerSilentMs: other?.silentMs ?? null, ...countsOf(plan) };
     if (decision === 'revoked' && core.isManuallyRevoked) {
       this.#record('LEASE_REVOKED', { silentMs });
@@ -456,8 +459,10 @@ export class EnrolledSite {
     const { core } = this;
     if (core.state.revocation === null) return null;
     core.reopen(this.#ports.clock.now());
-    const failure = this.#report('PROMOTED', await promoteTenants(this.#ports, core), 'promoted');
-    core.promoted();
+    const rows = await this.#ports.store.rows();
+    const outcomes = await promoteTenants(this.#ports, core, rows);
+    const failure = this.#report('PROMOTED', outcomes, 'promoted');
+    core.promoted(outcomes.length === 0 && !rows.some(row => mayUseRevocation(row, core.peer.id)));
     if ((await this.#settled(core.state.revocation)) !== 'closing') return failure;
     const [first, ...more] = await unfencedTenants(this.#ports, core.peer.id, this.routes.user);
     this.#unfenced = more.length;

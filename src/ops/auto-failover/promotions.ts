@@ -146,8 +146,9 @@ class AutomaticFailover implements Authority {
 export async function promoteTenants(
   ports: FailoverPorts,
   core: SiteCore,
+  rows: readonly RoleRow[],
 ): Promise<readonly TenantOutcome[]> {
-  const failover = new AutomaticFailover(ports, core, await ports.store.rows());
+  const failover = new AutomaticFailover(ports, core, rows);
   const cold = (failover.due.size > 0 && ports.coldTenants?.()) || new Map<string, TenantId>();
   // Warm tenants are ordered by their last write, which takes a listing, unless they can all start at once.
   const needsOrder = [...failover.due.keys()].filter(name => !cold.has(name)).length > promotionsParallel;

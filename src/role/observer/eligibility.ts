@@ -175,6 +175,10 @@ export function blocksReturn(row: RoleRow, peer: string): boolean {
   return certificate.automatic === true || presumedOpenerOf(row, certificate.oldEpoch) === peer;
 }
 
+/** As `blocksReturn`, but also for a failover that has no address at which to notify its old primary. */
+export const mayUseRevocation = (row: RoleRow, peer: string): boolean =>
+  blocksReturn(row, peer) || row.certificate?.lostTransactions === null;
+
 /** An operator's failover replaces, or has replaced, a primary at the other site that is not fenced yet. */
 export function replacesManually(row: RoleRow, peer: string): boolean {
   const { operation, certificate, order } = row;

@@ -35,7 +35,7 @@ export interface SiteState {
    */
   readonly phase: 'starting' | 'on' | 'ending' | 'off';
   readonly generation: number;
-  /** Of the other site's lease. `closing`: that site is back, so no further promotion may begin. */
+  /** Of the other site's lease. `closing`: the revocation ends, so no further promotion may begin. */
   readonly revocation: 'promoting' | 'closing' | null;
   /** The revocation was made for an operator's failover, and allows no automatic promotion. */
   readonly isManual?: boolean;
@@ -389,9 +389,13 @@ export class SiteCore {
     if (revocation === 'closing') this.#change({ revocation: 'promoting' });
   }
 
-  /** Call after processing every tenant. Promotions end only if the other site is back to serve the rest. */
-  promoted(): void {
-    if (this.#state.revocation === 'promoting' && this.#isPeerBack) this.#change({ revocation: 'closing' });
+  /**
+   * Call after processing every tenant. Promotions end if the other site is back to serve the rest. They also
+   * end if no tenant has used the revocation or is going to, because that site may reach only the observer.
+   */
+  promoted(isUnused: boolean): void {
+    const isOver = this.#isPeerBack || (isUnused && needsLease(this.#state));
+    if (this.#state.revocation === 'promoting' && isOver) this.#change({ revocation: 'closing' });
   }
 
   /** Call if no role row `blocksReturn`. The rows must have been read after `closing` was durable. */

@@ -8,7 +8,14 @@ import { PrimaryCore } from '../../../src/role/protection/primary-core.ts';
 import { withoutPromise } from '../../../src/role/protection/record.ts';
 import type { Mutant } from '../mutation.ts';
 import { misreport, skip, wrap } from '../patch.ts';
-import { lateLease, leaderOversleeps, observerRestarts, secondLoss, unseenSwitchover } from './scripts.ts';
+import {
+  abandonedFailover,
+  lateLease,
+  leaderOversleeps,
+  observerRestarts,
+  secondLoss,
+  unseenSwitchover,
+} from './scripts.ts';
 import { thresholdMs } from './world.ts';
 
 /** The sites to which a core has granted a lease since its start. */
@@ -350,6 +357,19 @@ export const manualMutants: readonly Mutant[] = [
       ),
     ],
     caughtBy: /^X3.*mail does not fail over/,
+    seed: 1,
+  },
+  {
+    mistake: 'a revocation that has promoted nothing lasts until the sites reach each other',
+    patches: [
+      wrap(
+        SiteCore.prototype,
+        it => it.promoted,
+        real => real(false),
+      ),
+    ],
+    caughtBy: /^X14/,
+    script: abandonedFailover,
     seed: 1,
   },
   {

@@ -1,5 +1,6 @@
 /** Fixed sequences for the mutants that random storms rarely expose. In each, A is the primary and is lost. */
 import { must } from '../../../src/base/assert.ts';
+import { InvariantBroken } from '../role/invariants/all.ts';
 import { freshCommand } from '../role/scenario.ts';
 import type { Simulator } from '../simulators.ts';
 import { Sim, simulate } from './machines.ts';
@@ -17,12 +18,12 @@ interface Scene {
 
 /** `servers` is the number at each site. The tenant is in maximum performance. */
 const script =
-  (servers: readonly number[], play: (scene: Scene) => void): Simulator =>
+  (servers: readonly number[], play: (scene: Scene) => void, usesArchive = false): Simulator =>
   (seed, { trace } = {}) =>
     simulate(trace, () => {
       const sim = new Sim(seed, trace);
       sim.grainMs = 50;
-      const world = new ObserverWorld(sim, { servers, tenants: 1 });
+      const world = new ObserverWorld(sim, { servers, tenants: 1, usesArchive });
       sim.runFor(thresholdMs);
       play({ sim, world, tenant: must(world.tenants[0], 'a tenant'), a: world.site('A') });
       return sim.counts;
@@ -93,3 +94,28 @@ export const secondLoss = script([1, 1], ({ sim, world, tenant, a }) => {
   world.isolate('B');
   sim.runFor(3 * thresholdMs);
 });
+
+/** X14: an operator's failover revokes A's lease, and is rolled back. Then A reaches only the archive. */
+function abandonFailover({ sim, world, tenant, a }: Scene): void {
+  const b = world.site('B');
+  world.enable(a, { others: 'leave', intervalMs: 0, reinstates: true, observeOnly: false });
+  sim.runFor(2 * thresholdMs);
+  world.cut(['A>B', 'B>A']);
+  const reconnect = world.cut(['A>observer']);
+  // A new leader does not continue the failover.
+  sim.onStep = () => {
+    if (tenant.roles.site('B').row.step !== 'F2') return;
+    sim.onStep = () => {};
+    sim.loop.after(0, () => tenant.lead(b, must(b.servers[0], 'a server')));
+  };
+  tenant.command('B', freshCommand(tenant.roles, 'activate'));
+  if (!sim.runUntil(() => b.stored?.state.revocation === 'promoting', 5 * thresholdMs))
+    throw new InvariantBroken("X3: no lease is revoked for an operator's failover");
+  tenant.command('B', { kind: 'rollback' });
+  reconnect();
+  const since = sim.now;
+  if (!sim.runUntil(() => (world.invariants.lastWrite(tenant)?.beganAt ?? 0) > since, 5 * thresholdMs))
+    throw new InvariantBroken('X14: a revocation that promoted nothing keeps the primary closed');
+}
+
+export const abandonedFailover = script([1, 1], abandonFailover, true);
