@@ -1,4 +1,5 @@
 /** All cases, by title. */
+import { conversionCases } from './conversions.ts';
 import { definitionCases } from './definitions.ts';
 import { tableCases } from './tables.ts';
 import { valueCases } from './values.ts';
@@ -9,4 +10,5 @@ export const mysqlAnswers = Object.entries({
   ...definitionCases,
   ...tableCases,
   ...writeCases,
+  ...conversionCases,
 });

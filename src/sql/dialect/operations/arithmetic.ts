@@ -352,8 +352,13 @@ export const arithmetic: Operations = {
   // SQLite's log() of one argument has base 10.
   log: define('number number?', maybe(double), args => called(args.length === 1 ? 'ln' : 'log', ...args)),
   pi: define('', { ...double, length: 8 }, 'pi()'),
-  rand: {
-    ...define('any?', double, '((random() & 9007199254740991) / 9007199254740992.0)'),
-    type: () => double,
-  },
+  rand: custom(
+    0,
+    1,
+    () => double,
+    ({ args }, { binder }) => {
+      if (args.length > 0) binder.statement.differs('RAND ignores its seed', 'sort by MD5(CONCAT(id, seed))');
+      return ['((random() & 9007199254740991) / 9007199254740992.0)'];
+    },
+  ),
 };

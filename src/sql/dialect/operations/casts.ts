@@ -82,7 +82,10 @@ const targetRows: readonly (readonly [names: string, target: Target])[] = [
     'year',
     {
       type: () => orNull({ ...integer(4, true), name: 'year' }),
-      print: (printer, value) => castTo(printer.value(value), 'INTEGER'),
+      print(printer, value) {
+        if (!hasDate(value.type)) throw notSupported('CAST AS YEAR of anything but a date');
+        return castTo(printer.value(value), 'INTEGER');
+      },
     },
   ],
   [

@@ -347,9 +347,11 @@ export const strings: Operations = {
         'BINARY',
       ),
   ),
-  charset: { ...define('any', text(64), "'utf8mb4'"), type: () => ascii(64) },
-  collation: {
-    ...define('any', text(64), (_, { args: [{ type }] }) => [quoteText(nameOfCollation(type))]),
+  ...named('charset collation', {
+    ...define('any', text(64), (_, { args: [{ type }], syntax }) => {
+      const name = type.collation?.declared ?? nameOfCollation(type);
+      return [quoteText(syntax.name === 'charset' ? describeCollation(name).characterSet : name)];
+    }),
     type: () => ascii(64),
-  },
+  }),
 };

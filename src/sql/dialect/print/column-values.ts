@@ -14,7 +14,7 @@ import {
   utcFunction,
   zonedFunction,
 } from '../../../builtins/values/value-functions.ts';
-import { isSingle, type ValueType, valueType } from '../../../builtins/values/value-type.ts';
+import { isSingle, isString, type ValueType, valueType } from '../../../builtins/values/value-type.ts';
 import type { TableColumn, TableShape } from '../../plan.ts';
 import { called, type Fragment, isParameter, quoteCell, quoteText, sql, textOf } from './fragment.ts';
 import { checkedInTrigger } from './type-checks.ts';
@@ -184,6 +184,14 @@ export function storedDefault(typed: TypedColumn): Fragment {
   return storing([zone !== undefined && isUtc ? `${value} || 'Z'` : value], typed);
 }
 
+/** SQLite keeps a default as it was written, which need not be the form that the type stores. */
+function isCanonical(text: string, { column, type, typeText }: TypedColumn): boolean {
+  if ('digits' in type || type.kind === 'blob' || isSingle(type)) return /^null$/i.test(text);
+  // An expression may give a fraction or a document.
+  const mayBeConverted = !isString(type) && /^(?!'|-?[\d.]+$).*[.,]/s.test(text);
+  return !mayBeConverted && storedConstant(text, typeText, column.name) === text;
+}
+
 /**
  * The SQL text of the value for a column that an INSERT omits; undefined where SQLite's default is right.
  * Throws OBS_SQL_NO_DEFAULT.
@@ -191,12 +199,8 @@ export function storedDefault(typed: TypedColumn): Fragment {
 export function omittedValue(shape: TableShape, typed: TypedColumn): string | undefined {
   const { column, type, strict } = typed;
   if (!strict || column.generated || column.autoIncrement || column.fillsKey === true) return undefined;
-  if (column.defaultSql !== null) {
-    // SQLite keeps a default as it was written, which need not be the canonical form.
-    const isCanonical =
-      /^null$/i.test(column.defaultSql) || !('digits' in type || type.kind === 'blob' || isSingle(type));
-    return isCanonical ? undefined : textOf(storedDefault(typed));
-  }
+  if (column.defaultSql !== null)
+    return isCanonical(column.defaultSql, typed) ? undefined : textOf(storedDefault(typed));
   if (!column.notNull || firesBeforeInsert(shape)) return undefined;
   if (type.kind === 'enum') return quoteText(type.members[0] ?? '');
   throw new ObError('OBS_SQL_NO_DEFAULT', { column: column.name });

@@ -8,8 +8,9 @@ import { ObError } from '../../../base/errors.ts';
 import { hasWords } from '../../../base/sqlite-script.ts';
 import { partsOf, storedTable } from '../../../base/stored-schema.ts';
 import { virtualTableOf } from '../../../base/virtual-table.ts';
-import { localFunction, utcFunction } from '../../../builtins/values/value-functions.ts';
-import { isString, valueType } from '../../../builtins/values/value-type.ts';
+import { functionPrefix } from '../../../builtins/functions/definition.ts';
+import { localFunction, textFunction, utcFunction } from '../../../builtins/values/value-functions.ts';
+import { isSingle, isString, valueType } from '../../../builtins/values/value-type.ts';
 import type { SchemaQuery, TableColumn, TableShape } from '../../plan.ts';
 import {
   type ColumnDefinition,
@@ -21,7 +22,8 @@ import {
 import { stampName, type TableDefinition, tableDefinition, tableStatements } from './create-table.ts';
 import { readsClock, storedConstant, storingAs, zoned } from '../print/column-values.ts';
 import { decimalText } from '../print/decimals.ts';
-import { quoteName, quoteText, textOf } from '../print/fragment.ts';
+import { called, quoteName, quoteText, textOf } from '../print/fragment.ts';
+import { refusing } from '../differences/row-checks.ts';
 import { dropSearchSql, fullTextKeys } from './full-text-keys.ts';
 import { isFullTextSql, isFullTextTrigger } from './shadow-tables.ts';
 import { isNativeTable } from './native-definitions.ts';
@@ -72,7 +74,16 @@ function converted(stored: string, old: TableColumn, type: string, zone: string 
   const value = shifts
     ? textOf(zoned(to.kind === 'timestamp' ? utcFunction : localFunction, [stored], zone))
     : stored;
+  // MySQL converts a member by its position, and a BIT by its bytes or its digits.
+  if ('members' in from ? !isString(to) && !('members' in to) : from.kind === 'bit' && isString(to)) {
+    const what = `the values of '${old.name}' are not converted to ${to.kind}`;
+    return `iif(${stored} IS NULL, NULL, ${refusing(what, 'add a column, and fill it with UPDATE')})`;
+  }
   const roundsToEven = from.kind === 'float' && to.kind === 'integer';
+  if (from.kind === 'float' && isString(to)) {
+    const digits = called(isSingle(from) ? `${functionPrefix}single_text` : textFunction, value);
+    return textOf(storingAs(from.scale ? decimalText([value], from.scale) : digits, type, old.name));
+  }
   if (!isString(to)) return textOf(storingAs([value], type, old.name, false, roundsToEven));
   // Text is passed as bytes, so that invalid UTF-8 is refused and not replaced.
   const text =

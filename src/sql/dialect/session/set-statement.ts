@@ -4,6 +4,7 @@
  * before evaluation, because a short statement can reference a large variable many times.
  */
 import type { Cell } from '../../../base/cell.ts';
+import { losesDigits } from '../../../base/decimal.ts';
 import { isObError, ObError } from '../../../base/errors.ts';
 import { supportedCollation } from '../../../mysql/character-sets.ts';
 import { replacedPieceBytes, searchStepsPerByte } from '../../limits.ts';
@@ -234,6 +235,7 @@ function value(cursor: TokenCursor, context: DialectContext, room: VariableRoom)
     case 'blob':
       return token.bytes ?? null;
     case 'number':
+      if (losesDigits(token.text)) throw notSupported('a variable with more than 15 digits; use a string');
       return numberOf(token.text);
     case 'user-variable':
       return context.userVariable(token.text.toLowerCase());

@@ -216,7 +216,9 @@ function cellOf(value: WrittenValue, type: ValueType): Cell | undefined {
     case 'string':
       return value.text;
     case 'bytes':
-      return type.kind === 'integer' ? BigInt(`0x0${Buffer.from(value.bytes).toString('hex')}`) : value.bytes;
+      return type.kind === 'integer' || (value.isHexadecimal && /^(decimal|float|year)$/.test(type.kind))
+        ? BigInt(`0x0${Buffer.from(value.bytes).toString('hex')}`)
+        : value.bytes;
     case 'null':
       return null;
     default:
