@@ -318,7 +318,7 @@ export class SessionState implements DialectContext {
     parameters: readonly Cell[],
   ): number | bigint {
     if (remembered) {
-      this.lastInsertId = last;
+      if (rowid !== 'found') this.lastInsertId = last;
       return last;
     }
     // SQLite has a row id for every table, MySQL an id only where the table generates one.

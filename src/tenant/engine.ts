@@ -132,9 +132,10 @@ export interface DoneResult {
   readonly remembered?: true;
   /**
    * Set if `lastInsertRowid` is not known to be the statement's: its table has no row ids, or it is an upsert
-   * that may only have updated.
+   * that may only have updated. `found` is the id of a row that an upsert updated, which the client is told
+   * but LAST_INSERT_ID() is not.
    */
-  readonly rowid?: 'none' | 'doubtful';
+  readonly rowid?: 'none' | 'doubtful' | 'found';
   readonly warnings?: readonly StatementWarning[];
 }
 

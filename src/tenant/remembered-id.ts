@@ -20,6 +20,8 @@ export const rememberingFunction = '__obs_last_insert_id';
 
 export class RememberedId {
   #value: bigint | undefined;
+  /** True if the statement has called LAST_INSERT_ID(value). */
+  #isAssigned = false;
   /** Counts the existing rows that an upsert found and generated an id for. */
   #found = 0;
   /** Counts the existing rows that an upsert found with an explicit id. */
@@ -34,6 +36,7 @@ export class RememberedId {
     const options = { directOnly: true, safeIntegers: true };
     const remember = (value: bigint | null): bigint | null => {
       this.#value = value ?? 0n;
+      this.#isAssigned = true;
       return value;
     };
     const find = (id: bigint | null, unused: bigint | null): bigint | null => {
@@ -66,6 +69,7 @@ export class RememberedId {
   during(run: () => DoneResult): readonly [DoneResult, bigint | undefined] {
     // A statement that failed or returned rows may have left a value.
     this.#value = undefined;
+    this.#isAssigned = false;
     this.#found = 0;
     this.#given = 0;
     this.#supplied.clear();
@@ -75,6 +79,7 @@ export class RememberedId {
     const inserted = found > 0 && result.changes > found;
     if (found > 0 && !inserted && this.#value === undefined)
       return [{ ...result, lastInsertRowid: 0, rowid: 'none' }, undefined];
+    if (found > 0 && !inserted && !this.#isAssigned) return [{ ...result, rowid: 'found' }, this.#value];
     return [result, inserted ? this.#firstInserted(result) : this.#value];
   }
 

@@ -50,6 +50,15 @@ export const writeCases: Cases = {
     'BEGIN; INSERT INTO u VALUES (); ROLLBACK; TRUNCATE u; INSERT INTO u VALUES ()',
     ['SELECT id FROM u', '1'],
   ],
+  'an upsert that only updates leaves LAST_INSERT_ID(), unless it assigns it': [
+    'CREATE TABLE u (id INT AUTO_INCREMENT PRIMARY KEY, k INT UNIQUE, n INT); INSERT INTO u VALUES (1, 1, 0)',
+    'INSERT INTO u (k) VALUES (2); INSERT INTO u (id) VALUES (1) ON DUPLICATE KEY UPDATE n = 1',
+    ['SELECT LAST_INSERT_ID()', '2'],
+    ['INSERT INTO u (k) VALUES (1) ON DUPLICATE KEY UPDATE n = 2', 2],
+    ['SELECT LAST_INSERT_ID()', '2'],
+    ['INSERT INTO u (k) VALUES (1) ON DUPLICATE KEY UPDATE id = LAST_INSERT_ID(id), n = 3', 2],
+    ['SELECT LAST_INSERT_ID()', '1'],
+  ],
   'an INSERT reports its first generated id, also before a supplied one': [
     'CREATE TABLE u (id INT AUTO_INCREMENT PRIMARY KEY)',
     ['INSERT INTO u VALUES (NULL), (100), (NULL)', 3],

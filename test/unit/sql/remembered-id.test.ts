@@ -83,6 +83,7 @@ test('INSERT … ON DUPLICATE KEY UPDATE tells the id of the row that was there'
 });
 
 test('an upsert tells the id of its own row, whatever another client has inserted meanwhile', async () => {
+  const lastIds: unknown[] = [];
   const other = await connect();
   await client.query('CREATE TABLE tally (id INT AUTO_INCREMENT PRIMARY KEY, w VARCHAR(9) UNIQUE, n INT)');
   const add = async (...words: string[]): Promise<number> => {
@@ -91,7 +92,7 @@ test('an upsert tells the id of its own row, whatever another client has inserte
     const rows = words.map(() => '(?, 1)').join();
     const sql = `INSERT INTO tally (w, n) VALUES ${rows} ON DUPLICATE KEY UPDATE n = n + VALUES(n)`;
     const [{ insertId }] = await client.execute<ResultSetHeader>(sql, words);
-    expect(await lastOf(client)).toBe(insertId);
+    lastIds.push(await lastOf(client));
     return insertId;
   };
   expect(await add('a', 'b')).toBe(1);
@@ -100,6 +101,8 @@ test('an upsert tells the id of its own row, whatever another client has inserte
   // The rows that were there took 3 to 6; of several rows the first new one is told.
   expect(await add('c', 'a')).toBe(7);
   expect(await add('a', 'b', 'd', 'a', 'e')).toBe(11);
+  // An upsert that only updates leaves LAST_INSERT_ID().
+  expect(lastIds).toEqual([1, 1, 1, 1, 7, 11]);
   const [rows] = await client.query<RowDataPacket[]>('SELECT id, n FROM tally ORDER BY id');
   expect(rows.map(({ id, n }) => [id, n])).toEqual([
     [1, 6],
@@ -113,11 +116,12 @@ test('an upsert tells the id of its own row, whatever another client has inserte
 test('an upsert of several rows tells the first new one, also where the client binds its ids', async () => {
   await client.query('CREATE TABLE stock (id INT AUTO_INCREMENT PRIMARY KEY, k VARCHAR(9) UNIQUE, n INT)');
   await client.query("INSERT INTO stock VALUES (5, 'a', 0)");
+  const lastIds: unknown[] = [];
   const save = async (...rows: readonly (readonly [number | null, string])[]): Promise<unknown> => {
     const values = rows.map(() => '(?, ?, 1)').join();
     const sql = `INSERT INTO stock (id, k, n) VALUES ${values} ON DUPLICATE KEY UPDATE n = VALUES(n)`;
     const [{ insertId }] = await client.execute<ResultSetHeader>(sql, rows.flat());
-    expect(await lastOf(client)).toBe(insertId);
+    lastIds.push(await lastOf(client));
     return insertId;
   };
   // The row that was there has taken 6.
@@ -127,6 +131,7 @@ test('an upsert of several rows tells the first new one, also where the client b
   expect(await save([5, 'a'], [null, 'b'], [null, 'f'])).toBe(12);
   await client.query('UPDATE stock SET n = 0');
   expect(await save([5, 'a'], [7, 'b'])).toBe(7);
+  expect(lastIds).toEqual([7, 8, 9, 12, 12]);
   const [rows] = await client.query<RowDataPacket[]>('SELECT id, k FROM stock ORDER BY id');
   expect(rows.map(({ id, k }) => `${id}${k}`).join()).toBe('5a,7b,8c,9d,10e,12f');
 });
@@ -261,7 +266,7 @@ test('a key that SQLite fills tells its ids where the INSERT leaves it out', asy
   expect(await add("INSERT INTO memo SET note = 'f', id = 71")).toBe(0);
   expect(await add("INSERT INTO memo VALUES (72, 'g')")).toBe(0);
   expect(await add("INSERT INTO memo VALUES (0, 'h')")).toBe(0);
-  expect(await lastOf(client)).toBe(2);
+  expect(await lastOf(client)).toBe(4);
   await client.query('CREATE TABLE pair (a INT, b INT DEFAULT 1, PRIMARY KEY (a, b))');
   expect(await add('INSERT INTO pair (a) VALUES (5)')).toBe(0);
 });
