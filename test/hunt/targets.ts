@@ -1,7 +1,10 @@
-/** What the hunt runs: every simulator and variant, the data model and the whole-product test. */
+/**
+ * What the hunt runs: every simulator and variant, the data model, the whole-product test and SQL programs.
+ */
 import { join } from 'node:path';
 import { simulators } from '../sim/simulators.ts';
 import { variants } from '../sim/variants.ts';
+import { isPresent } from '../support/requirement.ts';
 
 /** What one turn of a target has run, and the commands that replay its failures. */
 interface Turn {
@@ -18,6 +21,17 @@ export interface Target {
 
 const root = join(import.meta.dirname, '../..');
 
+/** For a process that prints each seed that it begins, each replay command, and a summary. */
+const announcedTurn =
+  (replayOf: (seed: number) => string): Target['outcome'] =>
+  (seed, output, hasPassed) => {
+    const last = Number([...output.matchAll(/^begins seed (\d+)$/gm)].at(-1)?.[1] ?? seed);
+    const replays = [...output.matchAll(/^replay: (.+)$/gm)].map(match => match[1]);
+    // A process that crashed or hung has printed no summary, and no command for its last seed.
+    const isCutShort = !hasPassed && !new RegExp(`^\\{"nextSeed":${last + 1},`, 'm').test(output);
+    return { seeds: last - seed + 1, replays: [...replays, ...(isCutShort ? [replayOf(last)] : [])] };
+  };
+
 /** `selection` is the options of `npm run sim` that choose the simulator. */
 const simulator = (name: string, ...selection: readonly string[]): Target => ({
   name,
@@ -32,14 +46,7 @@ const simulator = (name: string, ...selection: readonly string[]): Target => ({
       '--announce',
     ],
   }),
-  outcome(seed, output, hasPassed) {
-    const last = Number([...output.matchAll(/^begins seed (\d+)$/gm)].at(-1)?.[1] ?? seed);
-    const replays = [...output.matchAll(/^replay: (.+)$/gm)].map(match => match[1]);
-    // A process that crashed or hung has printed no summary, and no command for its last seed.
-    const isCutShort = !hasPassed && !new RegExp(`^\\{"nextSeed":${last + 1},`, 'm').test(output);
-    const unfinished = isCutShort ? [`npm run sim -- ${selection.join(' ')} --seed ${last}`] : [];
-    return { seeds: last - seed + 1, replays: [...replays, ...unfinished] };
-  },
+  outcome: announcedTurn(last => `npm run sim -- ${selection.join(' ')} --seed ${last}`),
 });
 
 /** A test file that takes its seeds from a variable. A turn runs one seed. */
@@ -64,6 +71,14 @@ function seededTest(
   };
 }
 
+const programs: Target = {
+  name: 'programs',
+  command: (seed, turnMs) => ({
+    words: [join(root, 'test/hunt/programs.ts'), '--from', `${seed}`, '--seconds', `${turnMs / 1_000}`],
+  }),
+  outcome: announcedTurn(last => `node test/hunt/programs.ts --seed ${last}`),
+};
+
 export const targets: readonly Target[] = [
   ...Object.keys(simulators).map(swarm => simulator(swarm, '--swarm', swarm)),
   ...Object.keys(variants).map(name => simulator(`group-${name}`, '--swarm', 'group', '--variant', name)),
@@ -72,4 +87,5 @@ export const targets: readonly Target[] = [
     OBS_PRODUCT_SEEDS: `${seed}`,
     OBS_PRODUCT_EVENTS: '10',
   })),
+  ...(isPresent('the comparison with MySQL', ['mysqld', 'mysql', 'mysqldump']) ? [programs] : []),
 ];

@@ -33,6 +33,10 @@ export class MysqlServer {
     }
   }
 
+  get port(): number {
+    return this.#server.port;
+  }
+
   /** As root, without a database. */
   connect(options: ConnectionOptions = {}): Promise<Connection> {
     return this.#server.connect(options);

@@ -23,25 +23,30 @@ export async function prepareTables(connection: Connection): Promise<void> {
 
 type Row = readonly (string | null)[];
 
-interface Result {
+export interface Result {
   readonly rows: readonly Row[];
   readonly columns: readonly FieldPacket[];
 }
 
-const doubleType = 5;
+/** The digits that count, by the protocol's codes of FLOAT and DOUBLE. The last ones depend on the operations. */
+const significantDigits: Readonly<Record<number, number>> = { 4: 6, 5: 13 };
+
+export const hasOrder = (sql: string): boolean => / ORDER BY [^)]*$| LIMIT \d$/.test(sql);
+
+/** The rows without what MySQL leaves open: the last digits of a fraction, the sign of 0, and their order. */
+export function comparableRows({ rows, columns }: Result, isOrdered: boolean): readonly Row[] {
+  const rounded = rows.map(row =>
+    row.map((value, at) => {
+      const digits = significantDigits[columns[at]?.columnType ?? 0];
+      return value === null || digits === undefined ? value : (Number(value) + 0).toPrecision(digits);
+    }),
+  );
+  return isOrdered ? rounded : rounded.toSorted((a, b) => (JSON.stringify(a) < JSON.stringify(b) ? -1 : 1));
+}
 
 async function query(connection: Connection, sql: string, isOrdered: boolean): Promise<Result> {
-  const [given, columns] = await connection.query(sql);
-  // The last digit of a DOUBLE depends on the order of the operations, and MySQL writes -0.
-  const rows = (given as Row[]).map(row =>
-    row.map((value, at) =>
-      value !== null && columns[at]?.columnType === doubleType ? (Number(value) + 0).toPrecision(13) : value,
-    ),
-  );
-  return {
-    columns,
-    rows: isOrdered ? rows : rows.toSorted((a, b) => (JSON.stringify(a) < JSON.stringify(b) ? -1 : 1)),
-  };
+  const [rows, columns] = await connection.query(sql);
+  return { columns, rows: comparableRows({ rows: rows as Row[], columns }, isOrdered) };
 }
 
 interface Outcome extends Result {
@@ -57,7 +62,7 @@ async function outcomeOf(connection: Connection, sql: string): Promise<Outcome> 
   try {
     if (!isWrite)
       return {
-        ...(await query(connection, sql, / ORDER BY [^)]*$| LIMIT \d$/.test(sql))),
+        ...(await query(connection, sql, hasOrder(sql))),
         warnings: await warnings(),
       };
     const [{ affectedRows }] = await connection.query<ResultSetHeader>(sql);

@@ -1,8 +1,6 @@
-/**
- * Generates statements from a seed. In the grammar, `{kind}` stands for any form of that kind, and every
- * expression has a known type.
- */
+/** Generates single statements from a seed. Every expression has a known type. */
 import { SimRandom } from '../sim/random.ts';
+import { alternatives, expand, type Grammar, type Rules } from './grammar.ts';
 
 export const setup: readonly string[] = [
   'DROP TABLE IF EXISTS t, u',
@@ -24,10 +22,7 @@ export const setup: readonly string[] = [
   `INSERT INTO u VALUES (1, 1, 2.5, 'apple', '2024-01-31'), (2, 1, NULL, 'pear', NULL), (3, 2, -7.0, '7', '2020-05-05'), (4, NULL, 7.0, 'x', '2024-03-01')`,
 ];
 
-const alternatives = (text: string): readonly string[] => text.trim().split(/\s*¦\s*/);
-
-/** Forms without parts, which end the recursion. */
-const leaves: Readonly<Record<string, readonly string[]>> = {
+const leaves: Rules = {
   int: alternatives('t.i ¦ t.k ¦ t.b ¦ t.id ¦ 0 ¦ 1 ¦ 2 ¦ 7 ¦ -3 ¦ 12 ¦ 100'),
   decimal: alternatives('t.p ¦ t.q ¦ t.p ¦ 0.5 ¦ 2.50 ¦ -1.25 ¦ 19.99 ¦ 0.1'),
   double: alternatives('t.f ¦ t.f ¦ 2.5e0 ¦ 1e2'),
@@ -40,7 +35,7 @@ const leaves: Readonly<Record<string, readonly string[]>> = {
   condition: alternatives("t.i IS NULL ¦ t.k > 0 ¦ t.e = 'low' ¦ t.id < 4 ¦ TRUE"),
 };
 
-const forms: Readonly<Record<string, readonly string[]>> = {
+const forms: Rules = {
   int: alternatives(`
     ({int} + {int}) ¦ ({int} - {int}) ¦ ({int} * {small}) ¦ {int} DIV {int} ¦ ({int} % {int}) ¦ -(t.i + {small}) ¦ ABS({int}) ¦ SIGN({number}) ¦
     (t.n + {count}) ¦ FLOOR({decimal}) ¦ CEIL({decimal}) ¦ ROUND({int}, -1) ¦ CAST({number} AS SIGNED) ¦ CAST({text} AS SIGNED) ¦
@@ -93,8 +88,7 @@ const forms: Readonly<Record<string, readonly string[]>> = {
     ({condition}) IS NOT TRUE ¦ NOT ({condition}) ¦ ({condition} AND {condition}) ¦ ({condition} OR {condition}) ¦ ({condition} XOR {condition})`),
 };
 
-/** Choices that do not count as a level of nesting. */
-const choices: Readonly<Record<string, readonly string[]>> = {
+const choices: Rules = {
   exact: alternatives('{int} ¦ {decimal}'),
   number: alternatives('{int} ¦ {decimal} ¦ {double}'),
   moment: alternatives('{date} ¦ {datetime}'),
@@ -168,22 +162,13 @@ const choices: Readonly<Record<string, readonly string[]>> = {
   sorted: alternatives("CONCAT({text}) ¦ ({exact} + 0) ¦ {moment} ¦ {time} ¦ {caseless} ¦ t.e ¦ t.j->'$.a'"),
 };
 
-function expand(random: SimRandom, text: string, depth: number): string {
-  return text.replaceAll(/\{(\w+)\}/g, (_, kind: string) => {
-    const chosen = choices[kind];
-    if (chosen !== undefined) return expand(random, random.pick(chosen), depth);
-    const isLeaf = depth === 0 || random.chance(1, 5);
-    return expand(random, random.pick((isLeaf ? leaves : forms)[kind] ?? []), depth - 1);
-  });
-}
+export const statementGrammar: Grammar = { leaves, forms, choices };
 
 export const isShortSeed = (seed: number): boolean => seed % 2 === 1;
 
 export function statementOf(seed: number): string {
   const isShort = isShortSeed(seed);
   const random = new SimRandom(seed);
-  return expand(random, isShort ? '{short}' : '{statement}', isShort ? 0 : random.between(1, 3)).replaceAll(
-    /\s*\n\s*/g,
-    ' ',
-  );
+  const [start, depth] = isShort ? ['{short}', 0] : ['{statement}', random.between(1, 3)];
+  return expand(statementGrammar, random, start, depth);
 }

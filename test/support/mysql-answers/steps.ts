@@ -28,16 +28,21 @@ async function answerOf(client: Connection, sql: string): Promise<Step[1]> {
   }
 }
 
-/** Runs the steps in an emptied database, and returns them with the answers that they got. */
-export async function answered(client: Connection, steps: readonly Step[]): Promise<Step[]> {
+/** Drops every table and view, and resets the settings that a test may have changed. */
+export async function emptyDatabase(client: Connection): Promise<void> {
   const [tables] = await client.query('SHOW FULL TABLES');
   const drops = (tables as string[][]).map(
-    ([name, kind]) => `DROP ${kind === 'VIEW' ? kind : 'TABLE'} ${name};`,
+    ([name, kind]) => `DROP ${kind === 'VIEW' ? kind : 'TABLE'} \`${name}\`;`,
   );
   await client.query(
     `SET foreign_key_checks = 0; ${drops.join('')} SET foreign_key_checks = 1, time_zone = '+00:00'`,
   );
   await client.query('ALTER DATABASE COLLATE utf8mb4_0900_ai_ci; SET NAMES utf8mb4');
+}
+
+/** Runs the steps in an emptied database, and returns them with the answers that they got. */
+export async function answered(client: Connection, steps: readonly Step[]): Promise<Step[]> {
+  await emptyDatabase(client);
   return continued(client, steps);
 }
 
