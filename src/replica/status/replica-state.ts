@@ -146,7 +146,7 @@ function endedWorkerInfo(work: EndedWork | undefined): Pick<ReplicaReport, 'ende
 
 const stuckAdvice: Advice = {
   code: 'stuck',
-  text: 'Other tenants are not affected. Let it finish, or end it without effect by restarting the server that leads this tenant, which interrupts them too.',
+  text: 'Other tenants are not affected. Let it finish, or end it without effect with KILL QUERY.',
 };
 
 function coolingInfo(

@@ -91,7 +91,7 @@ test('a worker that loses its server copies no WAL into a database file', async 
   let child;
   const noteChild = message => (child = message.process);
   subscribe('child_process', noteChild);
-  const { sites } = await server(...'abcdef');
+  const { sites } = await server('a', 'b', 'c', 'd', 'e', 'f');
   unsubscribe('child_process', noteChild);
   const files = () =>
     sites.flatMap(({ directory }) => ['', '-wal'].map(end => readFileSync(databasePath(directory) + end)));
