@@ -10,8 +10,8 @@
  *
  * Writes run in the thread pool, because on the event loop a stalled disk would stop leases, and in a worker
  * a long statement would. Several writes in flight, or `O_DIRECT`, gain under 5 %; recovery relies on one
- * write, and readers on the page cache. Tenants share no journal: its damage would affect all of them, and even
- * without recovery, one commits only 1.5 times as often before CPU time is the limit.
+ * write, and readers on the page cache. Tenants share no journal: its damage would affect all of them, and
+ * even without recovery, one commits only 1.5 times as often before CPU time is the limit.
  *
  * Must never: touch a file after it is closed, leave log after a truncation point, or write log into a block
  * whose header is invalid or not durable.

@@ -6,7 +6,7 @@
 import { writeSync } from 'node:fs';
 import { endOfError, type WorkerEnd } from '../worker-start.ts';
 
-/** At its heap's limit a thread would end by itself. The memory cap or the kernel ends the process instead. */
+/** At its heap's limit a thread would end. The memory cap or the kernel ends the process instead. */
 export const unlimitedHeap = { maxOldGenerationSizeMb: 2 ** 20 };
 
 /** Writes the reason to standard output, for `main/worker-link.ts`. */
