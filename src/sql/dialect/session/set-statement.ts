@@ -196,6 +196,9 @@ function valueOrColumn(
 ): Pick<Assignment, 'value' | 'column'> {
   const { statement, at, end } = cursor;
   if (cursor.done) throw cursor.error();
+  const only = end === at + 1 ? cursor.peek() : undefined;
+  if (only?.kind === 'number' && losesDigits(only.text))
+    throw notSupported('a variable with more than 15 digits; use a string');
   try {
     const simple = value(cursor, context, room);
     cursor.expectEnd();
@@ -235,7 +238,7 @@ function value(cursor: TokenCursor, context: DialectContext, room: VariableRoom)
     case 'blob':
       return token.bytes ?? null;
     case 'number':
-      if (losesDigits(token.text)) throw notSupported('a variable with more than 15 digits; use a string');
+      if (losesDigits(token.text)) throw cursor.error();
       return numberOf(token.text);
     case 'user-variable':
       return context.userVariable(token.text.toLowerCase());
