@@ -21,7 +21,14 @@ const { values } = parseArgs({
 
 /** Shrinking takes seconds, so only the first difference is shown of those that begin alike. */
 const likeness = ({ kind, sql, mysql }: Finding): string =>
-  `${kind} ${kind === 'accepted' ? String(mysql).slice(0, 4) : sql.match(/\b[A-Z_]{2,}\b/g)?.slice(0, 4)}`;
+  `${kind} ${
+    kind === 'accepted'
+      ? String(mysql).slice(0, 4)
+      : sql
+          .match(/\b[A-Z_]{2,}\b/g)
+          ?.slice(0, 4)
+          .join()
+  }`;
 
 await using sides = await startSides();
 const endsAt = performance.now() + 1_000 * Number(values.seconds ?? 0);
