@@ -78,7 +78,9 @@ function* seal(context: RoleContext, request: Request<'seal'>): Procedure<Contro
   if (row.operation?.id === operationId && row.operation.kind === 'to-standby') {
     row = yield* runOperation(context, row);
   } else if (row.sealed?.operationId !== operationId) {
-    row = yield* beginSeal(context, { operationId, target, group, asks: request });
+    // A late request promises nothing for the epoch after this one.
+    const asks = request.epoch === row.epoch ? request : { archiveName: request.archiveName };
+    row = yield* beginSeal(context, { operationId, target, group, asks });
     row = yield* runOperation(context, row);
   }
   const sealed = row.sealed;

@@ -441,7 +441,8 @@ export function* unsealPrimary(context: RoleContext, row: RoleRow): Procedure<Ro
     context,
     row,
     'U4',
-    each => each,
+    // The primary accepts writes, so it relies on no promise of this site.
+    each => ({ ...each, promisedEpoch: undefined }),
     `primary in epoch ${epoch}${untold && `; ${untold}`}`,
   );
 }

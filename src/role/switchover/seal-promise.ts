@@ -12,23 +12,21 @@
 import { roleEpoch } from '../../base/scalars.ts';
 import type { EpochClaim } from '../ports.ts';
 import { call, type Procedure, type RoleContext, type RoleSettings } from '../procedure.ts';
-import {
-  type FailoverPromise,
-  isSynchronous,
-  protectionOf,
-  type StandbyId,
-  withoutPromise,
-} from '../protection/record.ts';
+import { type FailoverPromise, protectionOf, type StandbyId, withoutPromise } from '../protection/record.ts';
 import type { RoleRow, SealRecord } from '../row.ts';
 
-/** The enrolment in which the target of a synchronous tenant promises, if its primary is the paired site. */
+/**
+ * The enrolment in which a target promises: that in which it holds its primary's synchronous promise. The
+ * primary does not waive that promise, so another copy that held it could be promoted beside this one.
+ */
 export function enrolmentToPromiseIn(
   row: RoleRow,
   primary: string,
   { heldLease }: RoleSettings,
 ): string | undefined {
+  const { promise } = protectionOf(row);
   const isPair = row.group === undefined && heldLease?.peer === primary;
-  return isPair && isSynchronous(protectionOf(row).mode) ? heldLease.enrolment : undefined;
+  return isPair && promise?.maxLagMs === 0 ? promise.enrolment : undefined;
 }
 
 /** Call before a rollback or an operator's failover claims its epoch. Throws OBS_FAILOVER_NO_CONSENT. */
