@@ -3,6 +3,8 @@
  * occur in a generated program, or in the list below with its reason.
  */
 import { expect, test } from 'vitest';
+// The operations import each other in a cycle, which only their table may enter.
+import '../../src/sql/dialect/operations/table.ts';
 import { lex } from '../../src/sql/dialect/lex/lexer.ts';
 import { defaultMode } from '../../src/sql/dialect/lex/portable-text.ts';
 import { effectiveVariables } from '../../src/sql/dialect/session/variables.ts';
