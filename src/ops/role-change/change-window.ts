@@ -42,7 +42,7 @@ export class ChangeWindow {
   }
 
   #measure(ms: number, size: number): void {
-    // The smallest window measures anew, or one unusually quick tenant would keep it small.
+    // The smallest window measures again, or one unusually quick tenant would keep it small.
     this.#quickestMs = size === sizeMin ? ms : Math.min(this.#quickestMs, ms);
     const step = ms <= this.#quickestMs * slowdownMax ? 1 : -1;
     this.#size = Math.max(sizeMin, Math.min(this.#size + step, this.#sizeMax));
