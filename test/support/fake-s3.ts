@@ -78,6 +78,8 @@ export class FakeS3 {
     this.#behaviour = behaviour;
     this.#accessKeyId = accessKeyId;
     this.#server = createServer((request, response) => {
+      // The SDK corrects its clock by every response, not only by a refusal.
+      response.setHeader('date', new Date(Date.now() + (behaviour.aheadMs ?? 0)).toUTCString());
       this.#serve(request, response).catch((error: unknown) => {
         response.destroy(error instanceof Error ? error : new Error(String(error)));
       });
@@ -159,10 +161,9 @@ export class FakeS3 {
     if (region !== undefined && headers.authorization?.includes(`/${region}/`) !== true)
       return { ...error(301, 'PermanentRedirect'), headers: { 'x-amz-bucket-region': region } };
     if (aheadMs === undefined) return undefined;
-    const now = new Date(Date.now() + aheadMs);
     const signed = String(headers['x-amz-date']).replace(/(....)(..)(..T..)(..)/, '$1-$2-$3:$4:');
-    if (Math.abs(Date.parse(signed) - now.getTime()) < 900_000) return undefined;
-    return { ...error(403, 'RequestTimeTooSkewed'), headers: { date: now.toUTCString() } };
+    if (Math.abs(Date.parse(signed) - (Date.now() + aheadMs)) < 900_000) return undefined;
+    return error(403, 'RequestTimeTooSkewed');
   }
 
   #act(

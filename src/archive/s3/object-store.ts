@@ -31,6 +31,7 @@ import { S3Connection, type S3Location } from './connection.ts';
 import { type S3Failure, s3Failure } from './failure.ts';
 import { proxyAgents } from './http-proxy.ts';
 import { PastVersions } from './past-versions.ts';
+import { ReadPace } from './read-pace.ts';
 import { contentMd5, Transfer } from './transfer.ts';
 
 export interface S3StoreOptions extends StoreSurroundings {
@@ -46,6 +47,7 @@ export class S3ObjectStore implements ObjectStore {
   readonly traits = { keepsVersions: false, isBilled: true };
   readonly #options: S3StoreOptions;
   readonly #connection: S3Connection;
+  readonly #pace = new ReadPace();
   /** For errors, which may come from a proxy and not from the store. */
   readonly #proxyNote: string;
   readonly #bucket: string;
@@ -136,6 +138,7 @@ export class S3ObjectStore implements ObjectStore {
     checkKey(key);
     const version = await this.#past?.versionOf(this.#prefix + key);
     if (this.#past !== null && version === undefined) return undefined;
+    await this.#pace.turn();
     return this.#retrying(`${version === undefined ? 'GET' : 'GetObjectVersion'} ${key}`, async transfer => {
       try {
         return await this.#get(key, transfer, range, version);
@@ -204,6 +207,7 @@ export class S3ObjectStore implements ObjectStore {
         ContinuationToken: token,
         StartAfter: token === undefined && after !== '' ? this.#prefix + after : undefined,
       });
+      await this.#pace.turn();
       const page = await this.#retrying(`LIST ${prefix}`, transfer =>
         this.#connection.client.send(command, transfer.options),
       );

@@ -1,4 +1,6 @@
-import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { setImmediate } from 'node:timers/promises';
+import { S3Client } from '@aws-sdk/client-s3';
+import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { ensureFormat, findTenant } from '../../../src/archive/archive-format.ts';
 import { openObjectStore } from '../../../src/archive/store/open.ts';
 import { listAll, listFolders } from '../../../src/archive/store/listing.ts';
@@ -50,6 +52,28 @@ conformsAsObjectStore('S3 in this process', async () => {
       await server.close();
     },
   });
+});
+
+test.for([
+  { requests: 'reads', request: (store, key) => store.get(key), turns: 8 },
+  { requests: 'listings', request: (store, key) => store.list(key), turns: 8 },
+  { requests: 'writes', request: (store, key) => store.putIfAbsent(key, new Uint8Array(1)), turns: 1 },
+])('eight $requests overlap, and start in $turns turns of the event loop', async ({ request, turns }) => {
+  const store = await open((await start()).endpoint, '&create=true');
+  const turnsOfStarts = [];
+  let [turn, ended] = [0, 0];
+  const { send } = S3Client.prototype;
+  // No request ends before all have started.
+  const allStarted = Promise.withResolvers();
+  using _ = vi.spyOn(S3Client.prototype, 'send').mockImplementation(function (...call) {
+    if (turnsOfStarts.push(turn) === 8) allStarted.resolve();
+    return allStarted.promise.then(() => send.apply(this, call));
+  });
+  const running = Array.from({ length: 8 }, (_, index) => request(store, `k${index}`).finally(() => ended++));
+  for (; ended < 8; turn += 1) await setImmediate();
+  await Promise.all(running);
+  expect(new Set(turnsOfStarts).size).toBe(turns);
+  await store.close();
 });
 
 describe('with faults', () => {
