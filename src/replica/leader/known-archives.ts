@@ -213,10 +213,11 @@ export class SiteArchives implements KnownArchives {
     cut: LogPosition,
     precedesWrites = false,
   ): Promise<ClaimAnswer> {
-    const { host, tenant, log, row, term } = this.#options;
+    const { host, tenant, log, row, term, archive } = this.#options;
     return this.#using(name, 'write', undefined, async store => {
       term.mustLast();
-      const fence = new EpochFence({ store, tenant, siteId: site, clock: host.clock, random: host.random });
+      const { clock, random } = host;
+      const fence = new EpochFence({ store, tenant, siteId: site, clock, random, recent: archive.recent });
       const head = chainHeadOf(await fence.head());
       if (head.epoch >= epoch) {
         await new QuietMarkers(store, tenant.incarnation).announceClaim(epoch);

@@ -96,11 +96,11 @@ function* tryFence(context: RoleContext, owed: UnfencedArchive): Procedure<Epoch
   const isOwed = known.some(each => each.name === archive && (each.isConfigured || owed.why === notTriedYet));
   if (!isOwed) return yield* record(context, owed, null);
   try {
-    let head = yield* call('archives', 'inspect', archive);
+    let head = yield* call('archives', 'inspect', archive, false);
     // This site's own claim may have been stored without its notices.
     if (head.epoch < epoch || head.site === context.row().site) {
       yield* call('archives', 'claim', archive, { epoch, site: context.row().site, operationId }, cut);
-      head = yield* call('archives', 'inspect', archive);
+      head = yield* call('archives', 'inspect', archive, false);
     }
     if (head.epoch < epoch) return null;
     const isRival = head.epoch === epoch && head.site !== context.row().site;
