@@ -10,7 +10,7 @@ x-image: &image
   init: true
   restart: unless-stopped
   # A server that stops may hand its primaries over, finishes its transactions and archives its last commits.
-  stop_grace_period: 45s
+  stop_grace_period: 90s
 
 x-site: &site
   OBSTANDBY_PEER_HOST: 0.0.0.0

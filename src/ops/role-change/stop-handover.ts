@@ -17,7 +17,7 @@ import type { ServicePorts } from '../../platform/service-ports.ts';
 import { parseBody } from '../../rpc/node-body.ts';
 
 /** Tenants begin to switch over for this long. Those that have begun then get some more time. */
-const startingMs = 20_000;
+const startingMs = 60_000;
 const finishingMs = 5_000;
 /** How long the other site holds a request, and the pause after a failure. */
 const pollMs = 250;

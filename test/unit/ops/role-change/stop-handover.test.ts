@@ -41,15 +41,15 @@ function pair(tenants: number, msEach: number) {
 const never = () => false;
 
 test('a handover that is too long ends in time, between two tenants', async () => {
-  const { a, settle, toB } = pair(1_000, 3_000);
+  const { a, settle, toB } = pair(1_000, 9_000);
   const { value, ms, begun, ended } = await settle(a.give(toB, never));
   expect([value, begun, ended]).toEqual([{ state: 'ended', detail: '7 done' }, 7, 7]);
-  expect(ms).toBeLessThanOrEqual(25_000);
+  expect(ms).toBeLessThanOrEqual(65_000);
 });
 
 test('a switchover that hangs does not hold the server beyond the limit', async () => {
   const { a, settle, toB } = pair(1, 600_000);
-  expect(await settle(a.give(toB, never))).toMatchObject({ value: { state: 'running' }, ms: 25_000 });
+  expect(await settle(a.give(toB, never))).toMatchObject({ value: { state: 'running' }, ms: 65_000 });
 });
 
 test('a second signal lets the running switchover finish, and no other begin', async () => {
