@@ -109,7 +109,8 @@ export class RootService {
   }
 
   async #tick(): Promise<void> {
-    const { rootState, tasks, arbiters, options } = this.#context;
+    const { rootState, tasks, arbiters, watch, options, now } = this.#context;
+    watch.look(now);
     for (const work of [
       () => rootState.retryFailedReads(),
       () => this.#sweeps.noteStatuses(),

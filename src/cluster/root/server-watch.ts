@@ -1,15 +1,16 @@
 /**
  * Tracks which servers are alive, and which replicas they have, from the heartbeats they send to the root
  * service leader every second. Pure. A new leader considers no server dead until it has listened for one full
- * heartbeat timeout.
+ * heartbeat timeout. Only silence that was watched counts, because a stalled leader reads no heartbeats.
  */
 import { type MonoMs, monoMs, type NodeId, type TenantId } from '../../base/scalars.ts';
-import { serverSilenceMs } from '../limits.ts';
+import { heartbeatMs, serverSilenceMs } from '../limits.ts';
 import type { ReplicaChanges, ReplicaReport } from '../topology.ts';
 
 interface Heard {
   readonly leaseMs: number | undefined;
   readonly at: MonoMs;
+  readonly watchedMs: number;
 }
 
 interface Reported {
@@ -22,19 +23,31 @@ interface Reported {
 const noReplicas: ReadonlyMap<TenantId, ReplicaReport> = new Map();
 
 export class ServerWatch {
-  readonly #startedAt: MonoMs;
+  /** For how long this leader has watched, and when it was last seen to run. */
+  #watch: { readonly ms: number; readonly at: MonoMs };
   readonly #onChange: (tenant: TenantId) => void;
   readonly #heard = new Map<NodeId, Heard>();
   readonly #reported = new Map<NodeId, Reported>();
 
   /** `onChange` is called for each tenant whose report on some server may have changed. */
   constructor(startedAt: MonoMs, onChange: (tenant: TenantId) => void) {
-    this.#startedAt = startedAt;
+    this.#watch = { ms: 0, at: startedAt };
     this.#onChange = onChange;
   }
 
+  /** Call at every tick. */
+  look(now: MonoMs): void {
+    this.#watch = { ms: this.#watchedMs(now), at: now };
+  }
+
   hear(node: NodeId, leaseMs: number | undefined, now: MonoMs): void {
-    this.#heard.set(node, { leaseMs, at: now });
+    this.look(now);
+    this.#heard.set(node, { leaseMs, at: now, watchedMs: this.#watch.ms });
+  }
+
+  /** A leader that runs hears at least its own heartbeats, so a longer gap is a stall. */
+  #watchedMs(now: MonoMs): number {
+    return this.#watch.ms + Math.min(now - this.#watch.at, heartbeatMs);
   }
 
   /** False if the changes continue a report that is not the last one here. */
@@ -57,14 +70,12 @@ export class ServerWatch {
 
   /** True if the server sent a heartbeat recently. */
   isAlive(node: NodeId, now: MonoMs): boolean {
-    const heard = this.#heard.get(node);
-    return heard !== undefined && now - heard.at < serverSilenceMs;
+    return this.#heard.has(node) && !this.isSilent(node, now);
   }
 
   /** True if the server has timed out, because it is down or partitioned. */
   isSilent(node: NodeId, now: MonoMs): boolean {
-    const since = this.#heard.get(node)?.at ?? this.#startedAt;
-    return now - since >= serverSilenceMs;
+    return this.#watchedMs(now) - (this.#heard.get(node)?.watchedMs ?? 0) >= serverSilenceMs;
   }
 
   /** True if each of these servers is known to be alive or has timed out. */

@@ -246,6 +246,15 @@ test('a server that cannot come back as it is keeps no other one waiting', async
   ]);
 });
 
+test.for([2_500, 60_000])("the leader's own stall of %i ms is no silence of its servers", async stallMs => {
+  await start(['z1'], 1);
+  await cluster.pass(2_900);
+  cluster.clock.advance(stallMs);
+  await createTenant(cluster, 'shop');
+  await cluster.pass(50);
+  expect(cluster.rootService.rootState.servers.map(({ status }) => status)).toEqual(['ACTIVE']);
+});
+
 test('a server that is only down keeps its place and is shown as inactive', async () => {
   await start(['z1', 'z2', 'z3']);
   const id = await createTenant(cluster, 'shop');
