@@ -39,7 +39,7 @@ import {
   type RoleEffect,
   type RoleSettings,
 } from './procedure.ts';
-import { Recovery } from './recovery.ts';
+import { isUndecidedSwitchover, Recovery } from './recovery.ts';
 import { confirmEpoch, unconfirmed } from './fencing/restart-check.ts';
 import { noWaiver, type Waiver } from './fencing/restart-verdict.ts';
 import {
@@ -121,6 +121,9 @@ interface Entrant {
   /** Absent for a remote site's request and for this site's own work. */
   readonly command?: RoleCommand;
 }
+
+const isAutomatic = ({ command }: Entrant): boolean =>
+  command?.kind === 'activate' && command.automatic !== undefined;
 
 /** The lane's name while a restarted site finishes an opening whose decision was durable. */
 const ownOpening = 'own opening';
@@ -376,8 +379,7 @@ export class RoleCore {
   #enterLane(entrant: Entrant): void {
     const { name, token, procedure, command } = entrant;
     const awaitsRecovery = this.#lane?.name === ownRecovery && command !== undefined;
-    const isAutomatic = command?.kind === 'activate' && command.automatic !== undefined;
-    const switchover = isAutomatic && this.#lane?.name.startsWith('switchover ') === true ? this.#lane : null;
+    const switchover = isAutomatic(entrant) ? this.#switchover : null;
     if (awaitsRecovery || switchover !== null || (this.#isSettling && name !== ownOpening)) {
       if (this.#queue.length < roleProceduresMax) this.#queue.push(entrant);
       else this.#refuseLane(entrant);
@@ -392,11 +394,23 @@ export class RoleCore {
     }
   }
 
+  /** The lane, if it runs a switchover to this site or the rollback of one. */
+  get #switchover(): Running | null {
+    const name = this.#lane?.name ?? '';
+    const isRecorded = isUndecidedSwitchover(this.#row) || this.#row.operation?.kind === 'undo';
+    const continues = isRecorded && [ownRecovery, 'resume', 'rollback'].includes(name);
+    return continues || name.startsWith('switchover ') ? this.#lane : null;
+  }
+
   /** A switchover that waits for a lost primary would keep the automatic failover out until a timeout. */
   #interrupt(switchover: Running): void {
     const { remoteWait } = switchover;
     if (remoteWait === null || !this.#waiting.delete(remoteWait)) return;
     this.#abandoned.add(remoteWait);
+    this.#failWait(switchover);
+  }
+
+  #failWait(switchover: Running): void {
     const details = { operation: 'automatic failover', tenant: this.#row.tenant };
     this.#resume(switchover, { kind: 'failed', error: new ObError('OBS_ROLE_OPERATION_RUNNING', details) });
   }
@@ -630,10 +644,14 @@ export class RoleCore {
       // A sleep resets the count, because the restart check retries for as long as a site is unreachable.
       running.effects = next.value.port === 'timer' ? 0 : running.effects + 1;
       assert(!running.lane || running.effects <= roleEffectsMax, 'a role change ends');
+      const isRemote = ['peers.control', 'local.caughtUpTo'].includes(next.value.kind);
+      // The switchover may have been busy when the failover arrived, or may have ignored the interruption.
+      if (isRemote && running === this.#switchover && this.#queue.some(isAutomatic))
+        return this.#failWait(running);
       const effectId = this.#nextEffectId;
       this.#nextEffectId += 1;
       this.#waiting.set(effectId, running);
-      running.remoteWait = ['peers.control', 'local.caughtUpTo'].includes(next.value.kind) ? effectId : null;
+      running.remoteWait = isRemote ? effectId : null;
       this.#outputs.push({ kind: 'effect', effectId, effect: next.value });
     } catch (error) {
       if (!(error instanceof ObError)) throw error;

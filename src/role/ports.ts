@@ -279,8 +279,11 @@ export interface LifeSigns {
 
 /** The site's part in automatic failover. It is called only at a site that is enrolled. */
 export interface SiteLeasePort {
-  /** Resolves once the other site can no longer promote this tenant automatically from `epoch`. */
-  waiveEpoch(epoch: RoleEpoch): Promise<void>;
+  /**
+   * Resolves once the other site can no longer promote this tenant automatically from `epoch`. With
+   * `isUnopened`, it waives only the promise that this site has made for that epoch before opening it.
+   */
+  waiveEpoch(epoch: RoleEpoch, isUnopened?: boolean): Promise<void>;
   /** Whether promotions under this revocation may still begin. */
   confirm(revocation: Revocation): Promise<boolean>;
   /** For each promise, whether the other site's lease is revoked and has left no waiver of it. */

@@ -278,6 +278,8 @@ export interface RoleOperation extends Pick<SealRecord, 'promisedIn'> {
   readonly fenced?: FencedRecord;
   /** The value that a failover's rollback restores. */
   readonly previousRecoveryUntilScn: Scn;
+  /** The value that a switchover's rollback restores. The request of an earlier one may still arrive. */
+  readonly previousPromisedEpoch?: RoleEpoch | undefined;
   /** In a reopen, the first half was done, so a lost claim leaves a sealed standby with no role change. */
   readonly sealComplete: boolean;
   /** For a reopen: why no other site can open on this seal, or `archive` if the chain must decide. */

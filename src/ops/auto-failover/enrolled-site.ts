@@ -148,7 +148,7 @@ export class EnrolledSite {
 
   async plan(): Promise<FailoverPlan> {
     const rows = await this.#ports.store.recentRows();
-    return planFailover(rows, termsOf(this.core), incarnation => this.core.waivers.of(incarnation));
+    return planFailover(rows, termsOf(this.core), row => this.core.waivers.against(row));
   }
 
   grantToServer(): Promise<ServerGrant | null> {

@@ -74,7 +74,7 @@ class AutomaticFailover implements Authority {
     this.#members = Map.groupBy(rows.filter(isMember), ({ group }) => group?.name);
     this.#terms = { ...termsOf(core), generation: core.state.generation };
     this.#time = ports.clock.wall();
-    const { promote } = planFailover(rows, this.#terms, incarnation => core.waivers.of(incarnation));
+    const { promote } = planFailover(rows, this.#terms, row => core.waivers.against(row));
     const starting = this.#isConfirmed() ? promote.map(({ row }) => row) : [];
     this.due = new Map([...rows.filter(isMidFailover), ...starting].map(row => [row.tenant, row]));
     // A pass that only readmits the other site need not wait for the rest of the root service.
@@ -137,8 +137,8 @@ class AutomaticFailover implements Authority {
     return this.#core.confirms({ enrolment: enrolment.id, generation });
   }
 
-  #orderFor({ incarnation }: RoleRow): AutomaticOrder {
-    return { ...this.#terms, waiver: this.#core.waivers.of(incarnation) };
+  #orderFor(row: RoleRow): AutomaticOrder {
+    return { ...this.#terms, waiver: this.#core.waivers.against(row) };
   }
 }
 

@@ -6,7 +6,7 @@ import type { RoleView } from '../../role/core.ts';
 import { RoleDriver } from '../../role/driver.ts';
 import type { GroupMember } from '../../role/group/membership.ts';
 import { isMidFailover } from '../../role/observer/eligibility.ts';
-import { wholeEpoch } from '../../role/observer/waivers.ts';
+import { epochWaiver } from '../../role/observer/waivers.ts';
 import type { Members, RoleStore, SiteLeasePort } from '../../role/ports.ts';
 import type { RoleSettings } from '../../role/procedure.ts';
 import { protectionOf } from '../../role/protection/record.ts';
@@ -184,7 +184,7 @@ export abstract class LeaderServices {
     const { incarnation } = record;
     const { siteLease, sightings: sites } = host;
     const lease: SiteLeasePort = {
-      waiveEpoch: epoch => term.race(siteLease.waive({ incarnation, epoch, version: wholeEpoch })),
+      waiveEpoch: (...terms) => term.race(siteLease.waive(epochWaiver(incarnation, ...terms))),
       areKept: promises => term.race(siteLease.areKept(promises)),
       revoke: request => term.race(siteLease.revoke(request)),
       confirm: revocation => term.race(siteLease.confirm(revocation)),

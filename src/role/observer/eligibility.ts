@@ -95,13 +95,13 @@ export interface FailoverPlan {
 export function planFailover(
   rows: readonly RoleRow[],
   terms: FailoverTerms,
-  waiverOf: (incarnation: string) => Waiver | null,
+  waiverOf: (row: RoleRow) => Waiver | null,
 ): FailoverPlan {
   const copies = Map.groupBy(rows, ({ incarnation }) => incarnation);
   const promote: FailoverPlan['promote'][number][] = [];
   const stay: FailoverPlan['stay'][number][] = [];
   for (const row of rows) {
-    const found = eligibilityOf(row, terms, waiverOf(row.incarnation));
+    const found = eligibilityOf(row, terms, waiverOf(row));
     if (found === null || decidedOrder(row) !== undefined) continue;
     if (found.kind === 'stays') stay.push({ row, why: found.why });
     else if (found.maxLossMs === null && copies.get(row.incarnation)?.length !== 1)

@@ -45,6 +45,8 @@ export type ControlRequest =
       readonly archiveName: string | null;
       /** Asks for a grant with `SealRecord.promisedIn`. */
       readonly promisedIn?: string;
+      /** The caller's name for the tenant, which tells it from another copy at its site. */
+      readonly promisedBy?: string;
       /** Present if the caller switches over with its group. */
       readonly group?: string;
     }
@@ -239,6 +241,7 @@ function readRequest(op: ControlOp, fields: JsonFields): ControlRequest {
         target: fields.object('target', readSite),
         archiveName: fields.textOrNull('archiveName'),
         ...readPromise(fields),
+        ...(fields.has('promisedBy') && { promisedBy: fields.text('promisedBy') }),
         ...readGroup(fields),
       };
     case 'grant':

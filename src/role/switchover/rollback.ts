@@ -441,8 +441,8 @@ export function* unsealPrimary(context: RoleContext, row: RoleRow): Procedure<Ro
     context,
     row,
     'U4',
-    // The primary accepts writes, so it relies on no promise of this site.
-    each => ({ ...each, promisedEpoch: undefined }),
+    // The primary can no longer be sealed for this switchover, so it never relies on the promise made for it.
+    each => ({ ...each, ...(operation.promisedIn && { promisedEpoch: operation.previousPromisedEpoch }) }),
     `primary in epoch ${epoch}${untold && `; ${untold}`}`,
   );
 }

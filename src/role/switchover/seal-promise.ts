@@ -15,10 +15,13 @@ import { call, type Procedure, type RoleContext, type RoleSettings } from '../pr
 import { type FailoverPromise, protectionOf, type StandbyId, withoutPromise } from '../protection/record.ts';
 import type { RoleRow, SealRecord } from '../row.ts';
 
-/**
- * The enrolment in which a target promises: that in which it holds its primary's synchronous promise. The
- * primary does not waive that promise, so another copy that held it could be promoted beside this one.
- */
+/** What a target says of its promise in the request for the seal. */
+export interface TargetPromise {
+  readonly promisedIn?: string;
+  readonly promisedBy?: string;
+}
+
+/** The enrolment in which a target promises: that in which it holds its primary's synchronous promise. */
 export function enrolmentToPromiseIn(
   row: RoleRow,
   primary: string,
@@ -29,11 +32,32 @@ export function enrolmentToPromiseIn(
   return isPair && promise?.maxLagMs === 0 ? promise.enrolment : undefined;
 }
 
-/** Call before a rollback or an operator's failover claims its epoch. Throws OBS_FAILOVER_NO_CONSENT. */
+/**
+ * Whether the primary's own promise is to the copy that asks for the seal. That copy may hold an outdated
+ * promise, and the holder of the current one could then be promoted beside it.
+ */
+export function hasPromisedTo(
+  row: RoleRow,
+  site: string,
+  { promisedIn, promisedBy }: TargetPromise,
+): boolean {
+  const { promise } = protectionOf(row);
+  if (promise === undefined || promise.enrolment !== promisedIn) return false;
+  return promise.standby.site === site && promise.standby.tenant === promisedBy;
+}
+
+/**
+ * Call before a rollback or an operator's failover claims its epoch. The failover may still be rolled back,
+ * so the waiver must cover no promise of the other site. Throws OBS_FAILOVER_NO_CONSENT.
+ */
 export function* waivePromisedEpoch(context: RoleContext): Procedure<void> {
-  const { promisedEpoch, epoch } = context.row();
-  if (promisedEpoch !== undefined && promisedEpoch >= epoch && context.settings.isEnrolled === true)
-    yield* call('lease', 'waiveEpoch', promisedEpoch);
+  if (context.settings.isEnrolled !== true) return;
+  const { promisedEpoch, epoch, opening } = context.row();
+  // The giver of a cold tenant is already in the taker's epoch.
+  if (promisedEpoch === epoch)
+    yield* call('lease', 'waiveEpoch', opening?.epoch === epoch ? epoch : roleEpoch(epoch - 1));
+  else if (promisedEpoch !== undefined && promisedEpoch > epoch)
+    yield* call('lease', 'waiveEpoch', promisedEpoch, true);
 }
 
 /** Both sites derive the same promise. Its version is below that of every later one. */

@@ -151,6 +151,11 @@ function refuseForeignSeal(row: RoleRow, seal: SealRecord): void {
   if (seal.arbiter === 'network' && seal.target !== null && seal.target.site !== row.site) {
     throw new ObError('OBS_ROLE_NOT_GRANTED', { operation: seal.operationId, site: seal.target.site });
   }
+  // The copy that promised has the switchover in its row, and does not search for the seal.
+  if (seal.promisedIn !== undefined) {
+    const nextStep = 'Another copy of the tenant at this site has asked for it. Resume or roll back there.';
+    throw new ObError('OBS_ROLE_NOT_GRANTED', { operation: seal.operationId, site: row.site, nextStep });
+  }
 }
 
 export const unexpected = (address: string, got: string, wanted: string): ObError =>

@@ -187,7 +187,7 @@ export function* beginSwitchover(context: RoleContext, operationId: string): Pro
     operation: {
       ...newOperation(operationId, 'switchover', context.now()),
       peer: plan.peer,
-      ...(promisedIn && { promisedIn }),
+      ...(promisedIn && { promisedIn, previousPromisedEpoch: context.row().promisedEpoch }),
     },
     checked: [
       { step: 'O1', detail: untold === '' ? plan.finding : `${plan.finding}; ${untold}` },
@@ -222,9 +222,10 @@ export function* sealPrimary(context: RoleContext, row: RoleRow): Procedure<Role
   } as const;
   let reply: ControlReply;
   try {
-    reply = yield* askLeader(context, address, { ...request, ...(promisedIn && { promisedIn }) });
+    const promise = promisedIn && { promisedIn, promisedBy: row.tenant };
+    reply = yield* askLeader(context, address, { ...request, ...promise });
   } catch (error) {
-    // Until 0.10: a primary of 0.8.0 refuses the field. This site then opens with a promise that it ignores.
+    // Until 0.10: a primary of 0.8.0 refuses these fields. This site then opens with a promise that it ignores.
     if (promisedIn === undefined || !isObError(error, 'OBS_ROLE_REQUEST_INVALID')) throw error;
     reply = yield* askLeader(context, address, request);
   }

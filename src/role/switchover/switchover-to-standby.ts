@@ -25,7 +25,9 @@ import {
   refuseFenced,
   refuseUnconfirmed,
   refuseUnfinished,
+  rowChanged,
 } from '../transition.ts';
+import { hasPromisedTo, type TargetPromise } from './seal-promise.ts';
 
 export interface SealOrder {
   readonly operationId: string;
@@ -33,7 +35,7 @@ export interface SealOrder {
   readonly target: SiteAddress | null;
   readonly group?: string | undefined;
   /** What the requesting site has said of itself. */
-  readonly asks?: { readonly archiveName: string | null; readonly promisedIn?: string };
+  readonly asks?: TargetPromise & { readonly archiveName: string | null };
 }
 
 /**
@@ -76,8 +78,10 @@ export function* beginSeal(context: RoleContext, order: SealOrder): Procedure<Ro
   const found = yield* checkSealable(context, order);
   if (context.settings.isStopping === true) throw new ObError('OBS_SQL_SERVER_SHUTDOWN');
   const archive = yield* call('archive', 'configured');
-  const isForPeer = order.target !== null && order.target.site === context.settings.heldLease?.peer;
-  const promisedIn = isForPeer ? order.asks?.promisedIn : undefined;
+  const { target, asks } = order;
+  const isForPeer = target !== null && target.site === context.settings.heldLease?.peer;
+  const keepsPromise = (row: RoleRow): boolean => isForPeer && hasPromisedTo(row, target.site, asks ?? {});
+  const promisedIn = keepsPromise(context.row()) ? asks?.promisedIn : undefined;
   // Any other seal is written to the archive, where any standby can find it, whichever site requested it.
   const chainDecides = archive !== null && promisedIn === undefined;
   const operation: RoleOperation = {
@@ -112,6 +116,7 @@ export function* beginSeal(context: RoleContext, order: SealOrder): Procedure<Ro
       if (row.role !== 'PRIMARY') {
         throw new ObError('OBS_ROLE_NOT_PRIMARY', { tenant: row.tenant, role: row.role });
       }
+      if (promisedIn !== undefined && !keepsPromise(row)) throw rowChanged(row);
     },
     build: row => ({
       ...row,

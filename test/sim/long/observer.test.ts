@@ -4,7 +4,7 @@
 import { expect, test } from 'vitest';
 import { runWithCrash } from '../observer/crash-run.ts';
 import { Sim, simulate } from '../observer/machines.ts';
-import { type Fault, faults, lostAtAnyStep } from '../observer/switchover-runs.ts';
+import { type Fault, faults, forcedDuringSwitchover, lostAtAnyStep } from '../observer/switchover-runs.ts';
 import { ObserverWorld } from '../observer/world.ts';
 import { runSeeds } from '../simulators.ts';
 import { testSwarm } from '../swarm-tests.ts';
@@ -47,6 +47,10 @@ test.for(['A', 'B'].flatMap(site => Object.keys(faults).map(fault => [site, faul
     expect(outcomes).toEqual(new Set(['failovers', 'losses without a failover']));
   },
 );
+
+test.for([1, 2])('a forced failover that lacks its waiver names a way forward (seed %i)', async seed => {
+  expect(await forcedDuringSwitchover(seed)).toMatchObject({ 'manual failovers': 1 });
+});
 
 test.for([
   [[1, 1], {}, [3_000, 2_000]],

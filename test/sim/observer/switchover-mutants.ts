@@ -3,9 +3,19 @@ import { ObError } from '../../../src/base/errors.ts';
 import { RoleCore } from '../../../src/role/core.ts';
 import type { Mutant } from '../mutation.ts';
 import { wrap } from '../patch.ts';
-import { alterEffects, ignoresPromise } from '../role/altered-core.ts';
+import { alterEffects, alterSealRequests, alterStoredRows, ignoresPromise } from '../role/altered-core.ts';
 import { waivesNoEpoch } from './mutants.ts';
-import { lateRollback, lostPrimary, overriddenTarget } from './switchover-runs.ts';
+import {
+  abandonedOverride,
+  copyOnHoldersSeal,
+  forcedAfterRollback,
+  lateRollback,
+  lostPrimary,
+  overriddenTarget,
+  requestOfOldEpoch,
+  requestOfOldSwitchover,
+  switchoverToCopy,
+} from './switchover-runs.ts';
 
 export const lostSwitchoverMutants: readonly Mutant[] = [
   {
@@ -50,13 +60,7 @@ export const lostSwitchoverMutants: readonly Mutant[] = [
   },
   {
     mistake: "the target's failover opens the epoch in which it has promised",
-    patches: [
-      alterEffects(effect => {
-        if (effect.kind !== 'store.compareAndSet') return effect;
-        const [expected, next, journal] = effect.parameters;
-        return { ...effect, parameters: [expected, { ...next, promisedEpoch: undefined }, journal] };
-      }),
-    ],
+    patches: [alterStoredRows(next => ({ ...next, promisedEpoch: undefined }))],
     caughtBy: /^W44/,
     script: lostPrimary('S6', 'crashes'),
     seed: 1,
@@ -72,6 +76,83 @@ export const lostSwitchoverMutants: readonly Mutant[] = [
     ],
     caughtBy: /^W45/,
     script: lostPrimary('S6', 'crashes'),
+    seed: 1,
+  },
+  {
+    mistake: 'a seal for a copy without the promise is not preceded by a waiver',
+    patches: [
+      alterSealRequests((_request, { protection }) => ({
+        promisedIn: protection?.promise?.enrolment,
+        promisedBy: protection?.promise?.standby.tenant,
+      })),
+    ],
+    caughtBy: /^X1.*opened epoch 2.*opened epoch 2/,
+    script: switchoverToCopy(false),
+    seed: 1,
+  },
+  {
+    mistake: 'a seal for a copy with an outdated promise is not preceded by a waiver',
+    patches: [
+      alterSealRequests((_request, { protection }) => ({ promisedBy: protection?.promise?.standby.tenant })),
+    ],
+    caughtBy: /^X1.*opened epoch 2.*opened epoch 2/,
+    script: switchoverToCopy(true),
+    seed: 1,
+  },
+  {
+    mistake: "a second copy opens on the seal that was made for the promise's holder",
+    patches: [
+      wrap(
+        RoleCore.prototype,
+        it => it.step,
+        (real, input, now) =>
+          real(input, now).map(output => {
+            const told = output.kind === 'reply' && output.outcome.kind === 'ok' && output.outcome.value;
+            if (!told || !('description' in told) || told.description.sealed === null) return output;
+            const sealed = { ...told.description.sealed, promisedIn: undefined };
+            const value = { ...told, description: { ...told.description, sealed } };
+            return { ...output, outcome: { kind: 'ok', value } };
+          }),
+      ),
+    ],
+    caughtBy: /^X[12]/,
+    script: copyOnHoldersSeal,
+    seed: 1,
+  },
+  {
+    mistake: 'a request from an earlier epoch counts as a promise',
+    patches: [alterSealRequests((_request, { epoch }) => ({ epoch }))],
+    caughtBy: /^(X[12]|W44)/,
+    script: requestOfOldEpoch,
+    seed: 1,
+  },
+  {
+    mistake: "a switchover's rollback leaves the target bound by its promise",
+    patches: [
+      alterStoredRows((next, { step, promisedEpoch }) => (step === 'U3' ? { ...next, promisedEpoch } : next)),
+    ],
+    caughtBy: /^W8/,
+    script: forcedAfterRollback,
+    seed: 1,
+  },
+  {
+    mistake: "a switchover's rollback also ends the promise of an earlier switchover",
+    patches: [
+      alterStoredRows((next, { step }) => (step === 'U3' ? { ...next, promisedEpoch: undefined } : next)),
+    ],
+    caughtBy: /^X[12]/,
+    script: requestOfOldSwitchover,
+    seed: 1,
+  },
+  {
+    mistake: "the waiver of a target's promise also covers its primary's",
+    patches: [
+      alterEffects(effect =>
+        effect.kind === 'lease.waiveEpoch' ? { ...effect, parameters: [effect.parameters[0]] } : effect,
+      ),
+    ],
+    caughtBy: /^X3.*does not fail over/,
+    script: abandonedOverride,
     seed: 1,
   },
 ];

@@ -5,7 +5,7 @@ import { lsn, wallMicros } from '../../../src/base/scalars.ts';
 import type { RoleCommand } from '../../../src/role/commands.ts';
 import type { Outcome } from '../../../src/role/core.ts';
 import { needsLease } from '../../../src/role/observer/site-core.ts';
-import { wholeEpoch } from '../../../src/role/observer/waivers.ts';
+import { epochWaiver } from '../../../src/role/observer/waivers.ts';
 import type { RoleEffect } from '../../../src/role/procedure.ts';
 import { holdsWrites, newStandbyRow, type RoleRow } from '../../../src/role/row.ts';
 import type { ModelSite } from '../role/site.ts';
@@ -258,8 +258,6 @@ export class Tenant {
     else if (effect.kind === 'lease.areKept') lease.areKept(effect.parameters[0]).then(succeeded, failed);
     else if (effect.kind === 'lease.revoke') lease.revoke(effect.parameters[0]).then(succeeded, failed);
     else if (effect.kind === 'lease.waiveEpoch')
-      lease
-        .waive({ incarnation: this.name, epoch: effect.parameters[0], version: wholeEpoch })
-        .then(succeeded, failed);
+      lease.waive(epochWaiver(this.name, ...effect.parameters)).then(succeeded, failed);
   }
 }

@@ -58,7 +58,7 @@ interface Leader {
   lease: (Omit<HeldLease, 'ageMs'> & { readonly askedAt: MonoMs }) | null;
 }
 
-export const idOf = (site: ModelSite): StandbyId => ({ site: site.name, tenant: site.row.tenant });
+export const idOf = (site: ModelSite): StandbyId => ({ site: site.row.site, tenant: site.row.tenant });
 
 export class ProtectionModel {
   readonly released: Released[] = [];

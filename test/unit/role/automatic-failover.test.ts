@@ -5,6 +5,7 @@ import { given } from '../../../src/role/deferred.ts';
 import { eligibilityOf } from '../../../src/role/observer/eligibility.ts';
 import { PrimaryCore } from '../../../src/role/protection/primary-core.ts';
 import { initialProtection, protectionOf, withChange } from '../../../src/role/protection/record.ts';
+import { enrolmentToPromiseIn } from '../../../src/role/switchover/seal-promise.ts';
 import { freshCommand } from '../../sim/role/scenario.ts';
 import { World } from '../../sim/role/world.ts';
 
@@ -48,6 +49,32 @@ test.for([false, true])('a late order is rolled back without a command (restart:
   expect(row).toMatchObject({ role: 'STANDBY', operation: null });
   expect(pulling).toBe(true);
   expect(protectionOf(row).promise).toEqual(promise);
+});
+
+test('an automatic failover ends every later wait of the switchover that it has interrupted', () => {
+  const world = new World({
+    sites: 2,
+    transport: 'network',
+    mutant: (_site, { kind }) =>
+      kind === 'lease.confirm' ? { outcome: { kind: 'ok', value: true } } : undefined,
+  });
+  const b = world.site('B');
+  world.command('B', { kind: 'protection', change: { kind: 'copy', setting, promise } });
+  world.settle();
+  world.command('B', freshCommand(world, 'switchover'));
+  // The switchover goes on after a notice that has failed.
+  const requests = () => b.pending.filter(({ effect }) => effect.kind === 'peers.control');
+  while (!requests().some(({ effect }) => effect.parameters[1].op === 'heir-notice')) world.event();
+  const enrolment = { id: 'one', others: 'leave', observeOnly: false };
+  world.command('B', {
+    ...freshCommand(world, 'activate'),
+    overrides: ['primary', 'archive'],
+    automatic: { enrolment, peer: 'A', generation: 0, waiver: null },
+  });
+  // The primary is frozen, so no request ends.
+  do for (const request of requests()) request.waiting = true;
+  while (world.event());
+  expect(b.row).toMatchObject({ role: 'PRIMARY', opening: { kind: 'activate' } });
 });
 
 /** A primary in maximum availability whose standby has confirmed all of its log at time 0. */
@@ -120,6 +147,17 @@ test('during a switchover, the lease ends before a promise does', () => {
 const protection = { ...initialProtection, ...setting, promise };
 
 test.for([
+  [promise, 'one'],
+  [{ ...promise, maxLagMs: 500 }, undefined],
+  [undefined, undefined],
+])("a target promises only if it holds its primary's synchronous promise: %j", ([held, enrolment]) => {
+  const { row } = new World({ sites: 2, transport: 'network' }).site('B');
+  const settings = { heldLease: { enrolment: 'one', peer: 'A' } };
+  const target = { ...row, protection: { ...protection, promise: held } };
+  expect(enrolmentToPromiseIn(target, 'A', settings)).toBe(enrolment);
+});
+
+test.for([
   [{ keepsPromise: true }, 'promote'],
   [{}, 'stays'],
 ])('a standby with the unanswered request %j for its cold tenant: %s', ([handover, kind]) => {
@@ -129,7 +167,7 @@ test.for([
 });
 
 test.for([
-  { isAnswered: false, waived: [2] },
+  { isAnswered: false, waived: [1] },
   { isAnswered: true, waived: [] },
 ])("an operator's failover at a cold tenant's giver waives its old promise: %j", ({ isAnswered, waived }) => {
   const epochs = [];
