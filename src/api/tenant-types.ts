@@ -149,6 +149,13 @@ export interface TenantInfo {
     readonly checksum: number;
     readonly proposalHistory: readonly ProposalEra[];
   };
+  /** Absent if its role has never changed, and while its sealed log waits for an operator. */
+  readonly roleChange?: {
+    /** When the latest one began or ended, as far as this copy knows. */
+    readonly time: WallMicros;
+    /** At a primary, the id of the site that was primary before. */
+    readonly from?: string | undefined;
+  };
   /** The tenant's last failover to this site. It stays when the roles change again. */
   readonly failover?: FailoverInfo;
   readonly applied: { readonly lsn: Lsn; readonly checkpointLsn: Lsn };
@@ -191,8 +198,8 @@ export interface TenantInfo {
     /** When the newest usable base backup completed. Null if there is none, absent if unknown here. */
     readonly lastBackupTime?: WallMicros | null;
     /**
-     * Every later SCN up to `checkpointScn` can be restored, unless there is a fault. 0 if the archive has
-     * the whole log; null if unknown.
+     * Every later SCN up to `checkpointScn` can be restored, unless there is a fault. Null if unknown. A stored
+     * status may have 0 if the archive has the whole log.
      */
     readonly restorableFromScn?: Scn | null;
     /**
@@ -200,8 +207,6 @@ export interface TenantInfo {
      * before the next base backup. Absent if unknown.
      */
     readonly purgeableFromScn?: Scn | null | undefined;
-    /** When the tenant was first archived here. That precedes `createTime` after an undrop or a restore. */
-    readonly beginTime?: WallMicros;
     /** The effective lag target. Absent while no archiver runs. */
     readonly lagTargetMs?: number;
     /** Present while that is the longer target, because standbys have the log. A restore ends it. */

@@ -11,6 +11,7 @@ import type { ObjectStore } from '../platform/object-store.ts';
 import type { ArchivedTenant } from './archive-format.ts';
 import { type ArchiveHead, headOf } from './chain/archive-head.ts';
 import { chooseBackup, isArchived, listBaseBackups } from './backup/base-backup.ts';
+import { firstRestorableScn } from './backup/restore-base.ts';
 import type { ChainHead } from './chain/chain-core.ts';
 import {
   type BackupObjects,
@@ -20,7 +21,7 @@ import {
   type RestoreBase,
 } from './archiver/integrity-core.ts';
 import { TenantLayout } from './layout.ts';
-import { listedKeysMaxDefault } from './limits.ts';
+import { adoptionScanBytes, listedKeysMaxDefault } from './limits.ts';
 import { isCold, objectExists, orCold } from './store/cold-storage.ts';
 import { listPages } from './store/listing.ts';
 import { ManifestChain } from './chain/manifest-chain.ts';
@@ -128,7 +129,8 @@ async function restoreBase(
       records: listed.length + cold.length,
       keys: backup?.pieces.map(({ key }) => key) ?? [],
     };
-    if (backup === null) return { from: lsn(0), objects };
+    const logStart = await completeLogStart(store, reader, archived);
+    if (backup === null) return { from: lsn(0), objects, earliestScn: logStart ?? null };
     // Backups of an idle tenant start at the same checkpoint, and are then listed in random order.
     const times = listed.filter(({ start }) => start.scn === backup.start.scn).map(({ wall }) => wall);
     const [piece] = await missingPieces(store, backup);
@@ -136,7 +138,7 @@ async function restoreBase(
     const retired = new Set(keysOf(head.state.retired));
     const layout = new TenantLayout(tenant.incarnation);
     const kept = listed.filter(({ backupId }) => !retired.has(layout.backupRecord(backupId)));
-    const earliestScn = await earliestRestorable(reader, archived, kept, backup);
+    const earliestScn = logStart ?? (await earliestBackup(reader, archived, kept, backup));
     const purgeScn = purgeScnOf(head, kept.slice(0, kept.indexOf(backup) + 1));
     return {
       from: backup.start.lsn,
@@ -169,14 +171,28 @@ function purgeScnOf({ state }: ChainHead, backups: readonly BackupRecord[]): Scn
   return scns.length === 0 ? undefined : scn(Math.min(...scns));
 }
 
-/** The start of `readCatalog`'s last range, or 0 if the log is complete. `newest` is known to be usable. */
-async function earliestRestorable(
+/** Where `readCatalog`'s last range starts if it needs no backup. Missing segments are reported apart. */
+async function completeLogStart(
+  store: ObjectStore,
+  reader: ArchiveReader,
+  { begin, end }: ArchiveHead,
+): Promise<Scn | undefined> {
+  if (begin?.lsn !== 0 || end === null) return undefined;
+  try {
+    return await firstRestorableScn(store, reader, Math.min(end.lsn, adoptionScanBytes));
+  } catch (error) {
+    if (isUnreadable(error) || isObError(error, 'OBS_ARCHIVE_OBJECT_MISSING')) return undefined;
+    throw error;
+  }
+}
+
+/** Where that range starts otherwise. `newest` is known to be usable. */
+async function earliestBackup(
   reader: ArchiveReader,
   { begin, epochs }: ArchiveHead,
   backups: readonly BackupRecord[],
   newest: BackupRecord,
 ): Promise<Scn> {
-  if (begin?.lsn === 0) return scn(0);
   for (const { start, minimum } of backups.toSorted((one, other) => one.minimum.scn - other.minimum.scn)) {
     if (minimum.scn >= newest.minimum.scn) break;
     if (begin === null || start.lsn < begin.lsn) continue;

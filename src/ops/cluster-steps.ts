@@ -1,7 +1,7 @@
 /** Derives the actions that an operator must take for the servers and replicas of a cluster. Pure. */
 import { addressOf, failureOf, serverOf } from '../api/cluster/cluster-lookup.ts';
 import type { ClusterInfo, ReplicaInfo } from '../api/cluster/cluster-types.ts';
-import { type Problem, problemText } from '../api/status/problem.ts';
+import { dormantProblem, type Problem, problemText } from '../api/status/problem.ts';
 import { localityText, localityWithout, parseLocality } from '../cluster/locality.ts';
 
 /** One line for each required action or change in progress. */
@@ -42,7 +42,7 @@ export function clusterProblems(cluster: ClusterInfo): Problem[] {
   const addDormant = 2 * cluster.silent.length >= cluster.servers.length ? addOutage : add;
   if (dormant > 0)
     addDormant(
-      `Dormant replicas: ${dormant}`,
+      `${dormantProblem}: ${dormant}`,
       'Each starts on its first request, or in its turn. Wait for them before you stop a server.',
     );
   const reported = Map.groupBy(cluster.replicas, ({ tenantId }) => tenantId);

@@ -92,6 +92,10 @@ export interface AutoFailoverInfo
   readonly reachesSite: boolean;
   /** The site that an automatic failover has replaced, until it is back and fenced. */
   readonly replaced: 'this' | 'other' | null;
+  /** Present if this site has replaced the other one, and an operator began that. */
+  readonly isByOperator?: true;
+  /** Present if a site cannot use the observer. If neither can, it is about this one. */
+  readonly observerFault?: { readonly isHere: boolean; readonly problem: string };
   /** Microseconds since 1970. */
   readonly failedOverAt: number | null;
   /** One entry per site whose primaries have a standby at the other, as far as the sites can connect. */
@@ -109,6 +113,10 @@ export const failoverObstacles = ({ findings, takeovers }: AutoFailoverInfo): Si
   ...findings,
   ...takeovers.flatMap(({ obstacles }) => obstacles),
 ];
+
+/** Whether one of the two sites depends on the other for its lease. */
+export const lacksObserver = ({ reachesObserver, observerFault }: AutoFailoverInfo): boolean =>
+  !reachesObserver || observerFault !== undefined;
 
 /**
  * Whether an automatic failover could happen now, whichever site with standbys were lost. Observe-only mode

@@ -10,6 +10,7 @@ import type { OpenDecisionInfo } from './open-types.ts';
 import { protectionInput } from './protection-types.ts';
 import type { CauseCode } from '../status/problem.ts';
 import type { UnreadyTenant } from '../status/readiness.ts';
+import type { Transition } from '../status/transitions.ts';
 import { batchParallelDefault, batchParallelMax, type TenantOutcome } from '../tenant-batch.ts';
 import type { LossCertificate, Progress, StepReport } from '../tenant-types.ts';
 
@@ -204,6 +205,11 @@ export interface SiteInfo {
   readonly openDecisions?: readonly OpenDecisionInfo[];
   /** A bulk role change that was interrupted. */
   readonly interrupted: { readonly kind: SiteRoleChange['kind']; readonly tenants: number } | null;
+  /**
+   * Present while a role change of many tenants runs here. Also for some seconds after that, after the root
+   * service has started, and after a paired site has returned.
+   */
+  readonly transition?: Transition;
   /** Absent unless automatic failover is enabled. */
   readonly autoFailover?: AutoFailoverInfo;
 }

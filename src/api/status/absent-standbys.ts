@@ -27,6 +27,16 @@ export function archiveStandbysOf(
   });
 }
 
+/** Returns whether a standby follows a primary now, over the network or through the archive. */
+export function standbyTestAt(site: Pick<SiteInfo, 'archiveStandbys'> | null): (info: TenantInfo) => boolean {
+  const reported = new Set(
+    site?.archiveStandbys?.flatMap(({ isCurrent, ready, unready }) =>
+      isCurrent ? [...ready, ...unready] : [],
+    ),
+  );
+  return ({ incarnation, followers }) => reported.has(incarnation) || followers.some(each => each.connected);
+}
+
 /** Adds each unreachable paired site to the primaries that do not list it, without a position. */
 export function withAbsentStandbys(
   tenants: readonly TenantInfo[],

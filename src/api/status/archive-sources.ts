@@ -2,8 +2,8 @@
 import { countText } from '../../base/quantities.ts';
 import { shellWord } from '../../base/shell-word.ts';
 import type { TenantInfo } from '../tenant-types.ts';
-import { archiveStandbysOf } from './absent-standbys.ts';
-import { latest, namesOf, namesText, type Outage, type OutageFacts } from './outage.ts';
+import { archiveStandbysOf, standbyTestAt } from './absent-standbys.ts';
+import { isPrimary, latest, namesOf, namesText, type Outage, type OutageFacts } from './outage.ts';
 import { unlistedProblem } from './problem.ts';
 import { sourceAddresses, sourceArchive } from './source-site.ts';
 
@@ -37,15 +37,23 @@ export const silentArchiveStandbys = ({ tenants, site }: OutageFacts): Outage[] 
       ({ standby, primaries }) =>
         !standby.isCurrent && !primaries.some(({ archive }) => archive?.fault === 'unavailable'),
     )
-    .map(({ standby: { site: name, time }, primaries }) => ({
+    .map(({ standby: { site: name, time } }) => ({
       cause: 'site',
       problem: `${name} has not reported on its standbys in the archive`,
       since: time,
       nextStep: `Start ${name}, or repair its access to the archive. If it was removed for good: obstandby standby unfollow ${shellWord(name)}`,
       tenants: [],
-      risks: [`${countText(primaries.length, 'tenant')} may have no standby to fail over to.`],
+      risks: [
+        `${countText(lackingStandby(tenants, site).length, 'tenant')} may have no standby to fail over to.`,
+      ],
       explains: () => false,
     }));
+
+/** An old report lists only the tenants that its site followed then, so it cannot give the count. */
+function lackingStandby(tenants: readonly TenantInfo[], site: OutageFacts['site']): TenantInfo[] {
+  const hasStandby = standbyTestAt(site);
+  return tenants.filter(info => isPrimary(info) && !hasStandby(info));
+}
 
 const awaitsPromotion = ({ standby }: TenantInfo): boolean => standby?.primaryLife?.isSealed === true;
 
@@ -92,7 +100,8 @@ function unreadable(archive: string, standbys: readonly TenantInfo[]): Outage[] 
   return [
     {
       cause: 'archive',
-      problem: `This site cannot read the archive: ${comment.includes(archive) ? comment : `${archive}: ${comment}`}. It has had no news of the primary`,
+      problem: 'This site cannot read the archive, and has had no news of the primary',
+      detail: comment.includes(archive) ? comment : `${archive}: ${comment}`,
       since: latest(failing.map(({ standby }) => standby?.lag.datumTime)),
       nextStep:
         "Repair the archive's storage or its mount at this site. To see whether the primary runs, run obstandby status at its site.",

@@ -12,15 +12,20 @@ import { ofSubject, type Problem, problemText } from './problem.ts';
 import type { TenantInfo } from '../tenant-types.ts';
 
 export interface AutoFailoverSummary
-  extends Pick<FailoverVerdict, 'state' | 'tenants' | 'readyFor' | 'staying'> {
+  extends Pick<FailoverVerdict, 'state' | 'tenants' | 'readyFor' | 'staying'>,
+    Pick<AutoFailoverInfo, 'observerFault'> {
   /** The state is `not-possible` only because the site that this one would replace does not respond. */
   readonly isPending?: true;
+  /** Its only obstacles pass by themselves, such as those of a role change. */
+  readonly isChanging?: true;
   /** A one-sentence summary. */
   readonly headline: string;
   /** The settings, and the effect that a failover would have. */
   readonly details: readonly string[];
   /** Each problem with its next step. */
   readonly steps: readonly string[];
+  /** The step for the first of them. */
+  readonly nextStep: string | null;
 }
 
 export function summarizeAutoFailover(info: AutoFailoverInfo): AutoFailoverSummary {
@@ -36,9 +41,9 @@ export function summarizeAutoFailover(info: AutoFailoverInfo): AutoFailoverSumma
       possible.length === 0
         ? 'No automatic failover could happen now.'
         : uncovered === undefined
-          ? `An automatic failover could happen only ${directions}.`
+          ? `An automatic failover could happen ${possible.length < takeovers.length ? `only ${directions}` : `${directions}, but a part that it needs has a fault`}.`
           : 'An automatic failover could not help every tenant now.',
-    'failed-over': `This site has taken over from ${site}${info.manual === true ? '' : ' by an automatic failover'}.`,
+    'failed-over': `This site has taken over from ${site} by ${info.isByOperator === true ? "an operator's" : 'an automatic'} failover.`,
     'no-lease': 'This site has no lease: its primaries acknowledge no writes.',
     replaced: `This site was replaced by ${site}: its primaries acknowledge no writes.`,
   }[state];
@@ -54,9 +59,11 @@ export function summarizeAutoFailover(info: AutoFailoverInfo): AutoFailoverSumma
       : [`${last} at ${new Date(failedOverAt / 1_000).toISOString().slice(0, 19).replace('T', ' ')} UTC.`]),
     `Observer ${observer}${info.reachesObserver ? '' : ' (not reached)'}, threshold ${thresholdMs / 1_000} s.`,
   ];
+  const problems = failoverProblems(info);
   return {
     state,
     ...(isPending && { isPending }),
+    ...(info.observerFault && { observerFault: info.observerFault }),
     headline: isPending
       ? `${site} does not respond. If it is lost, this site takes over by itself.`
       : headline,
@@ -64,12 +71,28 @@ export function summarizeAutoFailover(info: AutoFailoverInfo): AutoFailoverSumma
     readyFor,
     staying,
     details,
-    steps: failoverProblems(info).map(problemText),
+    steps: problems.map(problemText),
+    nextStep: problems[0]?.nextStep ?? null,
   };
 }
 
+/** The summary while the sites are in a transition, whose obstacles it must not advise on. */
+export const whileChanging = (summary: AutoFailoverSummary): AutoFailoverSummary => {
+  const { isPending: _isPending, ...rest } = summary;
+  return {
+    ...rest,
+    isChanging: true,
+    headline: 'The verdict follows in a few seconds.',
+    details: summary.details.slice(-1),
+    steps: [],
+    nextStep: null,
+  };
+};
+
 export function stateText(summary: AutoFailoverSummary): string {
+  if (summary.isChanging) return 'checking';
   if (summary.isPending) return 'pending';
+  if (summary.state === 'not-possible' && summary.readyFor > 0) return 'not ready';
   return summary.state === 'ready' ? readyText(summary) : summary.state.replace('-', ' ');
 }
 
@@ -85,9 +108,9 @@ export function failoverProblems(info: AutoFailoverInfo): Problem[] {
 export function leaseAlarm(
   summary: AutoFailoverSummary | undefined,
   tenants: readonly Pick<TenantInfo, 'lacksLease'>[],
-): { readonly headline: string; readonly step: string } | null {
+): { readonly headline: string; readonly step: string | null } | null {
   if (summary !== undefined && isSiteStopped(summary.state))
-    return { headline: summary.headline, step: summary.steps[0] ?? '' };
+    return { headline: summary.headline, step: summary.nextStep };
   const { length } = tenants.filter(({ lacksLease }) => lacksLease);
   if (length === 0) return null;
   return {

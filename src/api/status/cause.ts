@@ -11,6 +11,8 @@ export interface Cause {
   readonly severity: (typeof causeSeverities)[number];
   /** What broke. It has no full stop at its end. */
   readonly problem: string;
+  /** The error behind it. Absent if `problem` says all. */
+  readonly detail?: string;
   /** In microseconds since 1970. Null if nothing has recorded it. */
   readonly since: number | null;
   /** The number of tenants that show a symptom of it. */
@@ -35,7 +37,20 @@ export function causeTitle({ problem, since }: Cause, now: number): string {
 
 export const causeHarm = ({ service, risk }: Cause): string[] => [service, risk].flatMap(each => each ?? []);
 
-export const causeText = (cause: Cause, now: number): string =>
-  [`${cause.severity.toUpperCase()}:`, causeTitle(cause, now), ...causeHarm(cause), cause.nextStep ?? '']
-    .join(' ')
-    .trimEnd();
+/** The first lines of `status`. */
+export const causeTexts = (
+  causes: readonly Cause[],
+  inProgress: string | undefined,
+  now: number,
+): string[] => [
+  ...causes.map(cause => causeText(cause, now)),
+  ...(inProgress === undefined ? [] : [`IN PROGRESS: ${inProgress}. No action is needed.`]),
+];
+
+export function causeText(cause: Cause, now: number): string {
+  const { severity, nextStep, detail } = cause;
+  // The line ends with the step, so that its command can be copied.
+  const error = detail === undefined ? [] : [`(${detail})`];
+  const parts = [`${severity.toUpperCase()}:`, causeTitle(cause, now), ...causeHarm(cause), ...error];
+  return [...parts, nextStep ?? ''].join(' ').trimEnd();
+}

@@ -6,11 +6,12 @@ import { countText } from '../../base/quantities.ts';
 import type { TenantInfo } from '../tenant-types.ts';
 import { unseenPrimaryRisk } from './archive-sources.ts';
 import { type Cause, causeSeverities } from './cause.ts';
-import { type Finding, needsAction } from './findings.ts';
+import { type Finding, needsAction, tenantTransitions } from './findings.ts';
 import { listText, namesOf, type Outage, type OutageFacts } from './outage.ts';
 import { isRefused, outagesOf } from './outages.ts';
 import { type CauseCode, ofSubject } from './problem.ts';
 import { isSealed } from './tenant-state.ts';
+import { hasLastingFault } from './transitions.ts';
 
 /** The causes that refuse clients although each tenant here may look sound. */
 const refusals: Partial<Record<CauseCode, string>> = {
@@ -28,10 +29,17 @@ export interface Diagnosis {
   readonly causes: readonly Cause[];
   /** The findings to which `causes` leaves nothing to add. */
   readonly folded: ReadonlySet<Finding>;
+  /** The cause that a tenant's own finding is a symptom of, by the tenant's name. */
+  readonly causeByTenant: ReadonlyMap<string, Cause>;
 }
 
-export function diagnose(facts: OutageFacts): Diagnosis {
-  const outages = outagesOf(facts);
+export function diagnose(all: OutageFacts): Diagnosis {
+  const facts = { ...all, findings: all.findings.filter(({ transition }) => transition === undefined) };
+  const changing = tenantTransitions(all.findings);
+  const outages = outagesOf(
+    facts,
+    facts.tenants.filter(({ name }) => !changing.has(name)),
+  );
   const byName = new Map(facts.tenants.map(info => [info.name, info]));
   const affected = new Set(outages.flatMap(({ tenants }) => tenants));
   const refused = new Set(outages.flatMap(outage => outage.refused ?? []));
@@ -65,11 +73,22 @@ export function diagnose(facts: OutageFacts): Diagnosis {
     refused.size === 0 &&
     !facts.tenants.some(isRefused) &&
     [...outages, ...others].every(each => !each.refusal);
-  const causes = [...outages.filter(outage => !(isAwaited && outage.isAwaited)), ...others].map(outage =>
-    causeOf(outage, facts.tenants, isAllServed),
-  );
+  const shown = [...outages.filter(outage => !(isAwaited && outage.isAwaited)), ...others];
+  const causes = shown.map(outage => {
+    const isCovered = shown.some(({ covers }) => covers?.includes(outage.cause));
+    return causeOf(isCovered ? { ...outage, nextStep: null } : outage, facts.tenants, isAllServed);
+  });
+  const explained = new Set([...folded].flatMap(({ area, tenant }) => (area === 'tenant' ? tenant : [])));
   const rank = ({ severity }: Cause): number => causeSeverities.indexOf(severity);
-  return { causes: causes.sort((one, other) => rank(one) - rank(other)), folded };
+  const causeByTenant = new Map<string, Cause>();
+  for (const [index, cause] of causes.entries())
+    for (const { name } of shown[index]?.tenants ?? []) {
+      const known = causeByTenant.get(name);
+      if (explained.has(name) && (known === undefined || rank(cause) < rank(known)))
+        causeByTenant.set(name, cause);
+    }
+  for (const finding of all.findings) if (finding.transition !== undefined) folded.add(finding);
+  return { causes: causes.sort((one, other) => rank(one) - rank(other)), folded, causeByTenant };
 }
 
 /** The errors with which background work fails during each kind of outage. */
@@ -100,18 +119,12 @@ const outageStatuses = [
   'WAIT LOG STREAM CREATED',
 ];
 
-/** Such a fault outlasts every outage, so none may hide it. */
+/** No outage explains these either. */
 const hasOwnFault = (info: TenantInfo): boolean =>
-  (info.failure ??
-    info.damage ??
-    info.stuck ??
-    info.fenced ??
-    info.objection ??
-    info.unfencedArchive ??
-    info.aheadSeconds) !== undefined ||
+  hasLastingFault(info) ||
+  info.fenced === true ||
   info.switchoverStatus !== 'NORMAL' ||
   isSealed(info) ||
-  info.standby?.obstacle?.kind === 'stopped' ||
   !outageStatuses.includes(info.standby?.syncStatus ?? 'NORMAL');
 
 /** Findings that differ only in names and numbers, and that no outage explains. */
@@ -121,13 +134,14 @@ function unexplained(
   { site }: OutageFacts,
 ): Outage[] {
   if (first === undefined) return [];
-  const { area, tenant, problem, nextStep, cause = 'other' } = first;
+  const { area, tenant, problem, summary, nextStep, cause = 'other' } = first;
   const tenants = [first, ...more].flatMap(each => byName.get(each.tenant ?? '') ?? []);
   const subject = tenant === null || area === 'alarm' ? '' : `${tenant}: `;
   return [
     {
       cause,
-      problem: `${subject}${problem}${more.length === 0 ? '' : ` (and ${more.length} more like it)`}`,
+      problem: `${subject}${summary ?? problem}${more.length === 0 ? '' : ` (and ${more.length} more like it)`}`,
+      detail: summary === undefined ? undefined : problem,
       since: site?.findings.find(each => each.cause === cause && ofSubject(each).problem === problem)?.since,
       nextStep,
       tenants,
@@ -141,7 +155,7 @@ function unexplained(
 
 function causeOf(outage: Outage, all: readonly TenantInfo[], isAllServed: boolean): Cause {
   const { cause: code, problem, since = null, nextStep, tenants, refused = [], refusal, risks = [] } = outage;
-  const { unwritten = [] } = outage;
+  const { unwritten = [], detail } = outage;
   const names = [...new Set([...unwritten, ...namesOf(refused)])].slice(0, causeNamesMax);
   // The problem of a missing primary names its tenants itself.
   const isWholeSite = unwritten.length === all.length && tenants.length === all.length;
@@ -159,6 +173,7 @@ function causeOf(outage: Outage, all: readonly TenantInfo[], isAllServed: boolea
     code,
     severity: isCritical ? 'critical' : 'warning',
     problem,
+    ...(detail !== undefined && { detail }),
     since,
     tenants: tenants.length,
     ...(names.length > 0 && { names }),

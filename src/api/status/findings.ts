@@ -3,27 +3,38 @@
  * only these two lists, so they cannot disagree. Pure.
  */
 import { countText, secondsText } from '../../base/quantities.ts';
-import type { AdviceCode } from './advice.ts';
+import { type AdviceCode, advisesWaiting } from './advice.ts';
 import {
   type AutoFailoverSummary,
   failoverProblems,
   leaseAlarm,
   summarizeAutoFailover,
+  whileChanging,
 } from './auto-failover-summary.ts';
 import { isSiteStopped } from './failover-verdict.ts';
 import { jobProblem, queueProblems } from './job-attention.ts';
 import { atRiskWarningSeconds, lagsOf } from './lags.ts';
 import { type LimitWarning, tenantWarnings } from './limit-warnings.ts';
 import type { Health } from './overview-types.ts';
-import { type CauseCode, ofSubject, type Problem } from './problem.ts';
-import { seeTenant, type UnreadyTenant, unreadyAmong, withReadiness } from './readiness.ts';
+import { type CauseCode, dormantProblem, ofSubject, type Problem } from './problem.ts';
+import {
+  seeTenant,
+  type UnreadyTenant,
+  unreadyAmong,
+  unwritableArchives,
+  unwritableObserver,
+  withObserverFault,
+  withReadiness,
+} from './readiness.ts';
+import type { AutoFailoverInfo } from '../site/auto-failover-types.ts';
 import type { SiteInfo } from '../site/site-types.ts';
 import { observesPeer, sourceSiteOf } from './source-site.ts';
 import { commandsIn, type StepCommand } from './step-commands.ts';
 import type { JobReport } from './survival.ts';
-import { attention, closedCopyText } from './tenant-attention.ts';
+import { attentionOf, closedCopyText } from './tenant-attention.ts';
 import { isSealed } from './tenant-state.ts';
 import type { TenantInfo } from '../tenant-types.ts';
+import { type Transition, type TransitionFacts, transitionsOf, transitionText } from './transitions.ts';
 import { decisionProblem, unansweredProblem, unsharedArchives } from './witnesses.ts';
 
 /** `advice` can wait, or concerns protection that an operator may have declined. It sets no exit code. */
@@ -36,17 +47,13 @@ export interface Finding extends Problem {
   readonly tenant: string | null;
   /** In the order of `nextStep`, which says which of them are alternatives, and when each is safe. */
   readonly commands: readonly StepCommand[];
+  /** Present if it passes by itself. It then has no next step, and is no cause. */
+  readonly transition?: Transition;
 }
 
-export interface SiteFacts {
-  readonly tenants: readonly TenantInfo[];
-  readonly clusterProblems: readonly Problem[];
+export interface SiteFacts extends TransitionFacts {
   readonly limits?: readonly LimitWarning[] | undefined;
-  /** In microseconds since 1970. */
-  readonly time: number;
   readonly jobs: JobReport;
-  /** Null if the root service has not responded. */
-  readonly site: SiteInfo | null;
   /** The tenants for which a proxy sees two writable sites. */
   readonly twoPrimaries: readonly string[];
   readonly siteNames: Readonly<Record<string, string>>;
@@ -55,17 +62,52 @@ export interface SiteFacts {
 export const newFinding = (
   severity: Finding['severity'],
   area: Finding['area'],
-  { problem, nextStep, cause }: Problem,
+  { problem, summary, nextStep, cause }: Problem,
   tenant: string | null = null,
 ): Finding => ({
   severity,
   area,
   tenant,
   problem,
+  ...(summary !== undefined && { summary }),
   nextStep,
   commands: commandsIn(nextStep ?? '', tenant),
   ...(cause && { cause }),
 });
+
+/** The finding as a symptom of the transition. It still sets the exit code, because all is not yet well. */
+function passing(finding: Finding, transition: Transition | null | undefined): Finding {
+  if (!transition) return finding;
+  const severity = needsAction(finding) ? 'warning' : 'advice';
+  const problem = { problem: transitionText[transition], nextStep: null };
+  return { ...newFinding(severity, finding.area, problem, finding.tenant), transition };
+}
+
+/** What is under way, as a sentence without its full stop. Undefined if no finding passes by itself. */
+export function progressText(findings: readonly Finding[]): string | undefined {
+  const text = findings.find(({ transition }) => transition !== undefined)?.problem;
+  return text && text.charAt(0).toUpperCase() + text.slice(1);
+}
+
+/** The transition of each tenant that shows a symptom of one, by name. */
+export const tenantTransitions = (findings: readonly Finding[]): ReadonlyMap<string | null, Transition> =>
+  new Map(
+    findings.flatMap(({ area, tenant, transition }) =>
+      area === 'tenant' && transition !== undefined ? [[tenant, transition] as const] : [],
+    ),
+  );
+
+/** These tenants were read later than those that the root service has judged. */
+function withTenants(
+  info: AutoFailoverInfo,
+  tenants: readonly TenantInfo[],
+  remote: readonly UnreadyTenant[],
+): AutoFailoverInfo {
+  const fault = info.usesArchive
+    ? unwritableObserver(info.observer ?? '', unwritableArchives(tenants), 'this site')
+    : null;
+  return withReadiness(withObserverFault(info, fault, true), [...unreadyAmong(tenants), ...remote]);
+}
 
 /** The findings come most urgent first. */
 export function assessSite(facts: SiteFacts): {
@@ -74,17 +116,34 @@ export function assessSite(facts: SiteFacts): {
 } {
   const { tenants, clusterProblems, jobs, site } = facts;
   const remote = site?.unready?.filter(each => each.remote !== undefined) ?? [];
-  // These tenants were read later than those that the root service has judged.
-  const failover =
-    site?.autoFailover && withReadiness(site.autoFailover, [...unreadyAmong(tenants), ...remote]);
+  const failover = site?.autoFailover && withTenants(site.autoFailover, tenants, remote);
   const autoFailover = failover && summarizeAutoFailover(failover);
   const standbys = Map.groupBy(remote, ({ tenant }) => tenant);
   const isStopped = isSiteStopped(autoFailover?.state);
   const replaced = replacedCopies(site);
+  const transitions = transitionsOf(facts, failover);
+  const start = transitions.isStarting ? 'start' : null;
+  const steady = tenants.filter(info => !transitions.tenants.has(info));
+  const ofFailover = (failover ? failoverProblems(failover) : []).map(each => {
+    const transition = each.cause === 'archive' ? null : transitions.failover;
+    return passing(newFinding('warning', 'failover', each), transition);
+  });
+  const ofTenant = (info: TenantInfo): Finding | [] => {
+    const finding = tenantFinding(info, standbys.get(info.name) ?? [], isStopped);
+    if (finding === null) return [];
+    // The other advice is about the layout, which no transition changes.
+    const isSymptom =
+      needsAction(finding) || info.nextStep !== null || info.followers.some(({ connected }) => !connected);
+    return passing(finding, isSymptom && !info.waking ? transitions.tenants.get(info) : null);
+  };
   const findings = [
-    ...alarms(facts, autoFailover),
-    ...(failover ? failoverProblems(failover) : []).map(each => newFinding('warning', 'failover', each)),
-    ...clusterProblems.map(each => newFinding('warning', 'cluster', each)),
+    ...alarms({ ...facts, tenants: steady }, autoFailover).map(each =>
+      passing(each, each.cause === 'lease' ? start : null),
+    ),
+    ...ofFailover,
+    ...clusterProblems.map(each =>
+      passing(newFinding('warning', 'cluster', each), each.problem.startsWith(dormantProblem) ? start : null),
+    ),
     ...(jobs ? queueProblems(jobs) : []).map(each => newFinding('warning', 'job', each)),
     ...(jobs?.jobs ?? []).flatMap(job => {
       const problem = jobProblem(job);
@@ -94,13 +153,15 @@ export function assessSite(facts: SiteFacts): {
     ...(site?.openDecisions ?? []).map(each => newFinding('advice', 'site', decisionProblem(each))),
     ...unsharedArchives(site).map(each => newFinding('advice', 'site', each)),
     ...(site?.advice ?? []).map(each => newFinding('advice', 'site', ofSubject(each))),
-    ...tenants.flatMap(info =>
-      replaced.has(info.name) ? [] : (tenantFinding(info, standbys.get(info.name) ?? [], isStopped) ?? []),
-    ),
+    ...tenants.filter(({ name }) => !replaced.has(name)).flatMap(ofTenant),
     ...limitFindings(facts),
   ];
   const rank = ({ severity }: Finding): number => severities.indexOf(severity);
-  return { findings: findings.sort((one, other) => rank(one) - rank(other)), autoFailover };
+  const isChanging = ofFailover.length > 0 && ofFailover.every(({ transition }) => transition !== undefined);
+  return {
+    findings: findings.sort((one, other) => rank(one) - rank(other)),
+    autoFailover: autoFailover && isChanging ? whileChanging(autoFailover) : autoFailover,
+  };
 }
 
 /**
@@ -117,6 +178,23 @@ export const replacedCopies = (
         : [[subject, { ...newFinding('warning', 'tenant', problem, subject), nextStepCode }] as const],
     ),
   );
+
+/** Returns a tenant's status with the next step that the site knows better than its replica does. */
+export function siteAdvice(
+  site: SiteInfo | null,
+  findings: readonly Finding[],
+): (info: TenantInfo) => TenantInfo {
+  const [replaced, transitions] = [replacedCopies(site), tenantTransitions(findings)];
+  return info => {
+    const step = replaced.get(info.name);
+    if (step !== undefined) return { ...info, nextStep: step.nextStep, nextStepCode: step.nextStepCode };
+    const transition = transitions.get(info.name);
+    if (transition === undefined || info.nextStep === null) return info;
+    const code = transition === 'role-change' ? 'wait-for-role-change' : 'wait-for-restart-check';
+    const nextStep = `Wait: ${transitionText[transition]}.`;
+    return { ...info, nextStep, ...(!advisesWaiting(info) && { nextStepCode: code }) };
+  };
+}
 
 export const needsAction = ({ severity }: Finding): boolean => severity !== 'advice';
 
@@ -203,11 +281,13 @@ function tenantFinding(
     const nextStep = isStopped && role === 'PRIMARY' ? null : (info.nextStep ?? step);
     return newFinding(severity, 'tenant', { problem, nextStep, ...causeOf(info) }, name);
   };
-  if (info.waking) return found('advice', 'it was cold, and is waking');
-  const problem = attention(info);
+  if (info.waking)
+    return newFinding('advice', 'tenant', { problem: 'it was cold, and is waking', nextStep: null }, name);
+  const attention = attentionOf(info);
   // The site's catalogue raises the warning.
-  if (problem === closedCopyText) return found('advice', problem);
-  if (problem !== '') return found(info.dormant === undefined ? 'critical' : 'warning', problem);
+  if (attention?.problem === closedCopyText) return found('advice', closedCopyText);
+  if (attention !== null)
+    return { ...found(info.dormant === undefined ? 'critical' : 'warning', attention.problem), ...attention };
   if (info.aheadSeconds !== undefined) {
     const bound =
       info.protection?.mode === 'bounded-rpo' ? ', so its bound on data loss is not in force' : '';
@@ -250,5 +330,6 @@ function tenantFinding(
   if (atRisk === null) return found('advice', 'the lag is unknown');
   if (atRisk.seconds > atRiskWarningSeconds)
     return found('advice', `the closest copy is ${secondsText(atRisk.seconds)} behind`);
-  return info.nextStep === null ? null : found('advice', 'it waits for an operator');
+  if (info.nextStep === null) return null;
+  return found('advice', advisesWaiting(info) ? 'it needs no action yet' : 'it waits for an operator');
 }

@@ -19,11 +19,13 @@ export function jobProblem({ tenant, kind, failed, overdue, lastRun, activeRun }
   if (failed)
     return {
       problem: `the ${kind} job failed${why}`,
+      ...(error && { summary: `the ${kind} job failed` }),
       nextStep: `${error ? `${error.hint} ` : ''}To retry: obstandby jobs run ${kind} ${tenant}`,
     };
   if (!overdue) return null;
   return {
     problem: `the ${kind} job is overdue${why}`,
+    ...(error && { summary: `the ${kind} job is overdue` }),
     nextStep: 'To see what is running: obstandby jobs list',
   };
 }

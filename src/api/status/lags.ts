@@ -29,8 +29,12 @@ export function lagsOf(info: TenantInfo): Lags {
   }
   if (role !== 'PRIMARY' || !knowsRole(info))
     return { atRisk: null, transport: null, flush: null, apply: null, archive: null };
-  const flush = least(followers.map(({ ackedLsn, ackedScn }) => behind(ackedLsn, ackedScn)));
-  const apply = least(followers.map(({ appliedLsn, appliedScn }) => behind(appliedLsn, appliedScn)));
+  // The previous primary has all log up to the role change, whatever it acknowledged in an earlier one.
+  const { time = 0, from } = info.roleChange ?? {};
+  const known = ({ site, ackedTime }: (typeof followers)[number], scn: number | undefined) =>
+    scn && site === from && (ackedTime ?? 0) < time ? Math.max(scn, time) : scn;
+  const flush = least(followers.map(each => behind(each.ackedLsn, known(each, each.ackedScn))));
+  const apply = least(followers.map(each => behind(each.appliedLsn, known(each, each.appliedScn))));
   const archived = behind(archive?.archivedLsn ?? undefined, archive?.checkpointScn);
   // What an interrupted archive holds may not be restorable. One on this site's servers is lost with them,
   // and counts only where it is the way to a standby, which a primary without followers cannot rule out.

@@ -1,4 +1,5 @@
 /** What the rules that recognise outages take and return. */
+import { countText } from '../../base/quantities.ts';
 import type { ClusterInfo } from '../cluster/cluster-types.ts';
 import type { TenantInfo } from '../tenant-types.ts';
 import type { AutoFailoverSummary } from './auto-failover-summary.ts';
@@ -13,8 +14,10 @@ export interface OutageFacts extends Pick<SiteFacts, 'tenants' | 'site' | 'siteN
   readonly autoFailover: AutoFailoverSummary | undefined;
 }
 
-export interface Outage extends Problem {
+export interface Outage extends Pick<Problem, 'problem' | 'nextStep'> {
   readonly cause: CauseCode;
+  /** The error behind it, as a store or a library has worded it. */
+  readonly detail?: string | undefined;
   readonly since?: number | undefined;
   /** The tenants that show its symptoms. */
   readonly tenants: readonly TenantInfo[];
@@ -29,7 +32,16 @@ export interface Outage extends Problem {
   readonly explains: (finding: Finding) => boolean;
   /** The outage of the restart check names this one, and has the only step to take. */
   readonly isAwaited?: boolean;
+  /** An archive's storage fails, whoever has noticed it. */
+  readonly isStorage?: boolean;
+  /** Its step also says what to do about the outages with these causes, which then give none. */
+  readonly covers?: readonly CauseCode[];
 }
+
+export const isPrimary = ({ role }: TenantInfo): boolean => role === 'PRIMARY';
+
+export const restartRisk = (closing: readonly TenantInfo[]): string[] =>
+  closing.length === 0 ? [] : [`A restart here could leave ${countText(closing.length, 'tenant')} closed.`];
 
 export const latest = (times: readonly (number | null | undefined)[]): number | undefined =>
   times.reduce<number>((last, time) => Math.max(last, time ?? 0), 0) || undefined;

@@ -5,40 +5,49 @@
 import { countText, secondsText } from '../../base/quantities.ts';
 import type { PlacedTenant } from '../cluster/cluster-types.ts';
 import type { TenantInfo } from '../tenant-types.ts';
-import { archiveSources, cannotReadArchive, silentArchiveStandbys } from './archive-sources.ts';
-import { type AutoFailoverSummary, leaseAlarm } from './auto-failover-summary.ts';
+import { archiveOutages } from './archive-outages.ts';
+import { archiveSources, silentArchiveStandbys } from './archive-sources.ts';
+import type { AutoFailoverSummary } from './auto-failover-summary.ts';
 import type { Finding } from './findings.ts';
 import { leftBehind, onlyAtSilentSites } from './left-behind.ts';
 import { lagsOf } from './lags.ts';
-import { latest, namesOf, namesText, type Outage, type OutageFacts } from './outage.ts';
+import {
+  isPrimary,
+  latest,
+  namesOf,
+  namesText,
+  type Outage,
+  type OutageFacts,
+  restartRisk,
+} from './outage.ts';
 import { ofSubject, unlistedProblem } from './problem.ts';
-import { seeTenant, type UnreadyTenant } from './readiness.ts';
+import { seeTenant } from './readiness.ts';
 import { observesPeer, sourceAddresses, sourceSiteOf } from './source-site.ts';
 import { isSealed, knowsRole, stateOf } from './tenant-state.ts';
-import { unansweredProblem } from './witnesses.ts';
 import { momentText } from '../../base/moment.ts';
 import { shellWord } from '../../base/shell-word.ts';
 
-export const outagesOf = (facts: OutageFacts): Outage[] =>
-  [
+/** `facts` has only the findings that do not pass by themselves. `steady` has their tenants. */
+export function outagesOf(facts: OutageFacts, steady: readonly TenantInfo[]): Outage[] {
+  const settled = { ...facts, tenants: steady };
+  const rules = [
     lease,
     restartCheck,
     fullDisks,
     servers,
-    leftBehind,
+    // A tenant that is being promoted is not left behind, which only its own status shows.
+    () => leftBehind(facts),
     sites,
     onlyAtSilentSites,
     stalledSources,
     archiveSources,
     silentArchiveStandbys,
     closedPrimaries,
-    archives,
-    standbyArchives,
-    observer,
+    archiveOutages,
     proxies,
-  ].flatMap(rule => rule(facts));
-
-const isPrimary = ({ role }: TenantInfo): boolean => role === 'PRIMARY';
+  ];
+  return rules.flatMap(rule => rule(settled));
+}
 
 /** These two modes never acknowledge a commit that the standby would lack for too long. */
 const holdsCommits = ({ role, protection, followers }: TenantInfo): boolean =>
@@ -58,28 +67,30 @@ export const isRefused = (info: TenantInfo): boolean =>
     info.switchoverStatus !== 'NORMAL' ||
     holdsCommits(info));
 
-function lease({ tenants, autoFailover }: OutageFacts): Outage[] {
-  const alarm = leaseAlarm(autoFailover, tenants);
-  if (alarm === null) return [];
+function lease({ tenants, findings }: OutageFacts): Outage[] {
+  const alarm = findings.find(({ cause }) => cause === 'lease');
+  if (alarm === undefined) return [];
   const refused = tenants.filter(info => isPrimary(info) && isRefused(info));
   return [
     {
       cause: 'lease',
-      problem: alarm.headline.replace(/\.$/, ''),
-      nextStep: alarm.step,
+      problem: alarm.problem,
+      nextStep: alarm.nextStep,
       tenants: refused,
       refused,
+      covers: ['site', 'archive'],
       explains: ({ cause, area }) => cause === 'lease' || area === 'failover',
     },
   ];
 }
 
-function restartCheck({ tenants, autoFailover }: OutageFacts): Outage[] {
-  const problem = leaseAlarm(autoFailover, tenants) === null ? unansweredProblem(tenants) : null;
-  if (problem === null) return [];
-  const refused = tenants.filter(({ awaited, waking }) => awaited !== undefined && waking !== true);
+function restartCheck({ tenants, findings }: OutageFacts): Outage[] {
   const explains = ({ cause }: Finding): boolean => cause === 'restart-check';
-  return [{ ...problem, cause: 'restart-check', tenants: refused, refused, explains }];
+  const alarm = findings.find(explains);
+  if (alarm === undefined) return [];
+  const { problem, nextStep } = alarm;
+  const refused = tenants.filter(({ awaited, waking }) => awaited !== undefined && waking !== true);
+  return [{ cause: 'restart-check', problem, nextStep, tenants: refused, refused, explains }];
 }
 
 function fullDisks({ tenants, cluster, findings }: OutageFacts): Outage[] {
@@ -195,7 +206,7 @@ function isReplaced(name: string, site: OutageFacts['site']): boolean {
 }
 
 function remoteSite(
-  { tenants, site, siteNames, autoFailover }: OutageFacts,
+  { tenants, site, siteNames, autoFailover, findings }: OutageFacts,
   id: string,
   unlisted: { readonly subject: string; readonly since?: number } | undefined,
 ): Outage[] {
@@ -212,7 +223,13 @@ function remoteSite(
       info.followers.some(isAway),
   );
   const following = standbysOf(id, { tenants, site });
-  const isLost = unlisted !== undefined || areCutOff(following, pairing !== undefined);
+  // The leases of automatic failover notice the silence seconds before the next listing does.
+  const missesRenewals =
+    site?.autoFailover?.site === name &&
+    !site.autoFailover.reachesSite &&
+    findings.some(({ area }) => area === 'failover') &&
+    (followed.length > 0 || following.some(isCutOff));
+  const isLost = unlisted !== undefined || missesRenewals || areCutOff(following, pairing !== undefined);
   if (!isLost && followed.length === 0) return [];
   const standbys = isLost ? following : [];
   const primaries = followed.filter(isPrimary);
@@ -230,7 +247,7 @@ function remoteSite(
       {
         ...outage,
         problem: autoFailover.headline.replace(/\.$/, ''),
-        nextStep: autoFailover.steps[0] ?? null,
+        nextStep: autoFailover.nextStep,
       },
     ];
   const alive = standbys.filter(({ standby }) => standby?.primaryLife?.state === 'alive');
@@ -260,6 +277,7 @@ function remoteSite(
           ? undefined
           : `If it is down, no site takes writes for ${countText(standbys.length, 'tenant')}.`,
       unwritten: alive.length > 0 ? [] : namesOf(standbys),
+      covers: alive.length === 0 && standbys.some(lacksArchive) ? ['archive', 'observer'] : [],
       risks: [...lossRisk(primaries), ...(isDecided ? [] : restartRisk(closing))],
       nextStep: isLost
         ? lostSiteStep(name, alive.length > 0 ? [] : standbys, refused, pending)
@@ -290,6 +308,8 @@ function cutLink(
   };
 }
 
+const lacksArchive = ({ standby }: TenantInfo): boolean => standby?.obstacle?.kind === 'refused';
+
 function lostSiteStep(
   name: string,
   standbys: readonly TenantInfo[],
@@ -297,7 +317,7 @@ function lostSiteStep(
   pending: AutoFailoverSummary | null,
 ): string {
   const start = `Start ${name}, or repair the network to it.`;
-  if (standbys.some(({ standby }) => standby?.obstacle?.kind === 'refused'))
+  if (standbys.some(lacksArchive))
     return `${start} If it is lost, repair the archive here first, which a failover needs. Then run: obstandby failover --all --plan`;
   const except = pending?.staying ? `, except for ${countText(pending.staying, 'tenant')}` : '';
   if (pending !== null && standbys.length > 0)
@@ -376,130 +396,6 @@ function lossRisk(primaries: readonly TenantInfo[]): string[] {
     behind === 0
       ? 'Every commit so far has a copy outside this site.'
       : `Losing this site now would lose up to ${secondsText(seconds)} of commits of ${countText(behind, 'tenant')}.`,
-  ];
-}
-
-const restartRisk = (closing: readonly TenantInfo[]): string[] =>
-  closing.length === 0 ? [] : [`A restart here could leave ${countText(closing.length, 'tenant')} closed.`];
-
-const hasFailingArchive = ({ role, archive }: TenantInfo): boolean =>
-  role === 'PRIMARY' && (archive?.fault !== undefined || archive?.state === 'INTERRUPTED');
-
-/** The standbys at paired sites that cannot use the archive which their failover needs. */
-const blockedStandbys = (site: OutageFacts['site']): UnreadyTenant[] =>
-  (site?.unready ?? []).filter(({ kind, remote }) => kind === 'refused' && remote !== undefined);
-
-function primariesOf(standbys: readonly UnreadyTenant[], tenants: readonly TenantInfo[]): TenantInfo[] {
-  const names = new Set(standbys.map(({ tenant }) => tenant));
-  return tenants.filter(info => isPrimary(info) && names.has(info.name));
-}
-
-const awaitsBackup = ({ nextStepCode }: TenantInfo): boolean => nextStepCode === 'wait-for-backup';
-
-function archiveProblem(
-  group: readonly TenantInfo[],
-  { dest, comment }: NonNullable<TenantInfo['archive']>,
-): string {
-  const whom = namesText(group);
-  if (dest === 'none') return `Archiving has not started for ${whom}: ${comment}`;
-  if (group.every(awaitsBackup)) return `${dest} has no usable base backup of ${whom} yet`;
-  return `Archiving fails for ${whom}: ${comment.includes(dest) ? comment : `${dest}: ${comment}`}`;
-}
-
-function archives({ tenants, site }: OutageFacts): Outage[] {
-  const failing = tenants.filter(hasFailingArchive);
-  const groups = Map.groupBy(
-    failing,
-    info => `${info.archive?.fault} ${info.archive?.dest} ${awaitsBackup(info)}`,
-  );
-  const restartsWithout = ({ followers }: TenantInfo): boolean =>
-    followers.some(
-      ({ site: id, connected }) =>
-        connected && site?.pairings?.some(each => each.id === id && each.restartArchive),
-    );
-  return [...groups.values()].flatMap(group => {
-    const [first] = group;
-    if (!first?.archive) return [];
-    const { dest, fault } = first.archive;
-    const names = new Set<string | null>(group.map(({ name }) => name));
-    const isStorage = fault === 'unavailable';
-    const isDecided = site?.openDecisions?.some(decision => decision.archives.includes(dest)) === true;
-    // An SCN is a time, and the archive is complete up to this one.
-    const since = isStorage ? latest(group.map(({ archive }) => archive?.checkpointScn)) : undefined;
-    // An idle tenant makes no request that could fail.
-    const idle = tenants.filter(
-      info => isPrimary(info) && info.archive?.dest === dest && !names.has(info.name),
-    );
-    const isShared = isStorage && idle.length > 0;
-    return {
-      cause: 'archive',
-      problem: `${archiveProblem(group, first.archive)}${since === undefined ? '' : '. It has been behind'}`,
-      since,
-      nextStep: isStorage
-        ? `Repair the archive's storage or its mount; archiving resumes by itself. If it is full or lost, see: obstandby status ${first.name}`
-        : (first.nextStep ?? `See obstandby archive status ${first.name}`),
-      // The standbys' site may notice the failure before an idle primary does.
-      tenants: [...new Set([...group, ...primariesOf(blockedStandbys(site), tenants)])],
-      risks: [
-        dest === 'none' ? 'New commits cannot be restored.' : 'New commits cannot be restored from it.',
-        ...(isShared ? [`The same archive serves ${countText(idle.length, 'other tenant')}.`] : []),
-        ...(isStorage && !isDecided ? restartRisk(group.filter(info => !restartsWithout(info))) : []),
-      ],
-      isAwaited: isStorage && tenants.some(({ awaited }) => awaited?.archive === dest),
-      explains: ({ cause, area, tenant }) => cause === 'archive' || (area === 'job' && names.has(tenant)),
-    };
-  });
-}
-
-/** The archive that a failover needs, as this site sees it, or else as the standbys' site has reported. */
-function standbyArchives({ tenants, site, findings }: OutageFacts): Outage[] {
-  const explains = ({ cause }: Finding): boolean => cause === 'archive';
-  const own = tenants.filter(info => info.standby?.obstacle?.kind === 'refused' && !cannotReadArchive(info));
-  const remote = blockedStandbys(site);
-  const theirs = primariesOf(remote, tenants);
-  const there = remote[0]?.remote?.site;
-  const ownProblem =
-    own[0]?.standby?.obstacle?.problem ??
-    findings.find(each => explains(each) && each.area !== 'failover')?.problem;
-  const isShared = tenants.some(hasFailingArchive);
-  const outages: Outage[] = [];
-  if (ownProblem !== undefined && (own.length > 0 || !(isShared || tenants.some(cannotReadArchive))))
-    outages.push({
-      cause: 'archive',
-      problem: `This site cannot use the archive: ${ownProblem}`,
-      nextStep: "Repair the archive's storage or its mount at this site.",
-      tenants: own,
-      risks: ['A failover to this site would be refused.'],
-      explains,
-    });
-  if (theirs.length > 0 && !isShared)
-    outages.push({
-      cause: 'archive',
-      problem: `${there} cannot use the archive: ${remote[0]?.problem}`,
-      nextStep: `Run obstandby status at ${there}.`,
-      tenants: theirs,
-      risks: [`A failover to ${there} would be refused.`],
-      explains: ({ cause, area }) => cause === 'archive' && area === 'failover',
-    });
-  return outages;
-}
-
-function observer({ site, tenants, autoFailover }: OutageFacts): Outage[] {
-  const info = site?.autoFailover;
-  if (info === undefined || info.reachesObserver || leaseAlarm(autoFailover, tenants) !== null) return [];
-  const stop = ` If ${info.site} is lost too, this site's primaries stop.`;
-  return [
-    {
-      cause: 'observer',
-      problem: `The observer at ${info.observer} does not renew this site's lease`,
-      nextStep:
-        info.usesArchive === true
-          ? 'Repair the archive, or the network to it. If it was emptied, disable automatic failover, accept the archive, and enable it again.'
-          : 'Start it, or repair the network to it. If it has lost its journal, run obstandby auto-failover enable again.',
-      tenants: [],
-      risks: [`No automatic failover to this site could happen.${info.observeOnly ? '' : stop}`],
-      explains: ({ area }) => area === 'failover',
-    },
   ];
 }
 

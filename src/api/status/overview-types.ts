@@ -30,7 +30,13 @@ export interface TenantSummary {
   readonly survival: Survival;
   /** A description of the problem. Null if `health` is ok. */
   readonly problem: string | null;
+  /** The same in a few plain words. Absent unless `problem` quotes an error. */
+  readonly summary?: string;
   readonly nextStep: string | null;
+  /** The index in the overview's `causes` of the one that explains the problem. Absent if none does. */
+  readonly cause?: number;
+  /** Present if the problem passes by itself. */
+  readonly isPassing?: true;
   /** The log that would be lost with the primary's site. Null if unknown, or if no copy exists elsewhere. */
   readonly atRisk: Lag | null;
   readonly databaseBytes: number | null;
@@ -132,6 +138,8 @@ export interface Overview {
   readonly autoFailover?: AutoFailoverSummary;
   /** What broke, the most harmful first. */
   readonly causes?: readonly Cause[];
+  /** What is under way and passes by itself, such as a switchover. It has no full stop at its end. */
+  readonly inProgress?: string;
   /** The most urgent ones. */
   readonly findings?: readonly Finding[];
   /** The required actions, most urgent first. */

@@ -27,6 +27,8 @@ export type CauseCode = (typeof causeCodes)[number];
 export interface Problem {
   /** It has no full stop at its end. */
   readonly problem: string;
+  /** The same in a few plain words. Present if `problem` quotes an error. */
+  readonly summary?: string;
   readonly nextStep: string | null;
   /** Present if the source of the problem knows what broke. */
   readonly cause?: CauseCode;
@@ -35,11 +37,18 @@ export interface Problem {
 /** How the finding begins if a paired site does not list its tenants. */
 export const unlistedProblem = 'its tenants cannot be listed';
 
+/** How the finding about replicas that have not been opened begins. */
+export const dormantProblem = 'Dormant replicas';
+
 export const problemText = ({ problem, nextStep }: Problem): string =>
   nextStep === null ? problem : `${problem}. ${nextStep}`;
 
-export const ofSubject = ({ subject, problem, nextStep, cause }: SiteFinding): Problem => ({
-  problem: `${subject}: ${problem}`,
-  nextStep,
-  ...(cause && { cause }),
-});
+export function ofSubject({ subject, problem, nextStep, cause }: SiteFinding): Problem {
+  const errorAt = problem.indexOf(': OBS_');
+  return {
+    problem: `${subject}: ${problem}`,
+    ...(errorAt > 0 && { summary: `${subject}: ${problem.slice(0, errorAt)}` }),
+    nextStep,
+    ...(cause && { cause }),
+  };
+}

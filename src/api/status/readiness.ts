@@ -1,6 +1,8 @@
 /** Finds the tenants that cannot do what their role promises: serve, or take over. Pure. */
+import { placeOf } from '../../base/location.ts';
 import { scnUnlimited } from '../../base/scalars.ts';
-import type { AutoFailoverInfo } from '../site/auto-failover-types.ts';
+import { type AutoFailoverInfo, failoverObstacles } from '../site/auto-failover-types.ts';
+import type { SiteFinding } from '../site/site-types.ts';
 import type { TenantInfo } from '../tenant-types.ts';
 import { knowsRole } from './tenant-state.ts';
 
@@ -10,6 +12,8 @@ import { knowsRole } from './tenant-state.ts';
  * discard.
  */
 export const obstacleKinds = ['closed', 'stopped', 'refused', 'held'] as const;
+
+export const failedToOpen = 'it failed to open';
 
 export interface Obstacle {
   readonly kind: (typeof obstacleKinds)[number];
@@ -28,7 +32,7 @@ export function obstacleOf(info: TenantInfo): Obstacle | null {
   // A missing lease and a fenced copy are reported by automatic failover itself.
   if (status !== 'NORMAL' || dormant !== undefined || info.lacksLease || info.fenced) return null;
   if (info.waking) return null;
-  if (failure !== null) return { kind: 'closed', problem: 'it failed to open' };
+  if (failure !== null) return { kind: 'closed', problem: failedToOpen };
   if (!knowsRole(info)) return { kind: 'closed', problem: 'it has no leader' };
   if (role === 'PRIMARY')
     return writesRefused === null ? null : { kind: 'closed', problem: 'it takes no writes' };
@@ -37,6 +41,46 @@ export function obstacleOf(info: TenantInfo): Obstacle | null {
   return info.recoveryUntilScn < scnUnlimited
     ? { kind: 'held', problem: 'it stops at a recovery target' }
     : null;
+}
+
+/** The archives to which primaries cannot write, without their options. */
+export const unwritableArchives = (tenants: readonly TenantInfo[]): ReadonlySet<string> =>
+  new Set(
+    tenants.flatMap(({ role, archive }) =>
+      role === 'PRIMARY' && archive?.fault === 'unavailable' ? archive.dest : [],
+    ),
+  );
+
+/** A tenant's status names its archive without options. */
+export const isSameArchive = (location: string, dest: string): boolean =>
+  placeOf(location.replace(/\?.*$/, '')) === placeOf(dest.replace(/\?.*$/, ''));
+
+/** Archiving notices a failing archive sooner than the renewals of a lease do, which are rare. */
+export function unwritableObserver(
+  observer: string,
+  unwritable: ReadonlySet<string>,
+  site: string,
+): SiteFinding | null {
+  if (!unwritable.values().some(dest => isSameArchive(observer, dest))) return null;
+  return {
+    subject: 'automatic failover',
+    problem: `${site} cannot write to the archive, which is the observer`,
+    nextStep: 'Make the archive accept writes again.',
+  };
+}
+
+/** Adds a site's fault with the observer, unless the report has it already. */
+export function withObserverFault(
+  info: AutoFailoverInfo,
+  fault: SiteFinding | null,
+  isHere: boolean,
+): AutoFailoverInfo {
+  if (fault === null || info.observerFault?.isHere === true) return info;
+  const isListed = failoverObstacles(info).some(({ problem }) => problem === fault.problem);
+  // A site that has no lease, or has replaced the other one, says that first.
+  const isFirst = info.replaced === null && info.holdsLease;
+  const findings = isFirst ? [fault, ...info.findings] : [...info.findings, fault];
+  return { ...info, ...(!isListed && { findings }), observerFault: { isHere, problem: fault.problem } };
 }
 
 export const unreadyAmong = (tenants: readonly TenantInfo[]): UnreadyTenant[] =>

@@ -17,7 +17,7 @@ export interface Answer {
   readonly verdict: Verdict;
   /** One sentence; the same for all tenants in the same situation. */
   readonly reason: string;
-  /** The fix names a command. It is null only if the verdict is `yes`. */
+  /** The fix names a command. It is null if the verdict is `yes`, and during a transition. */
   readonly fix: string | null;
   /** How far the standby or the archive is behind. */
   readonly lossSeconds?: number;

@@ -3,11 +3,12 @@
  * `status` and the dashboard both call it. Must never answer `yes` on information that is missing or stale.
  */
 import { sysTenantId, type TenantId } from '../../base/scalars.ts';
-import type { AutoFailoverInfo } from '../site/auto-failover-types.ts';
+import { type AutoFailoverInfo, lacksObserver } from '../site/auto-failover-types.ts';
 import type { ArchiveStandbyInfo } from '../site/site-types.ts';
 import { failureOf, serverOf } from '../cluster/cluster-lookup.ts';
 import type { ClusterInfo, ReplicaInfo } from '../cluster/cluster-types.ts';
 import type { JobInfo, JobList } from '../cluster/job-types.ts';
+import { archiveTrouble } from './archive-trouble.ts';
 import { failoverVerdict } from './failover-verdict.ts';
 import { atRiskWarningSeconds, isOnServer, lagsOf } from './lags.ts';
 import type { Lag } from './overview-types.ts';
@@ -23,6 +24,7 @@ import {
 } from './survival-types.ts';
 import type { TenantInfo } from '../tenant-types.ts';
 import { isLed } from './tenant-state.ts';
+import type { Transition } from './transitions.ts';
 
 /** Failed and overdue jobs, and the restore tests; null if the scheduler has not responded. */
 export type JobReport = Pick<JobList, 'queue' | 'jobs' | 'restoreTestTimes' | 'checks'> | null;
@@ -48,6 +50,7 @@ export function survivalIn(
   cluster: ClusterInfo,
   jobs: JobReport,
   report: SiteReport | null = null,
+  transitions: ReadonlyMap<string | null, Transition> = new Map(),
 ): (info: TenantInfo) => Survival {
   const obstacles = Map.groupBy(report?.unready ?? [], ({ tenant }) => tenant);
   const reported = reportedStandbys(report?.archiveStandbys ?? []);
@@ -58,7 +61,7 @@ export function survivalIn(
   const quorumOf = (id: TenantId, name: string): Answer =>
     quorumAnswer(cluster, name, replicas.get(id) ?? []);
   const sys = quorumOf(sysTenantId, 'sys');
-  return info => {
+  const steady = (info: TenantInfo): Survival => {
     const { tenantId, name, dormant } = info;
     // Without a leader, the role, the standbys and the archive in this status are placeholders.
     if (!isLed(info) || dormant !== undefined) {
@@ -84,15 +87,23 @@ export function survivalIn(
       },
     };
   };
+  return info => {
+    const { server, site, mistake } = steady(info);
+    if (!transitions.has(info.name)) return { server, site, mistake };
+    const settled = (answer: Answer): Answer => (answer.verdict === 'yes' ? answer : undecided);
+    return { server: settled(server), site: settled(site), mistake: settled(mistake) };
+  };
 }
+
+const undecided: Answer = { verdict: 'unknown', reason: 'The answer follows in a few seconds.', fix: null };
 
 /** Null unless the site that remains would have no lease, because the lost one is its only grantor. */
 function leaseAnswer(info: AutoFailoverInfo | undefined): Answer | null {
   if (info === undefined || info.observeOnly || info.replaced === 'other') return null;
-  if (info.reachesObserver && !info.takeovers.some(({ lacksObserver }) => lacksObserver)) return null;
+  if (!lacksObserver(info)) return null;
   return partly(
     'A site does not reach the observer, so it would serve nothing without the other site.',
-    'Bring the observer back, and check with obstandby auto-failover.',
+    'See why with obstandby auto-failover.',
   );
 }
 
@@ -350,6 +361,8 @@ function mistakeAnswer(info: TenantInfo, jobs: readonly JobInfo[] | null, site: 
   if (info.nextStepCode === 'wait-for-backup')
     return no('The archive lacks a usable base backup.', 'Wait for the one that is being taken.');
   if (archive.fault === 'needs-backup') return no('The archive lacks a usable base backup.', backup);
+  if (archive.fault === 'unavailable' && archiveTrouble(archive.comment) === 'absent')
+    return no('The archive is missing from its location, so no time can be restored.', see);
   if (archive.fault !== undefined || archive.state === 'INTERRUPTED')
     return no('Archiving is interrupted.', see);
   const lag = lagsOf(info).archive;
@@ -357,8 +370,7 @@ function mistakeAnswer(info: TenantInfo, jobs: readonly JobInfo[] | null, site: 
   // A stored status may have only the newest backup.
   const from = archive.restorableFromScn ?? archive.lastBackupTime ?? null;
   if (from === null) return unknown('No restorable time is known yet.', backup);
-  const beginTime = Math.min(createTime, archive.beginTime ?? createTime);
-  const figures = { restorableFrom: from === 0 ? beginTime : from, lossSeconds: lag.seconds };
+  const figures = { restorableFrom: from === 0 ? createTime : from, lossSeconds: lag.seconds };
   if (info.aheadSeconds !== undefined)
     return partly(
       'Its SCNs are ahead of the clock, so a restore to a time gives older data.',

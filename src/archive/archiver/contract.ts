@@ -2,7 +2,7 @@
 import { unreachable } from '../../base/assert.ts';
 import { ObError } from '../../base/errors.ts';
 import type { LogPosition, ReplicatedLog } from '../../base/log-access.ts';
-import type { Lsn, RoleEpoch, Scn, WallMicros } from '../../base/scalars.ts';
+import type { Lsn, RoleEpoch, Scn } from '../../base/scalars.ts';
 import type { RoundRecord, SealRecord } from '../../codec/manifest.ts';
 import type { Logger } from '../../platform/logger.ts';
 import type { ArchiveAccess } from '../archive-format.ts';
@@ -63,7 +63,6 @@ export interface ArchiverStatus {
   readonly backupTime: ArchiverView['backupTime'];
   readonly restorableFromScn: ArchiverView['restorableFromScn'];
   readonly purgeableFromScn?: ArchiverView['purgeableFromScn'];
-  readonly beginTime?: WallMicros | undefined;
   readonly epoch: RoleEpoch;
   readonly round: RoundRecord | null;
   /** All log below this LSN is archived. */

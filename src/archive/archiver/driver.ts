@@ -171,7 +171,6 @@ export class Archiver {
       backupTime: view.backupTime,
       restorableFromScn: view.restorableFromScn,
       purgeableFromScn: view.purgeableFromScn,
-      beginTime: view.head?.state.epochs[0]?.wall,
       epoch: this.#options.epoch,
       round: view.round,
       archivedLsn: end?.lsn ?? lsn(0),

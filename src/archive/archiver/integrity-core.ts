@@ -22,8 +22,8 @@ export type RestoreBase =
       readonly from: Lsn;
       readonly backupTime?: WallMicros;
       readonly objects?: BackupObjects;
-      /** The earliest SCN from which every later one can be restored, or 0 if the log is complete. */
-      readonly earliestScn?: Scn;
+      /** The earliest SCN from which every later one can be restored. Null if that is unknown. */
+      readonly earliestScn?: Scn | null;
       /** The earliest start of a retention window at which a purge retires something. Absent if none does. */
       readonly purgeScn?: Scn | undefined;
     }
@@ -99,11 +99,14 @@ export class Integrity {
     return ('from' in this.#base ? this.#base.backupTime : null) ?? null;
   }
 
-  /** The start of the range restorable up to the archived end: 0 if the log is complete, null if unknown. */
+  /** The start of the range restorable up to the archived end, or null if it is unknown. */
   restorableFrom(state: ArchiveState | null): Scn | null {
     if (!this.#isKnown || !('from' in this.#base) || this.#wasPurged(state)) return null;
-    // The archive may have been empty when it was inspected.
-    return this.#base.earliestScn ?? (state?.segments[0]?.start.lsn === 0 ? scn(0) : null);
+    if (this.#base.earliestScn !== undefined) return this.#base.earliestScn;
+    // The archive was empty when it was inspected. An adoption, which cannot be restored in part, had ended
+    // when the archive was first claimed.
+    const startScn = state?.segments[0]?.start.lsn === 0 ? state.rounds[0]?.startScn : undefined;
+    return startScn === undefined ? null : scn(Math.max(startScn, state?.epochs[0]?.wall ?? 0));
   }
 
   /**

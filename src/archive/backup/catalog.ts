@@ -1,6 +1,6 @@
 /** Lists and audits the base backups of an archive. */
 import { isObError, type ObError } from '../../base/errors.ts';
-import { type Lsn, lsn, type Scn } from '../../base/scalars.ts';
+import type { Lsn, Scn } from '../../base/scalars.ts';
 import type { BackupRecord } from '../../codec/backup.ts';
 import type { ObjectStore } from '../../platform/object-store.ts';
 import type { ArchivedTenant } from '../archive-format.ts';
@@ -12,6 +12,8 @@ import { TenantLayout } from '../layout.ts';
 import { ManifestChain } from '../chain/manifest-chain.ts';
 import { isCold, objectExists, unlessCold } from '../store/cold-storage.ts';
 import { QuietMarkers } from '../watermark/quiet-markers.ts';
+import { adoptionScanBytes } from '../limits.ts';
+import { firstRestorableScn } from './restore-base.ts';
 import { ArchiveReader } from '../restore-reader.ts';
 
 export interface BackupCatalog {
@@ -78,8 +80,12 @@ export async function readCatalog(
     const starts = backups.flatMap(each =>
       each.restorable && each.stretch === stretch ? [each.record.minimum.scn] : [],
     );
-    // Log that is complete from its first byte needs no backup.
-    const first = stretch.begin.lsn === 0 ? await unlessCold(firstScn(reader), undefined) : undefined;
+    // Log that is complete from its first byte needs no backup. If there is one, it spares a long search.
+    const scanTo = starts.length > 0 ? Math.min(stretch.end.lsn, adoptionScanBytes) : stretch.end.lsn;
+    const first =
+      stretch.begin.lsn === 0
+        ? await unlessCold(firstRestorableScn(store, reader, scanTo), undefined)
+        : undefined;
     const fromScn = first ?? starts.sort((one, other) => one - other)[0];
     if (fromScn !== undefined) ranges.push({ fromScn, toScn: stretch.end.scn });
   }
@@ -110,9 +116,6 @@ export async function recentBackups(
   }
   return recent;
 }
-
-const firstScn = async (reader: ArchiveReader): Promise<Scn | undefined> =>
-  (await reader.read(lsn(0), 1))?.end.scn;
 
 /** Reads every backup and checks its hashes. Throws only when the store does not answer. */
 export async function auditBackups(

@@ -65,16 +65,45 @@ export async function restoreBase(options: RestoreBaseOptions): Promise<BackupRe
   }
 }
 
+/** Throws if the restore would stop before the log has a complete database. */
+async function firstStateOfLog({ store, reader, head, until }: RestoreBaseOptions): Promise<FirstState> {
+  const first = await scanLogStart(store, reader, head.end?.lsn ?? 0, adoptionScanBytes);
+  if (first === undefined) throw new ObError('OBS_ARCHIVE_INSIDE_ADOPTION', { dest: store.name });
+  if (first.lsn > 0 && until !== null && until < first.scn)
+    throw outsideRange(store.name, until, first.scn, head.checkpointScn);
+  return { lsn: first.lsn, pageBytes: first.pageBytes };
+}
+
+/**
+ * The earliest SCN to which a log that is complete from its first byte can be restored. `status` and
+ * `archive list` both begin there. Undefined if an adoption goes on at `end`.
+ */
+export async function firstRestorableScn(
+  store: ObjectStore,
+  reader: ArchiveReader,
+  end: number,
+): Promise<Scn | undefined> {
+  const firstGroup = await reader.read(lsn(0), 1);
+  // A read of a single group fetches no further segment ahead.
+  const first = await scanLogStart(store, reader, end, 1);
+  if (first === undefined) return undefined;
+  return first.lsn > 0 ? first.scn : firstGroup?.end.scn;
+}
+
 /**
  * An adoption logs the file's pages in records that count no transaction, and then commits the tenant's
- * users. Throws if the restore would stop before that commit. Any other tenant is complete from the start of
- * its log.
+ * users. Any other tenant is complete from the start of its log. Undefined if the adoption goes on at `end`.
  */
-async function firstStateOfLog({ store, reader, head, until }: RestoreBaseOptions): Promise<FirstState> {
+async function scanLogStart(
+  store: ObjectStore,
+  reader: ArchiveReader,
+  end: number,
+  readBytes: number,
+): Promise<(FirstState & { readonly scn: Scn }) | undefined> {
   const assembler = new EntryAssembler({ lsn: lsn(0), scn: scn(0), checksum: 0 });
   let isAdopted = false;
-  while (assembler.position.lsn < (head.end?.lsn ?? 0)) {
-    const chunk = await reader.read(assembler.position, adoptionScanBytes);
+  while (assembler.position.lsn < end) {
+    const chunk = await reader.read(assembler.position, readBytes);
     if (chunk === undefined) break;
     const entries = assembler.push(chunk.bytes);
     if (isProblem(entries))
@@ -83,11 +112,8 @@ async function firstStateOfLog({ store, reader, head, until }: RestoreBaseOption
       const redo = decodeRedo(entry.body);
       const pageBytes = redo.kind === 'redo' ? redo.pageBytes : null;
       if (redo.kind === 'redo' && redo.transactions === 0) isAdopted = true;
-      else if (!isAdopted) return { lsn: lsn(0), pageBytes };
-      else if (until === null || until >= entry.scn) return { lsn: entry.endLsn, pageBytes };
-      else throw outsideRange(store.name, until, entry.scn, head.checkpointScn);
+      else return { lsn: isAdopted ? entry.endLsn : lsn(0), scn: entry.scn, pageBytes };
     }
   }
-  if (isAdopted) throw new ObError('OBS_ARCHIVE_INSIDE_ADOPTION', { dest: store.name });
-  return { lsn: lsn(0), pageBytes: null };
+  return isAdopted ? undefined : { lsn: lsn(0), scn: scn(0), pageBytes: null };
 }

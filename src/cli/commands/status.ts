@@ -2,10 +2,17 @@
 
 import type { ClusterInfo } from '../../api/cluster/cluster-types.ts';
 import type { CheckAges } from '../../api/cluster/job-types.ts';
-import { leaseAlarm } from '../../api/status/auto-failover-summary.ts';
-import { type Cause, causeText } from '../../api/status/cause.ts';
+import { type Cause, causeTexts } from '../../api/status/cause.ts';
 import { diagnose } from '../../api/status/causes.ts';
-import { assessSite, type Finding, needsAction, replacedCopies } from '../../api/status/findings.ts';
+import {
+  assessSite,
+  type Finding,
+  needsAction,
+  progressText,
+  replacedCopies,
+  siteAdvice,
+  tenantTransitions,
+} from '../../api/status/findings.ts';
 import { problemText } from '../../api/status/problem.ts';
 import { isUnprotected, unprotectedText } from '../../api/status/site-attention.ts';
 import type { SiteInfo } from '../../api/site/site-types.ts';
@@ -100,22 +107,15 @@ export function addStatus(program: CliCommand): void {
           limits: cluster.limits,
           time,
         });
-        const survivalOf = survivalIn(cluster, jobs, site);
-        const replaced = replacedCopies(site);
-        const tenants = infos.map((info): JudgedTenant => {
-          const step = replaced.get(info.name);
-          return {
-            ...info,
-            ...(step && { nextStep: step.nextStep, nextStepCode: step.nextStepCode }),
-            survival: survivalOf(info),
-          };
-        });
+        const survivalOf = survivalIn(cluster, jobs, site, tenantTransitions(findings));
+        const advised = siteAdvice(site, findings);
+        const tenants = infos.map((info): JudgedTenant => ({ ...advised(info), survival: survivalOf(info) }));
         if (tenant !== undefined) {
           const shown = must(tenants[0], 'the tenant that was shown');
           const own = findings.filter(
             each => each.tenant === shown.name || (each.area === 'job' && each.tenant === null),
           );
-          const replacement = replaced.get(shown.name);
+          const replacement = replacedCopies(site).get(shown.name);
           if (replacement !== undefined) own.push(replacement);
           const nextSteps = siteSteps(own);
           output.result({ ...shown, findings: own, nextSteps }, [
@@ -134,10 +134,8 @@ export function addStatus(program: CliCommand): void {
           findings,
           autoFailover,
         });
-        // The released field leaves out the alarm of a missing lease, which is the first finding.
-        const nextSteps = siteSteps(
-          leaseAlarm(autoFailover, tenants) === null ? findings : findings.slice(1),
-        );
+        // The released field leaves out the alarm of a missing lease.
+        const nextSteps = siteSteps(findings.filter(({ cause }) => cause !== 'lease'));
         const rest = findings.filter(each => !folded.has(each));
         const steps = abridge(output, [...siteSteps(rest), ...tenantSteps(tenants, rest)], text => ({
           name: text.split(':')[0] ?? '',
@@ -145,6 +143,7 @@ export function addStatus(program: CliCommand): void {
           isUrgent: false,
         }));
         const checks = jobs?.checks;
+        const inProgress = progressText(findings);
         const lines = [
           ...autoFailoverLines(autoFailover),
           ...siteLines(output, site, tenants, abridgeNames(output, unprotected)),
@@ -167,11 +166,12 @@ export function addStatus(program: CliCommand): void {
             checks,
             autoFailover,
             causes,
+            inProgress,
             findings,
             nextSteps,
           },
           [
-            ...causeLines(output, causes, time),
+            ...causeLines(output, causes, inProgress, time),
             ...overviewLines(server, tenants, cluster, { survival, findings, output }, lines),
           ],
         );
@@ -185,15 +185,20 @@ export function addStatus(program: CliCommand): void {
 const exitCodeOf = (findings: readonly Finding[]): number =>
   findings.some(needsAction) ? exitCodes.incomplete : exitCodes.done;
 
-function causeLines(output: Output, causes: readonly Cause[], now: number): string[] {
-  const lines = causes.map(cause => causeText(cause, now));
+function causeLines(
+  output: Output,
+  causes: readonly Cause[],
+  inProgress: string | undefined,
+  now: number,
+): string[] {
+  const lines = causeTexts(causes, inProgress, now);
   const { shown, rest } = abridge(output, lines, text => ({ name: '', text, isUrgent: true }));
   return lines.length === 0 ? [] : [...shown, ...rest, ''];
 }
 
 const siteSteps = (findings: readonly Finding[]): string[] =>
   findings
-    .filter(({ area }) => area !== 'tenant')
+    .filter(({ area, transition }) => area !== 'tenant' && transition === undefined)
     .map(
       each =>
         `${['job', 'limit'].includes(each.area) && each.tenant !== null ? `${each.tenant}: ` : ''}${problemText(each)}`,

@@ -1,6 +1,6 @@
 /** `obstandby status --watch`: the dashboard's overview in a terminal, until it is interrupted. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { causeText } from '../../api/status/cause.ts';
+import { causeTexts } from '../../api/status/cause.ts';
 import type { Lag, Overview, TenantSummary } from '../../api/status/overview-types.ts';
 import { isObError } from '../../base/errors.ts';
 import { ageText } from '../../base/quantities.ts';
@@ -50,13 +50,13 @@ export async function watchStatus(connect: () => ApiClient, output: Output): Pro
 
 /** Leaves out the best tenants if there are more than fit into `linesMax`. */
 function overviewText(
-  { site, time, headline, causes = [], nextSteps, survival, autoFailover, tenants }: Overview,
+  { site, time, headline, causes = [], inProgress, nextSteps, survival, autoFailover, tenants }: Overview,
   linesMax: number,
 ): Lines {
   const head = [
     `${site}, ${new Date(time).toISOString().slice(0, 19)}Z`,
-    ...(causes.length > 0
-      ? causes.map(cause => causeText(cause, time * 1_000))
+    ...(causes.length > 0 || inProgress !== undefined
+      ? causeTexts(causes, inProgress, time * 1_000)
       : [headline, ...nextSteps.slice(0, 1)]),
     ...survivalLines(survival ?? null),
     ...autoFailoverLines(autoFailover),

@@ -25,6 +25,8 @@ export interface Census {
   readonly spares: readonly string[];
   /** The obstacles of the copies here. */
   readonly unready: readonly UnreadyTenant[];
+  /** The archives to which the primaries here cannot write. */
+  readonly unwritable: ReadonlySet<string>;
 }
 
 export const emptyCensus: Census = {
@@ -33,6 +35,7 @@ export const emptyCensus: Census = {
   theirUncopied: [],
   spares: [],
   unready: [],
+  unwritable: new Set(),
 };
 
 const incarnationsOf = (rows: readonly RoleRow[]): Set<string> =>
@@ -62,6 +65,7 @@ export function censusOf(
     theirUncopied: others.flatMap(({ name, incarnation }) => (counted.has(incarnation) ? [] : name)),
     spares: spares.map(({ row }) => row.tenant),
     unready: compared?.unready.filter(({ remote }) => remote === undefined) ?? [],
+    unwritable: compared?.unwritable ?? emptyCensus.unwritable,
   };
 }
 

@@ -42,7 +42,7 @@ import { controlCallMs, peerCommandMs, reportCallMs, reportValidMs, shortPeerLea
 import { archiveRoute, cannotEnable, linkTo, observerName, probeObserver } from './observer-choice.ts';
 import type { ObserverRoute } from './observer-link.ts';
 import type { FailoverPorts, PeerLink } from './ports.ts';
-import { incomingTakeover, infoOf, settingsOf, takeoverOf } from './report.ts';
+import { incomingTakeover, infoOf, observerFault, settingsOf, takeoverOf } from './report.ts';
 
 const siteSchema = enrolmentSchema.shape.sites.def.items[0];
 /** `observer` is encrypted, because it has a secret and the connection between the sites may be plain. */
@@ -64,6 +64,9 @@ const peerRequest = z.discriminatedUnion('kind', [
   }),
 ]);
 const report = z.object({ takeover: takeoverSchema.nullable() });
+/** Until 0.10: release 0.8 omits the fault. */
+const siteReport = report.extend({ fault: takeoverSchema.shape.obstacles.unwrap().element.nullish() });
+type SiteReport = z.output<typeof siteReport>;
 const checked = report.extend({
   site: siteSchema,
   last: z.string().nullable(),
@@ -124,7 +127,7 @@ export class FailoverControl implements AutoFailoverOperations {
   #last: {
     site: EnrolledSite;
     plan: FailoverPlan;
-    outgoing: Takeover | null | undefined;
+    theirs: SiteReport | undefined;
     census: Census;
   } | null = null;
   #refreshAt = 0;
@@ -228,16 +231,22 @@ export class FailoverControl implements AutoFailoverOperations {
   async info(): Promise<AutoFailoverInfo | undefined> {
     const site = this.#enabled;
     if (site === null) return undefined;
-    const ask = async (): Promise<Takeover | null> =>
-      parseBody(report, await site.peer.ask({ kind: 'report' }, site.reportTimeoutMs)).takeover;
+    const ask = async (): Promise<SiteReport> =>
+      parseBody(siteReport, await site.peer.ask({ kind: 'report' }, site.reportTimeoutMs));
     const isSilent = site.view.heard.peer instanceof ObError;
-    const [plan, outgoing] = await Promise.all([
+    const [recent, theirs] = await Promise.all([
       site.plan(),
       isSilent ? undefined : this.#failures.attempt("get the other site's report", ask()),
     ]);
+    // If neither site seems to have a standby, the rows here may be from before a switchover.
+    const mayBeStale =
+      theirs?.takeover === null &&
+      recent.promote.length + recent.stay.length === 0 &&
+      site.core.state.enrolment.manual !== true;
+    const plan = mayBeStale ? await this.#ports.store.rows().then(() => site.plan()) : recent;
     const census = await this.#census(site.routes, plan);
-    this.#last = { site, plan, outgoing, census };
-    return infoOf(site.view, plan, outgoing, census);
+    this.#last = { site, plan, theirs, census };
+    return infoOf(site.view, plan, theirs?.takeover, census, theirs?.fault);
   }
 
   async #census({ user }: Routes, plan: FailoverPlan): Promise<Census> {
@@ -258,12 +267,13 @@ export class FailoverControl implements AutoFailoverOperations {
       this.#failures.attempt('assess the tenants', this.info()).catch(onFatal);
     }
     const last = this.#last?.site === site ? this.#last : null;
-    const outgoing = site.view.heard.peer instanceof ObError ? undefined : last?.outgoing;
+    const theirs = site.view.heard.peer instanceof ObError ? undefined : last?.theirs;
     return infoOf(
       site.view,
       last?.plan ?? { promote: [], stay: [], isPossible: false },
-      outgoing,
+      theirs?.takeover,
       last?.census,
+      theirs?.fault,
     );
   }
 
@@ -394,7 +404,7 @@ export class FailoverControl implements AutoFailoverOperations {
         return (await site?.serve(request.renewal)) ?? { outcome: 'unknown' };
       case 'report':
         // Until 0.10: without `isThisRelease`, a site of 0.8.0 refuses `--manual` and `--observer archive`.
-        return { takeover: site && (await this.#incoming(site)), isThisRelease: true };
+        return { ...(site === null ? { takeover: null } : await this.#report(site)), isThisRelease: true };
       case 'check': {
         const servers = await this.#check(routesOf(request.observer));
         const last = this.#site?.core.state.enrolment.id ?? null;
@@ -410,9 +420,10 @@ export class FailoverControl implements AutoFailoverOperations {
     }
   }
 
-  async #incoming(site: EnrolledSite): Promise<Takeover | null> {
+  async #report(site: EnrolledSite): Promise<SiteReport> {
     const plan = await site.plan();
-    return incomingTakeover(site.view, plan, await this.#census(site.routes, plan));
+    const census = await this.#census(site.routes, plan);
+    return { takeover: incomingTakeover(site.view, plan, census), fault: observerFault(site.view, census) };
   }
 
   // --- this site's part of a command ---

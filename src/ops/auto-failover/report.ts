@@ -1,6 +1,7 @@
 /** Says whether an automatic failover could happen now, and if not, why. Pure. */
 import type { AutoFailoverInfo, Takeover } from '../../api/site/auto-failover-types.ts';
 import type { SiteFinding } from '../../api/site/site-types.ts';
+import { unwritableObserver, withObserverFault } from '../../api/status/readiness.ts';
 import { ObError } from '../../base/errors.ts';
 import type { FailoverPlan } from '../../role/observer/eligibility.ts';
 import type { Answer, Enrolment, Instant } from '../../role/observer/protocol.ts';
@@ -101,6 +102,10 @@ function observerObstacle({ heard: { observer }, name, address, archive }: SiteV
     : finding(`the archive must revoke no lease: ${doubt}`, 'See obstandby status.');
 }
 
+/** Why this site cannot use the observer. The other site learns of it, so that both give one verdict. */
+export const observerFault = (view: SiteView, { unwritable }: Census): SiteFinding | null =>
+  observerObstacle(view) ?? (view.archive ? unwritableObserver(view.address, unwritable, view.name) : null);
+
 /** What prevents this site from taking over, whatever its tenants. */
 function siteObstacles(view: SiteView): SiteFinding[] {
   const { core, name, heard } = view;
@@ -166,15 +171,16 @@ export const settingsOf = ({
   ...settings
 }: Enrolment): Omit<Enrolment, 'id' | 'sites' | 'peerLeaseMs'> => settings;
 
-/** `outgoing`: the other site's report, or undefined if it gave none. */
+/** `outgoing`: the other site's report, or undefined if it gave none. `theirFault`: its `observerFault`. */
 export function infoOf(
   view: SiteView,
   plan: FailoverPlan,
   outgoing: Takeover | null | undefined,
   census: Census = emptyCensus,
+  theirFault: SiteFinding | null = null,
 ): AutoFailoverInfo {
   const { core, heard, now } = view;
-  const { enrolment, phase, revocation, failedOverAt } = core.state;
+  const { enrolment, phase, revocation, isManual, failedOverAt } = core.state;
   const site = core.peer.name;
   const holdsLease = core.remainingMs(now) > 0;
   const incoming = incomingTakeover(view, plan, census);
@@ -187,7 +193,7 @@ export function infoOf(
     findings.push(
       finding('no tenant has a standby at the other site', 'See obstandby status for the pairing.'),
     );
-  return {
+  const info: AutoFailoverInfo = {
     ...settingsOf(enrolment),
     site,
     observer: view.address,
@@ -197,11 +203,15 @@ export function infoOf(
     reachesObserver: isReached(heard.observer),
     reachesSite: isReached(heard.peer),
     replaced: revocation !== null ? 'other' : core.isRevoked ? 'this' : null,
+    ...(revocation !== null && isManual === true && { isByOperator: true }),
     failedOverAt,
     takeovers,
     findings,
     ...(leftBehind.length > 0 && { leftBehind }),
   };
+  // Until 0.10: a site of 0.8.0 reports its fault only as the first obstacle of its takeover.
+  const there = theirFault ?? (outgoing?.lacksObserver ? (outgoing.obstacles[0] ?? null) : null);
+  return withObserverFault(withObserverFault(info, there, false), observerFault(view, census), true);
 }
 
 /** The most important thing to know about the two sites. */

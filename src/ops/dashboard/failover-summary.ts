@@ -1,4 +1,6 @@
 /** Sums up the loss certificates of a site's recent failovers. Pure. */
+import type { SiteInfo } from '../../api/site/site-types.ts';
+import { standbyTestAt } from '../../api/status/absent-standbys.ts';
 import type { FailoverSummary, Overview } from '../../api/status/overview-types.ts';
 import type { TenantInfo } from '../../api/tenant-types.ts';
 import { failoverShownMs } from '../../base/limits.ts';
@@ -17,20 +19,17 @@ export const isRecent = ({ time }: TenantFailover, now: number): boolean =>
 /** `past`: the failovers that the tenants no longer report, oldest first. */
 export function failoverSummariesOf(
   tenants: readonly TenantInfo[],
+  site: SiteInfo | null,
   past: readonly TenantFailover[],
   now: number,
 ): Pick<Overview, 'failover' | 'earlierFailovers'> {
-  const current = tenants.flatMap(({ name, incarnation, role, roleEpoch, followers, failover }) =>
-    failover === undefined
-      ? []
-      : {
-          name,
-          incarnation,
-          ...failover,
-          isAlone:
-            role === 'PRIMARY' && roleEpoch === failover.epoch && !followers.some(each => each.connected),
-        },
-  );
+  const hasStandby = standbyTestAt(site);
+  const current = tenants.flatMap(info => {
+    const { name, incarnation, role, roleEpoch, failover } = info;
+    if (failover === undefined) return [];
+    const isAlone = role === 'PRIMARY' && roleEpoch === failover.epoch && !hasStandby(info);
+    return { name, incarnation, ...failover, isAlone };
+  });
   const newest = new Map<string, TenantFailover>(
     [...past, ...current].map(each => [`${each.name} ${each.incarnation} ${each.epoch}`, each]),
   );

@@ -16,8 +16,9 @@ export function logPathsOf(
   siteNames: Overview['siteNames'],
   now: number,
 ): LogPath[] {
+  // A fenced copy pulls no log, which says nothing about the network.
   const standbys = tenants.flatMap(info =>
-    info.standby?.source && !info.standby.closed ? { ...info.standby, info } : [],
+    info.standby?.source && !info.standby.closed && info.fenced !== true ? { ...info.standby, info } : [],
   );
   const siteOf = (standby: Standby): string | null => {
     const addresses = sourceAddresses(standby);

@@ -1,9 +1,16 @@
 /** Builds the dashboard's views of a site from the status of its tenants and its cluster. Pure. */
 import type { ClusterInfo, ReplicaInfo } from '../../api/cluster/cluster-types.ts';
-import { causeHarm, causeTitle } from '../../api/status/cause.ts';
+import { type Cause, causeHarm, causeTitle } from '../../api/status/cause.ts';
 import { sourceAddresses, sourceSiteOf } from '../../api/status/source-site.ts';
 import { diagnose } from '../../api/status/causes.ts';
-import { assessSite, type Finding, healthOf, replacedCopies } from '../../api/status/findings.ts';
+import {
+  assessSite,
+  type Finding,
+  healthOf,
+  progressText,
+  replacedCopies,
+  tenantTransitions,
+} from '../../api/status/findings.ts';
 import { atRiskWarningSeconds, lagsOf } from '../../api/status/lags.ts';
 import type {
   Health,
@@ -76,11 +83,14 @@ export function overviewOf(
     clusterProblems: clusterProblems(cluster),
     twoPrimaries: twoPrimariesOf(proxies),
   });
-  const { causes } = diagnose({ tenants, site, siteNames, cluster, proxies, findings, autoFailover });
+  const diagnosis = diagnose({ tenants, site, siteNames, cluster, proxies, findings, autoFailover });
+  const causes = diagnosis.causes.slice(0, causesMax);
+  const causeIndex = new Map<Cause | undefined, number>(causes.map((cause, index) => [cause, index]));
+  const inProgress = progressText(findings);
   const alarms = findings.filter(({ area }) => area === 'alarm');
-  const others = findings.filter(({ area }) => area !== 'alarm');
+  const others = findings.filter(({ area, transition }) => area !== 'alarm' && transition === undefined);
   const findingsOf = Map.groupBy([...replacedCopies(site).values(), ...findings], ({ tenant }) => tenant);
-  const survivalOf = survivalIn(cluster, jobs, site);
+  const survivalOf = survivalIn(cluster, jobs, site, tenantTransitions(findings));
   const summaries = tenants
     .map(info =>
       summarize(info, {
@@ -88,11 +98,16 @@ export function overviewOf(
         trend: trendOf(info),
         survival: survivalOf(info),
         findings: findingsOf.get(info.name) ?? [],
+        cause: causeIndex.get(diagnosis.causeByTenant.get(info.name)),
       }),
     )
     .sort(worstFirst);
   const survival = siteSurvival(summaries);
   const siteSteps = others.filter(({ tenant }) => tenant === null).map(problemText);
+  // The alarm of a missing lease takes its step from a finding of automatic failover.
+  const alarmSteps = alarms
+    .flatMap(({ nextStep }) => nextStep ?? [])
+    .filter(step => !siteSteps.some(each => each.endsWith(step)));
   const withRole = (role: TenantInfo['role']): number => summaries.filter(each => each.role === role).length;
   return {
     site: cluster.clusterName,
@@ -100,14 +115,15 @@ export function overviewOf(
     health: healthOf(findings),
     headline: causes[0]
       ? [causeTitle(causes[0], time * 1_000), ...causeHarm(causes[0])].join(' ')
-      : calmHeadline(summaries, survival),
+      : inProgress === undefined
+        ? calmHeadline(summaries, survival)
+        : `${inProgress}.`,
     survival,
     ...(autoFailover && { autoFailover }),
-    causes: causes.slice(0, causesMax),
+    causes,
+    ...(inProgress !== undefined && { inProgress }),
     findings: findings.slice(0, overviewStepsMax),
-    nextSteps: [
-      ...new Set([...alarms.flatMap(({ nextStep }) => nextStep ?? []), ...siteSteps, ...tenantSteps(others)]),
-    ].slice(0, overviewStepsMax),
+    nextSteps: [...new Set([...alarmSteps, ...siteSteps, ...tenantSteps(others)])].slice(0, overviewStepsMax),
     servers: serversOf(cluster, summaries),
     proxies,
     counts: {
@@ -121,7 +137,7 @@ export function overviewOf(
       servers: remoteServersOf(remote.name, registered),
     })),
     logPaths: logPathsOf(tenants, site, siteNames, time * 1_000),
-    ...failoverSummariesOf(tenants, pastFailovers, time * 1_000),
+    ...failoverSummariesOf(tenants, site, pastFailovers, time * 1_000),
     tenants: summaries,
   };
 }

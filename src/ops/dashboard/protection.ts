@@ -14,11 +14,13 @@ export interface TenantContext {
   readonly survival: TenantSummary['survival'];
   /** Its findings, most urgent first. */
   readonly findings: readonly Finding[];
+  /** The index of the cause that explains its own finding. */
+  readonly cause: number | undefined;
 }
 
 export function summarize(
   info: TenantInfo,
-  { time, trend, survival, findings }: TenantContext,
+  { time, trend, survival, findings, cause }: TenantContext,
 ): TenantSummary {
   const backupTime = info.archive?.lastBackupTime ?? null;
   const { archive } = lagsOf(info);
@@ -32,7 +34,10 @@ export function summarize(
     isUnprotected: isUnprotected(info),
     survival,
     problem: finding?.problem ?? null,
+    ...(finding?.summary !== undefined && { summary: finding.summary }),
     nextStep: finding?.nextStep ?? null,
+    ...(finding?.area === 'tenant' && cause !== undefined && { cause }),
+    ...(finding?.transition !== undefined && { isPassing: true }),
     atRisk,
     databaseBytes: info.databaseBytes ?? null,
     archiveLag: archive,

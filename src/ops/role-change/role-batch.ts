@@ -48,10 +48,16 @@ type StoredRoles = Awaited<ReturnType<SiteStore['roles']>>;
 export class RoleBatch {
   readonly #options: RoleBatchOptions;
   #running: SiteRoleChange['kind'] | null = null;
+  #endedAt = Number.NEGATIVE_INFINITY;
   #isStopped = false;
 
   constructor(options: RoleBatchOptions) {
     this.#options = options;
+  }
+
+  /** The time since the last command ended, or 0 while one runs. */
+  get idleMs(): number {
+    return this.#running === null ? this.#options.clock.now() - this.#endedAt : 0;
   }
 
   /** A running command ends after the tenants that it has started, if its caller will send it again. */
@@ -104,6 +110,7 @@ export class RoleBatch {
       return await this.#run(request, progress, selects);
     } finally {
       this.#running = null;
+      this.#endedAt = this.#options.clock.now();
     }
   }
 

@@ -5,7 +5,7 @@
  */
 import type { ServerOperations } from '../../api/operations.ts';
 import { unlistedProblem } from '../../api/status/problem.ts';
-import type { UnreadyTenant } from '../../api/status/readiness.ts';
+import { type UnreadyTenant, unwritableArchives } from '../../api/status/readiness.ts';
 import type { SiteFinding } from '../../api/site/site-types.ts';
 import { isObError, isSurvivable, unlessFailed } from '../../base/errors.ts';
 import { wallMicros } from '../../base/scalars.ts';
@@ -65,8 +65,14 @@ const ifMoved =
 
 export class Reconciler {
   unready: readonly UnreadyTenant[] = [];
+  /** The archives to which primaries of this site cannot write. */
+  unwritable: ReadonlySet<string> = new Set();
   /** By pairing, as of the last comparison in which that site responded. */
   readonly uncopied = new Map<string, Uncopied>();
+  /** On the monotonic clock. A new site has no witness to wait for, so its start does not count. */
+  readonly startedAt: number;
+  /** When a paired site that was silent last responded again. */
+  returnedAt = Number.NEGATIVE_INFINITY;
   readonly #options: ReconcilerOptions;
   readonly #queue: TaskQueue;
   readonly #ages = new FindingAges();
@@ -85,6 +91,7 @@ export class Reconciler {
 
   constructor(options: ReconcilerOptions) {
     this.#options = options;
+    this.startedAt = this.#hasSettings ? options.clock.now() : Number.NEGATIVE_INFINITY;
     this.#queue = new TaskQueue(options, task => this.#run(task));
   }
 
@@ -138,13 +145,18 @@ export class Reconciler {
   }
 
   #schedule(delayMs: number): void {
-    const { store, clock, onFatal } = this.#options;
+    const { clock, onFatal } = this.#options;
     this.#timer?.cancel();
-    if (this.#isStopped || (store.state.pairings.length === 0 && store.state.defaultArchive === null)) return;
+    if (this.#isStopped || !this.#hasSettings) return;
     this.#timer = clock.after(delayMs, () => {
       this.#timer = null;
       this.#poll().catch(onFatal);
     });
+  }
+
+  get #hasSettings(): boolean {
+    const { pairings, defaultArchive } = this.#options.store.state;
+    return pairings.length > 0 || defaultArchive !== null;
   }
 
   get #reachable(): Pairing[] {
@@ -226,10 +238,14 @@ export class Reconciler {
       const stillBusy = new Set(this.#queue.pending);
       this.#queue.plan(tasks.filter(({ name }) => !busy.has(name) || stillBusy.has(name)));
       const found = [...failures, ...findings];
+      if (this.#findings.some(({ cause, subject }) => cause === 'site' && remote.has(subject)))
+        this.returnedAt = clock.now();
       this.#findings = this.#ages.dated(found, clock.wall());
       this.unready = unreadyOf({ local, remote });
+      this.unwritable = unwritableArchives(local);
       for (const [site, listed] of remote) this.uncopied.set(site, uncopiedOf(local, listed));
-      const isSettled = tasks.length + busy.size + found.length + this.unready.length === 0;
+      const faults = found.length + this.unready.length + this.unwritable.size;
+      const isSettled = tasks.length + busy.size + faults === 0;
       this.#rest.compared(isSettled ? jointRevision(ownRevision, listings) : null, clock.now());
       await this.#options.onObserved?.({ state: store.state, local, remote });
     } catch (error) {

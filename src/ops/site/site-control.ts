@@ -1,6 +1,7 @@
 /** Site-wide operations and requests from paired sites. Runs while this server leads the root service. */
 import type { ServerOperations } from '../../api/operations.ts';
 import { type UnreadyTenant, withReadiness } from '../../api/status/readiness.ts';
+import { type Transition, transitionMs } from '../../api/status/transitions.ts';
 import type {
   AcceptedArchive,
   FollowRequest,
@@ -181,8 +182,8 @@ export class SiteControl extends Invitations implements Omit<SiteOperations, 'si
 
   /** What the last comparison with the paired site of this user found. */
   comparedWith(user: string): Compared {
-    const { unready, uncopied } = this.#reconciler;
-    return { unready, uncopied: uncopied.get(this.#pairingOf(user)?.site ?? '') };
+    const { unready, unwritable, uncopied } = this.#reconciler;
+    return { unready, unwritable, uncopied: uncopied.get(this.#pairingOf(user)?.site ?? '') };
   }
 
   /** Where the reconciler archives a tenant that this site has taken over from the site with that id. */
@@ -243,11 +244,20 @@ export class SiteControl extends Invitations implements Omit<SiteOperations, 'si
     return (await this.#list(this.routeTo(user), null)).tenants.map(({ incarnation }) => incarnation);
   }
 
+  get #transition(): Transition | undefined {
+    const now = this.#options.clock.now();
+    if (now - this.#reconciler.startedAt < transitionMs) return 'start';
+    if (this.#batch.idleMs === 0) return 'role-change';
+    if (now - this.#reconciler.returnedAt < transitionMs) return 'return';
+    return this.#batch.idleMs < transitionMs ? 'role-change' : undefined;
+  }
+
   /** Also brings `findings` up to date. */
   async describe(): Promise<Omit<SiteInfo, 'findings'>> {
     const [archiveStandbys] = await Promise.all([this.#reports.standbys(), this.#reconciler.refresh()]);
     const autoFailover = await this.#options.ports.autoFailover?.().info();
     const { pairings, defaultArchive } = this.#options.store.state;
+    const transition = this.#transition;
     return {
       pin: this.#options.ports.pin,
       pairings: pairings.map(
@@ -270,6 +280,7 @@ export class SiteControl extends Invitations implements Omit<SiteOperations, 'si
       pending: this.#reconciler.pending,
       interrupted: await this.#batch.interrupted(),
       unready: this.unready,
+      ...(transition && { transition }),
       ...(archiveStandbys.length > 0 && { archiveStandbys }),
       ...(autoFailover && { autoFailover: withReadiness(autoFailover, this.unready) }),
     };

@@ -18,6 +18,8 @@ export interface Uncopied {
 
 export interface Compared {
   readonly unready: readonly UnreadyTenant[];
+  /** The archives to which this site's primaries cannot write. */
+  readonly unwritable: ReadonlySet<string>;
   /** Undefined until the paired site has responded. */
   readonly uncopied: Uncopied | undefined;
 }

@@ -107,7 +107,7 @@ export function coldState(stored: ColdSnapshot['info'], standing: ColdStanding, 
 
 function primaryAdvice({ name, archive }: LeaderReport, { forecast }: ColdStanding): Advice | null {
   if (forecast.site === null && forecast.archive === null)
-    return archive?.fault === 'unavailable' ? archiveAdvice(name, archive.fault) : null;
+    return archive?.fault === 'unavailable' ? archiveAdvice(name, archive) : null;
   const open = `obstandby tenant open ${name}`;
   const text =
     forecast.site === null

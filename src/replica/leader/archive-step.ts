@@ -1,14 +1,22 @@
 /** The next step that `status` suggests for a primary whose archive needs an operator. Pure. */
 import type { Advice } from '../../api/status/advice.ts';
+import { archiveTrouble, storageStep } from '../../api/status/archive-trouble.ts';
+import type { TenantInfo } from '../../api/tenant-types.ts';
 import type { ArchiveFault } from '../../archive/archiver/language.ts';
 import { unreachable } from '../../base/assert.ts';
 
-export const archiveAdvice = (name: string, fault: ArchiveFault, isBackingUp = false): Advice =>
-  fault === 'needs-backup' && isBackingUp
-    ? { code: 'wait-for-backup', text: 'Wait: a base backup is being taken.' }
-    : { code: `archive-${fault}`, text: archiveStep(name, fault) };
+type Archive = NonNullable<TenantInfo['archive']>;
 
-function archiveStep(name: string, fault: ArchiveFault): string {
+/** Null unless the archive has a fault. */
+export function archiveAdvice(name: string, archive: Archive | null, isBackingUp = false): Advice | null {
+  const fault = archive?.fault;
+  if (archive === null || fault === undefined) return null;
+  return fault === 'needs-backup' && isBackingUp
+    ? { code: 'wait-for-backup', text: 'Wait: a base backup is being taken.' }
+    : { code: `archive-${fault}`, text: archiveStep(name, fault, archive) };
+}
+
+function archiveStep(name: string, fault: ArchiveFault, { dest, comment }: Archive): string {
   const backup = `obstandby backup ${name}`;
   const move = `obstandby archive stop ${name}; obstandby archive dest ${name} NEW_URI; obstandby archive start ${name}; ${backup}`;
   switch (fault) {
@@ -22,7 +30,9 @@ function archiveStep(name: string, fault: ArchiveFault): string {
     case 'corrupt':
       return `Put the damaged object back from a copy of the archive, or archive to an empty location: ${move}`;
     case 'unavailable':
-      return `Check the archive's storage; archiving resumes by itself. If it is full, add space or delete old backups and log: obstandby archive purge --all --keep DURATION. If it is lost, archive to an empty location: ${move}. To begin again at the same location: obstandby archive accept URI --yes`;
+      return archiveTrouble(comment) === 'unreachable'
+        ? `${storageStep(dest, comment)} If it is lost, archive to an empty location: ${move}`
+        : storageStep(dest, comment);
     default:
       return unreachable(fault);
   }

@@ -14,7 +14,7 @@ import { countText } from '../../base/quantities.ts';
 import { type Lsn, scnUnlimited } from '../../base/scalars.ts';
 import { shellWord } from '../../base/shell-word.ts';
 import type { RoleView } from '../../role/core.ts';
-import { archiveToFence } from '../../role/fencing/late-fence.ts';
+import { archiveToFence, notTriedYet } from '../../role/fencing/late-fence.ts';
 import { decidedOrder, isUnfinished, type RoleRow } from '../../role/row.ts';
 import type { SyncStatus } from '../../standby/sync-status.ts';
 import { restartStep } from './restart-step.ts';
@@ -203,7 +203,10 @@ function primaryAdvice(situation: TenantSituation): Advice | null {
     };
   if (view.writesRefused !== null)
     return { code: 'writes-refused', text: view.writesRefused.hint.replaceAll('TENANT', name) };
-  if (archiveToFence(view.row) !== null) return advise('archive-unfenced', unfencedStep(situation));
+  const unfenced = archiveToFence(view.row);
+  // A failover claims its epoch in the archive just after it has promoted the tenant.
+  if (unfenced?.why === notTriedYet) return roleChangeRuns;
+  if (unfenced !== null) return advise('archive-unfenced', unfencedStep(situation));
   if (unarchived === null) return null;
   if (pairedForMs < pairingAwaitedMs)
     return { code: 'wait-for-pairing', text: 'Wait: the pairing is starting the archive at this site.' };

@@ -14,7 +14,7 @@ import { locationToRepeat } from '../../archive/store/location.ts';
 import { scnAheadMsMax } from '../../base/limits.ts';
 import type { LogState } from '../../base/log-access.ts';
 import { momentText } from '../../base/moment.ts';
-import { lsn, type Scn, scn, scnUnlimited } from '../../base/scalars.ts';
+import { lsn, type Scn, scn, scnUnlimited, wallMicros } from '../../base/scalars.ts';
 import { digestedBytesMax, digestOf } from '../../base/statement-digest.ts';
 import type { EndedWork } from '../../tenant/engine.ts';
 import { culpritShownMs } from '../../tenant/isolation/limits.ts';
@@ -198,6 +198,7 @@ function roleState(host: TenantHost, userTenant: UserTenant, leadership: TenantL
   const syncScn = bounded(replica.scns.end.scn, state.end.scn);
   const aheadMs = (syncScn - host.clock.wall()) / 1_000;
   const isAhead = aheadMs > scnAheadMsMax;
+  const archived = archiveInfo(leadership);
   const advice: Advice | null =
     roleAdvice({
       name: record.name,
@@ -218,7 +219,7 @@ function roleState(host: TenantHost, userTenant: UserTenant, leadership: TenantL
     }) ??
     (awaitsPromotion && isStandby && !isUnfinished(row) ? promotionAdvice(record.name) : null) ??
     stallAdvice(row, replica.apply.stalledMember) ??
-    (archive.fault === null ? null : archiveAdvice(record.name, archive.fault, archive.isBackingUp)) ??
+    archiveAdvice(record.name, archived, archive.isBackingUp) ??
     (isAhead ? { code: 'clock-behind', text: aheadStep(record.name, syncScn) } : null);
   const report: LeaderReport = {
     ...identityOf(record),
@@ -240,6 +241,7 @@ function roleState(host: TenantHost, userTenant: UserTenant, leadership: TenantL
     ...(isAhead && { aheadSeconds: aheadMs / 1_000 }),
     ...unfencedArchiveInfo(row),
     ...failoverInfo(row),
+    ...roleChangeInfo(row),
     settling: row.role === 'PRIMARY' && !isUnfinished(row) && isSettling(leadership),
     log: logInfo(state),
     applied: { lsn: appliedLsn, checkpointLsn },
@@ -267,7 +269,7 @@ function roleState(host: TenantHost, userTenant: UserTenant, leadership: TenantL
             ...(isClosed && { closed: true }),
           }
         : null,
-    archive: archiveInfo(leadership),
+    archive: archived,
     protection: leadership.protectionInfo(),
     followers: followers.filter(isDownstream).map(follower => ({
       address: follower.address ?? '',
@@ -348,6 +350,22 @@ export function failoverInfo({ opening, certificate, failoverTime }: RoleRow): P
   const time = failoverTime ?? (opening?.epoch === epoch ? opening.time : lastContact);
   const isCertified = certificate.automatic === true && certificate.protection?.verdict === 'certified';
   return { failover: { epoch, time, keptScn, lostTransactions, ...(isCertified && { isCertified }) } };
+}
+
+function roleChangeInfo(row: RoleRow): Pick<TenantInfo, 'roleChange'> {
+  const { operation, sealed, sealRequest, opening, openings, fenced } = row;
+  // Only a site that has asked for the seal goes on with the switchover by itself.
+  if (operation === null && sealed !== null && sealRequest?.operationId !== sealed.operationId) return {};
+  const time = Math.max(
+    operation?.kind === 'bootstrap' ? 0 : (operation?.startTime ?? 0),
+    opening?.kind === 'bootstrap' ? 0 : (opening?.time ?? 0),
+    fenced?.time ?? 0,
+    // An SCN is a time, and a switchover's seal is the last entry before the next epoch.
+    sealed?.position.scn ?? 0,
+    openings.at(-1)?.cut.scn ?? 0,
+  );
+  const from = row.role === 'PRIMARY' ? openings.at(-2)?.site : undefined;
+  return time === 0 ? {} : { roleChange: { time: wallMicros(time), from } };
 }
 
 /** A follower has no role row, so it takes the role from its log's access mode. */
@@ -462,7 +480,6 @@ function archiveInfo(leadership: TenantLeader): TenantInfo['archive'] {
     ...(backupTime === undefined ? {} : { lastBackupTime: backupTime }),
     restorableFromScn: status?.restorableFromScn ?? null,
     ...(status?.purgeableFromScn !== undefined && { purgeableFromScn: status.purgeableFromScn }),
-    ...(status?.beginTime && { beginTime: status.beginTime }),
     ...(status && { lagTargetMs: status.lagTargetMs }),
     ...(status?.holdsLogBack === true && { holdsLogBack: true }),
     ...(typeof status?.requestsPerMinute === 'number' && { requestsPerMinute: status.requestsPerMinute }),

@@ -1,7 +1,8 @@
 /**
  * Holds the overview to its word. A seed draws a layout, and then role changes, outages and losses. Each yes
  * must be followed by the restore or the failover that it promises, no figure of loss may be below the true
- * one, and two healthy sites must have no finding.
+ * one, and two healthy sites must have no finding, and no cause in a switchover. A page must not contradict
+ * itself, or print a command that is refused.
  */
 import { readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -13,6 +14,7 @@ import type { Mutant } from '../mutation.ts';
 import { skip, wrap } from '../patch.ts';
 import { SimObserver } from './observer.ts';
 import { overviewAt, untilCalm } from './overview.ts';
+import { checkedPage, withoutCauses } from './page-checks.ts';
 import { enable, untilArmed } from './protected-runs.ts';
 import type { Site } from './server.ts';
 import { archivePath, run, succeed } from './site-commands.ts';
@@ -86,7 +88,7 @@ class OverviewWorld extends SiteRoles {
 
   async #switchOver(): Promise<void> {
     for (const tenants of this.#random.chance(1, 2) ? ['--all'] : this.names)
-      await succeed(this.#standby, `switchover ${tenants}`);
+      await withoutCauses(this, this.sites, () => succeed(this.#standby, `switchover ${tenants}`));
     this.#swap();
   }
 
@@ -131,6 +133,8 @@ class OverviewWorld extends SiteRoles {
     if (primary.servers.length > 1) this.#count('lost clusters');
     // A failover that rules out a loss has none, and an automatic one does so here.
     const { failover } = await overviewAt(standby);
+    await this.scheduler.sleep(5_000);
+    await checkedPage(standby);
     if (failsOver) expect(failover?.keptUntil, 'a doubt after a certified failover').toBeNull();
     if (failover?.keptUntil === null) expect(lost, 'a loss that was ruled out').toBe(0);
     if (lost > 0) this.#count('failovers with a loss');
@@ -155,6 +159,7 @@ class OverviewWorld extends SiteRoles {
         (await this.#rowOf(this.#primary, name)).survival.site.verdict,
         'a yes without a standby',
       ).not.toBe('yes');
+    await checkedPage(this.#primary);
     await this.start(this.#standby);
   }
 
@@ -167,6 +172,7 @@ class OverviewWorld extends SiteRoles {
     await unlessRefused(this.call(this.#primary, 'archive-list', { name: 't0' }));
     await this.scheduler.sleep(20_000);
     await this.#restorePromised();
+    await checkedPage(this.#primary);
     // A site that began as a standby lacks the first log.
     for (const name of this.names) await succeed(this.#primary, `backup ${name}`);
   }

@@ -14,7 +14,7 @@ const unattendedMs = 20_000;
 const commandsMax = 12;
 /** Commands that need a person's word for something, or that give up protection or data. */
 const overrides =
-  /--force|--skip-archive|--primary-down|--discard|^(tenant (open|drop)|standby (forget|unfollow)|failover|archive stop)/;
+  /--force|--skip-archive|--primary-down|--discard|^(tenant (open|drop)|standby (forget|unfollow)|failover|archive (stop|accept))/;
 
 /** Whether `status` tells its reader that clients of this tenant will fail. A failing archive alone does not. */
 function foretellsRefusal({ tenants, findings }: Status, name: string): boolean {

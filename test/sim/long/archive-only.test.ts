@@ -71,7 +71,7 @@ test.each([
     }
     const tenants = await world.call<TenantInfo[]>(b, 'tenant-list', {});
     expect(tenants.some(({ cold }) => cold)).toBe(cools);
-    expect(failoverSummariesOf(tenants, [], 0).failover).toMatchObject({
+    expect(failoverSummariesOf(tenants, null, [], 0).failover).toMatchObject({
       tenants: 3,
       uncounted: 0,
       worst: [{ name: 't0', lostTransactions: 1 }],

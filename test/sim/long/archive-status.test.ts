@@ -70,7 +70,7 @@ for (const isCold of [false, true]) {
     new World(isCold, async world => {
       for (const [site, line] of [
         [world.a, silentSite],
-        [world.b, /^WARNING: This site cannot read the archive: .* Repair the archive's storage/],
+        [world.b, /^WARNING: This site cannot read the archive, .* Repair the archive's storage/],
       ] as const) {
         world.archive.cutOff = servingAt(site).map(({ process }) => process);
         await world.expectAfter(120_000, line);

@@ -81,7 +81,10 @@ const ofServers: Fault[] = [
       observer.cutOff.add('a').add('b');
     },
     repair: ({ observer }) => observer.cutOff.clear(),
-    lines: { a: /^WARNING: The observer at observer:2889 /, b: /^WARNING: The observer at / },
+    lines: {
+      a: /^WARNING: This site cannot use the observer at observer:2889\./,
+      b: /^WARNING: This site cannot use the observer /,
+    },
   },
 ];
 
@@ -101,7 +104,12 @@ const ofArchive = (failure: (typeof halfFailures)[number]): Fault => ({
   repair: ({ archive }) => archive.heal(),
   ms: 180_000,
   // The archiver stores again what an older copy lacks, so nothing stays broken.
-  lines: failure === 'older' ? {} : { a: /^WARNING: Archiving fails for t\d.* All 2 tenants are served\. / },
+  lines:
+    failure === 'older'
+      ? {}
+      : {
+          a: /^WARNING: (Archiving has failed for t\d|The archive has been missing).* All 2 tenants are served\. /,
+        },
 });
 
 const ofSites: Fault[] = [
@@ -157,7 +165,9 @@ const ofSites: Fault[] = [
     },
     repair: ({ archive }) => archive.heal(),
     ms: 90_000,
-    lines: { b: /^WARNING: This site cannot use the archive: .* A failover to this site would be refused\./ },
+    lines: {
+      b: /^WARNING: This site cannot use the archive\. .* A failover to this site would be refused\./,
+    },
   },
   ...halfFailures.filter(each => each !== 'cold-storage').map(ofArchive),
   {
@@ -198,7 +208,7 @@ const ofBucket: Fault[] = [
       await verifyArchive(world);
     },
     ms: 180_000,
-    lines: { a: /^WARNING: .* cold storage class.* All 2 tenants are served\. / },
+    lines: { a: /^WARNING: .* All 2 tenants are served\. .* cold storage class/ },
   },
 ];
 
@@ -212,7 +222,7 @@ const ofBackground: Fault[] = [
     repair: ({ archive }) => Object.assign(archive, { failingKeys: null }),
     ms: 240_000,
     lines: {
-      a: /^WARNING: catalogue: every attempt to write it to an archive has failed .* since .* All 2 tenants are served\. /,
+      a: /^WARNING: catalogue: every attempt to write it to an archive has failed.* since .* All 2 tenants are served\. /,
     },
   },
 ];
@@ -241,7 +251,7 @@ const ofFiles: Fault[] = [
     },
     lines: {
       b: /^CRITICAL: The source of t1 at a has been closed \(it failed to open\).* obstandby failover t1 --force$/,
-      a: /^CRITICAL: t1: failed to open: .* Clients of 1 of 2 tenants are refused\./,
+      a: /^CRITICAL: t1: it failed to open\. Clients of 1 of 2 tenants are refused\./,
     },
   },
 ];

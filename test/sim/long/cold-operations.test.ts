@@ -58,7 +58,7 @@ describe.for(['switchover', 'failover'] as const)('after a %s', kind => {
       await world.start(world.a);
       await world.scheduler.sleep(20_000);
       const { archive, createTime } = await show(world, site, 't1');
-      expect(archive?.beginTime).toBeLessThan(Math.min(untilScn, createTime));
+      expect(archive?.restorableFromScn).toBeLessThan(Math.min(untilScn, createTime));
       for (const name of ['t0', 't1']) {
         await world.mustWrite(site, name);
         expect(await world.missing(site, name)).toEqual([]);

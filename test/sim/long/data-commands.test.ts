@@ -54,6 +54,17 @@ test('a repeated adoption does not take the remains of an interrupted one for th
     expect(await world.list(world.a)).toMatchObject([{ name: 'shop' }, { name: 'late' }]);
   }));
 
+test('an adopted file is restorable from one time, which status and the listing name and restore accepts', () =>
+  play(async world => {
+    const { a, archive } = world;
+    const { survival } = JSON.parse(await world.exits(0, a, 'status shop --json'));
+    const { ranges } = await world.call(a, 'archive-list', { name: 'shop' });
+    const from = survival.mistake.restorableFrom;
+    expect(ranges).toMatchObject([{ fromScn: from }]);
+    await world.exits(1, a, `restore early --from ${archive.location} --until-scn ${from - 1}`);
+    await world.exits(0, a, `restore copy --from ${archive.location} --until-scn ${from}`);
+  }));
+
 test('the moment before a drop can be restored', () =>
   play(async world => {
     const { a, archive, now } = world;

@@ -2,6 +2,7 @@
 import { cpSync, rmSync } from 'node:fs';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import type { SiteInfo } from '../../../src/api/site/site-types.ts';
+import { transitionMs } from '../../../src/api/status/transitions.ts';
 import type { TenantInfo } from '../../../src/api/tenant-types.ts';
 import { must } from '../../../src/base/assert.ts';
 import { ObError } from '../../../src/base/errors.ts';
@@ -31,6 +32,9 @@ const play = (options: SiteRolesOptions, script: (world: SiteRoles) => Promise<v
     await script(world);
   }).run();
 
+/** After `restart`, `status` calls a check without a response in progress for this long. */
+const untilOverdueMs = transitionMs - 8_000;
+
 /** The pause ends the run of `sys`, and the time in which a new leader needs no restart check. */
 async function restart(world: SiteRoles, whileDown?: () => void): Promise<void> {
   world.kill(world.a);
@@ -50,6 +54,7 @@ async function holdsUntilTheArchiveIsBack(world: SiteRoles, cools: boolean): Pro
   const { a, archive, scheduler } = world;
   archive.fail('silent', [a]);
   await restart(world);
+  await scheduler.sleep(untilOverdueMs);
   const closed = await run(a, 'status');
   expect(closed).toEqual(saying(4, /3 tenants cannot open: .* archive file:.* obstandby tenant open --all/));
   expect(closed.output.match(/obstandby tenant open/g)).toHaveLength(1);
@@ -82,6 +87,7 @@ async function holdsUntilTheArchiveIsBack(world: SiteRoles, cools: boolean): Pro
   expect(await decisionsOf(world), 'the decision has ended').toEqual([]);
   archive.fail('silent', [a]);
   await restart(world);
+  await scheduler.sleep(untilOverdueMs);
   expect(await world.write(a, 't0')).toBe(false);
   expect(await run(a, 'status')).toEqual(saying(4, /obstandby tenant open --all/));
   archive.heal();
@@ -242,7 +248,7 @@ test('cold tenants that a failover has left at a site open by its decision', () 
     expect((await run(b, 'status')).output).not.toContain('cannot open');
     world.kill(b);
     await world.start(b);
-    await scheduler.sleep(8_000);
+    await scheduler.sleep(transitionMs);
     expect(await run(b, 'status')).toEqual(saying(4, /3 tenants cannot open/));
     expect(await run(b, 'tenant open --all')).toEqual(saying(0, /3 done/));
     for (const name of world.names) {

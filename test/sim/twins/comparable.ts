@@ -2,9 +2,9 @@
 
 /**
  * The fields that report coldness, and those that are noted when a database closes. `cluster balance` counts
- * no `leaders` for cold tenants, because it moves none.
+ * no `leaders` for cold tenants, because it moves none. A cold tenant's role change has no recorded time.
  */
-const coldFields = /^(cold|isCold|lacksFamilies|changeScn|usage|leaders)$/;
+const coldFields = /^(cold|isCold|lacksFamilies|changeScn|usage|leaders|roleChange)$/;
 /** Times and log positions. A wake takes time, and its election appends an entry. */
 const varyingFields =
   /(^|[a-z])([tT]ime|[wW]all|[sS]cn|[lL]sn|Ms|[sS]econds|[bB]ytes|[cC]hecksum)$|^(ms|proposalId|restorableFrom|revision|lastContact|lostScnEnd)$/;

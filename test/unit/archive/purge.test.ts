@@ -229,7 +229,8 @@ test('an audit that reads what is merged and removed meanwhile finds nothing wro
 
 test('the archiver reports from when the archive can be restored, before and after a purge', async () => {
   const { world, archiver, write, purge, second } = await archived(1);
-  expect(archiver.status().restorableFromScn).toBe(0);
+  expect(archiver.status().restorableFromScn).toBeGreaterThan(0);
+  expect(archiver.status().restorableFromScn).toBeLessThan(second.minimum.scn);
   await purge(scn(second.minimum.scn + 1));
   await write();
   await world.time.run(10_000);

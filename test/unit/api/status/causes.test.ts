@@ -4,10 +4,11 @@ import { withAbsentStandbys } from '../../../../src/api/status/absent-standbys.t
 import { causeText } from '../../../../src/api/status/cause.ts';
 import { diagnose } from '../../../../src/api/status/causes.ts';
 import { assessSite } from '../../../../src/api/status/findings.ts';
+import { infoOf } from '../../../../src/ops/auto-failover/report.ts';
 import { addCauseMetrics } from '../../../../src/ops/dashboard/cause-metrics.ts';
 import { VirtualTime } from '../../../support/sim/virtual-time.ts';
 import { clusterInfo } from '../../../support/cluster-info.ts';
-import { down, failoverInfo, failoverPlan, staying } from '../../../support/failover-view.ts';
+import { down, failoverInfo, failoverPlan, siteView, staying } from '../../../support/failover-view.ts';
 import { tenantInfo } from '../../../support/tenant-info.ts';
 
 const { endLsn, endScn } = tenantInfo().log;
@@ -24,7 +25,9 @@ const many = (count, more = {}) =>
     tenantInfo({ name: `t${at}`, syncScn: endScn, followers: [away], ...more }),
   );
 
-function linesOf(tenants, findings = [lost], proxies = [], unready = [], autoFailover?) {
+const linesOf = (...facts) => causesOf(...facts).map(cause => causeText(cause, 300e6));
+
+function causesOf(tenants, findings = [lost], proxies = [], unready = [], autoFailover?) {
   const pairings = [{ site: 'oslo', id: 's2', from: 'b1:2882;b2:2882', pattern: '*' }];
   const site = { pairings, findings, interrupted: null, unready, autoFailover };
   const facts = {
@@ -36,8 +39,7 @@ function linesOf(tenants, findings = [lost], proxies = [], unready = [], autoFai
     twoPrimaries: [],
     time: 0,
   };
-  const { causes } = diagnose({ ...facts, ...assessSite(facts), cluster: clusterInfo(1), proxies });
-  return causes.map(cause => causeText(cause, 300e6));
+  return diagnose({ ...facts, ...assessSite(facts), cluster: clusterInfo(1), proxies }).causes;
 }
 
 test('a lost standby site is one warning, which also names the next outage', () => {
@@ -125,7 +127,7 @@ test('a log that is sealed for a switchover is not counted as served', () => {
     nextStep: 'Go.',
   });
   expect(linesOf([...many(1, { followers: [] }), sealed], [unlisted])).toEqual([
-    'CRITICAL: t9: NOT AVAILABLE: no log arrives. Clients can only read. Go.',
+    'CRITICAL: t9: its log is sealed for a switchover. Clients can only read. (NOT AVAILABLE: no log arrives) Go.',
     expect.stringMatching(/^WARNING: oslo: .* This alone refuses no client/),
   ]);
 });
@@ -165,7 +167,7 @@ test.each([
 ])('an outage hides no fault that a tenant has by itself: %o', fault => {
   const [first, ...others] = many(3);
   expect(linesOf([{ ...first, ...fault }, ...others])).toEqual([
-    expect.stringMatching(/^CRITICAL: t0: .*damaged\. Clients of 1 of 3 tenants are refused/),
+    expect.stringMatching(/^CRITICAL: t0: (?=.*damaged).* Clients of 1 of 3 tenants are refused/),
     expect.stringMatching(/^WARNING: oslo .* This alone refuses no client/),
   ]);
 });
@@ -181,7 +183,7 @@ test('an archive that fails at both sites is one warning, also before each prima
   };
   const unready = [{ tenant: 't1', kind: 'refused', problem: 'it is full', remote: { site: 'oslo' } }];
   expect(linesOf([{ ...first, archive }, second], [], [], unready)).toEqual([
-    expect.stringMatching(/^WARNING: Archiving fails for t0.* It has been behind since .* \(4 min ago\)/),
+    expect.stringMatching(/^WARNING: Archiving has failed for t0 since .* \(4 min ago\).*it is full/),
   ]);
 });
 
@@ -273,7 +275,7 @@ test.each([
   [
     { dest: 'none', state: 'INTERRUPTED' },
     undefined,
-    /^WARNING: Archiving has not started for t0 and 1 more: why\./,
+    /^WARNING: Archiving has not started for t0 and 1 more\. .*\(why\)/,
   ],
   [
     { fault: 'needs-backup' },
@@ -283,7 +285,7 @@ test.each([
   [
     { fault: 'unavailable' },
     undefined,
-    /^WARNING: Archiving fails .* The same archive serves 1 other tenant\./,
+    /^WARNING: Archiving has failed .* The same archive serves 1 other tenant\./,
   ],
 ])('an archive with %o says what it lacks', (fault, nextStepCode, line) => {
   const archive = { dest: 's3://b', state: 'DOING', comment: 'why', restorableFromScn: 0 };
@@ -332,4 +334,77 @@ test('the standbys that a manual failover has left are named', () => {
   expect(linesOf([...many(2), cutOff('logs')])[0]).toContain(
     'no site takes writes for 1 tenant. Affected: logs.',
   );
+});
+
+test.each([
+  [{ isManual: true }, "by an operator's failover"],
+  [{ isManual: false }, 'by an automatic failover'],
+])('the record of a failover says who began it: %o', (state, words) => {
+  const info = {
+    ...failoverInfo({ peer: down, state: { revocation: 'promoting', ...state } }),
+    site: 'oslo',
+  };
+  expect(causesOf(many(1), [lost], [], [], { ...info, leftBehind: [] })).toMatchObject([
+    { problem: `This site has taken over from oslo ${words}`, nextStep: expect.stringMatching(/^Start /) },
+  ]);
+});
+
+const onBucket = (heard = {}, plan = failoverPlan([])) => {
+  const view = { ...siteView(heard), address: 's3://b?region=x', archive: { doubt: null } };
+  const outgoing = {
+    from: 'rome',
+    to: 'oslo',
+    synchronous: 1,
+    bounded: 0,
+    unbounded: 0,
+    staying: [],
+    obstacles: [],
+  };
+  return { ...infoOf(view, plan, heard.peer === down ? undefined : outgoing), site: 'oslo' };
+};
+const refused = 'archive s3://b is unavailable: ECONNREFUSED';
+
+test.each([
+  ['archiving', {}],
+  ['archiving and the lease', { observer: down }],
+])('a stopped bucket that %s has noticed is one cause, with its error apart', (_, heard) => {
+  const archive = { dest: 's3://b', state: 'INTERRUPTED', fault: 'unavailable', comment: refused };
+  const tenants = many(2, { followers: [{ ...away, connected: true }], archive });
+  const unready = [{ tenant: 't1', kind: 'refused', problem: refused, remote: { site: 'oslo' } }];
+  for (const reported of [[], unready])
+    expect(causesOf(tenants, [], [], reported, onBucket(heard))).toMatchObject([
+      {
+        problem: 'Archiving has failed for t0 and 1 more',
+        detail: refused,
+        risk: expect.stringContaining('If oslo is lost too, no site takes writes.'),
+      },
+    ]);
+});
+
+test.each([
+  ['without automatic failover', undefined],
+  ['with it', onBucket({ observer: down, peer: down }, failoverPlan())],
+])('a stopped bucket and a dead primary give one next step, %s', (_, info) => {
+  const tenants = ['t0', 't1'].map(cutOff).map(each => ({
+    ...each,
+    standby: { ...each.standby, obstacle: { kind: 'refused', problem: refused } },
+  }));
+  const causes = causesOf(tenants, [lost], [], [], info);
+  expect(causes.flatMap(({ nextStep }) => nextStep ?? [])).toEqual([causes[0].nextStep]);
+  expect(causes.flatMap(({ names = [] }) => names)).toEqual(['t0', 't1']);
+});
+
+test('a site that misses its renewals is one cause before a listing has failed', () => {
+  const waiting = { ...failoverInfo({ peer: down }), site: 'oslo' };
+  expect(causesOf([cutOff('warm'), standbyIn('cold', 'NORMAL')], [], [], [], waiting)).toMatchObject([
+    { problem: 'oslo has been unreachable', names: ['warm', 'cold'] },
+  ]);
+});
+
+test("the data at risk counts from the role change, unless the standby's site was not the primary", () => {
+  const stale = { ...away, ackedScn: endScn - 485e6, ackedTime: endScn - 485e6 };
+  const riskAfter = from =>
+    causesOf(many(1, { followers: [stale], roleChange: { time: endScn - 17e6, from } }))[0].risk;
+  expect(riskAfter('s2')).toContain('up to 17.0 s');
+  expect(riskAfter('s3')).toContain('up to 485.0 s');
 });

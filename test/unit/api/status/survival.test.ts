@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { siteSurvival, survivalIn } from '../../../../src/api/status/survival.ts';
+import { absentArchive } from '../../../../src/archive/identity/id-object.ts';
 import { figureTexts, reasonTexts } from '../../../../src/client/survival-text.ts';
 import { unknownLag } from '../../../../src/standby/sync-status.ts';
 import { clusterInfo } from '../../../support/cluster-info.ts';
@@ -17,6 +18,7 @@ const follower = (seconds = 0, more = {}) => ({
 const archive = (more = {}, seconds = 0) => ({
   dest: 's3://backups',
   state: 'DOING',
+  comment: '',
   archivedLsn: log.endLsn - seconds,
   checkpointScn: log.endScn - seconds * 1e6,
   restorableFromScn: 5e6,
@@ -159,7 +161,12 @@ test.each([
 describe('a mistaken DELETE', () => {
   test.each([
     ['the whole log and no backup', archive({ restorableFromScn: 0 }), 'yes', createTime],
-    ['a log older than this copy', archive({ restorableFromScn: 0, beginTime: 5 }), 'yes', 5],
+    ['a log older than this copy', archive({ restorableFromScn: 5 }), 'yes', 5],
+    [
+      'its objects deleted',
+      archive({ fault: 'unavailable', comment: absentArchive('s3://b').message }),
+      'no',
+    ],
     ['a lag', archive({}, 90), 'partly', 5e6],
     ['only a backup time', archive({ restorableFromScn: undefined, lastBackupTime: 7e6 }), 'yes', 7e6],
     ['no inspection yet', archive({ restorableFromScn: null }), 'unknown'],

@@ -182,7 +182,7 @@ test('a site that no standby reaches is one problem, not one for each tenant', (
     nextSteps: [expect.stringContaining('failover --all --plan'), 'b and 2 more: Check a: failover b'],
   });
   expect(overview([lost('b'), lost('c'), standby(unknownLag)]).headline).toMatch(
-    /^b: CHECK NETWORK: .* 1 more like it/,
+    /^b: it cannot reach its source \(and 1 more like it/,
   );
 });
 
@@ -236,7 +236,7 @@ test('a failed job is a warning, and the last backup is shown by its age', () =>
 test.each([
   ['ready', 'ok', /^t1 is running/, 0],
   ['observe-only', 'ok', /^t1 is running/, 0],
-  ['not-possible', 'warning', /^The observer at obs:2889 /, 1],
+  ['not-possible', 'warning', /^This site cannot use the observer at obs:2889\./, 1],
   ['failed-over', 'warning', /this site has replaced rome/, 1],
   ['no-lease', 'critical', /^This site has no lease/, 2],
   ['replaced', 'critical', /^This site was replaced by rome/, 1],
@@ -319,4 +319,48 @@ test('a failover is summed up for a week', () => {
   const certified = { name: 'e', failover: { ...promoted('e', null, 1e6).failover, isCertified: true } };
   expect(overview([certified]).failover).toMatchObject({ uncounted: 1, keptUntil: null });
   expect(overview([certified, ...tenants]).failover).toMatchObject({ uncounted: 3, keptUntil: 60e6 });
+});
+
+test('the standbys that another site reports in the archive count, and only those', () => {
+  const failover = { epoch: 1, time: 90e6, keptScn: 1, lostTransactions: 2 };
+  const tenants = ['a', 'b', 'c'].map(name =>
+    tenantInfo({ name, incarnation: name, roleEpoch: 1, failover }),
+  );
+  const shown = report => {
+    const archiveStandbys = [{ site: 'oslo', id: 's2', time: 0, lagSeconds: 0, unready: [], ...report }];
+    const site = { pairings: [], findings: [], interrupted: null, archiveStandbys };
+    const status = {
+      time: 100_000,
+      jobs: null,
+      proxies: [],
+      siteNames: {},
+      cluster,
+      registered: [],
+      tenants,
+      site,
+    };
+    return overviewOf(status, () => []);
+  };
+  expect(shown({ isCurrent: true, ready: ['a', 'b'] }).failover.unreinstated).toBe(1);
+  expect(shown({ isCurrent: false, ready: ['a'] }).causes).toMatchObject([
+    { risk: '3 tenants may have no standby to fail over to.' },
+  ]);
+});
+
+test('a fenced copy does not make the network read as down', () => {
+  const stage = { seconds: 0, bytes: 0 };
+  const sound = standby({ transport: stage, flush: stage, apply: stage });
+  const streaming = { ...sound, standby: { ...sound.standby, transport: 'network' } };
+  const fenced = { ...standby(unknownLag, 'NOT AVAILABLE'), name: 't2', fenced: true };
+  expect(overview([streaming, fenced]).logPaths).toMatchObject([{ direct: { health: 'ok' } }]);
+});
+
+test("a row points to the banner that explains it, unless the problem is the tenant's own", () => {
+  const lost = name => ({ ...standby(unknownLag, 'CHECK NETWORK'), name });
+  const { causes, tenants } = overview([lost('a'), lost('b'), { name: 'c', writesRefused: 'it is damaged' }]);
+  expect(tenants.map(({ name, cause }) => [name, causes[cause]?.code])).toEqual([
+    ['c', undefined],
+    ['a', 'site'],
+    ['b', 'site'],
+  ]);
 });

@@ -1,0 +1,123 @@
+import { expect, test } from 'vitest';
+import { diagnose } from '../../../../src/api/status/causes.ts';
+import { assessSite, needsAction, progressText, siteAdvice } from '../../../../src/api/status/findings.ts';
+import { transitionMs } from '../../../../src/api/status/transitions.ts';
+import { clusterInfo } from '../../../support/cluster-info.ts';
+import { down, failoverInfo, failoverInfos, failoverPlan } from '../../../support/failover-view.ts';
+import { tenantInfo } from '../../../support/tenant-info.ts';
+
+const now = 1_000e6;
+const recent = { time: now - 1e6 };
+const long = { time: now - transitionMs * 1_000 };
+const lost = { subject: 'oslo', problem: 'it is silent', nextStep: 'Start it.', cause: 'site' };
+
+function shown(tenant, more = {}) {
+  const site = { pairings: [{ site: 'oslo', id: 's2' }], findings: [], interrupted: null, ...more };
+  const tenants = [tenantInfo(tenant)];
+  const facts = {
+    tenants,
+    site,
+    siteNames: {},
+    clusterProblems: [],
+    jobs: null,
+    twoPrimaries: [],
+    time: now,
+  };
+  const { findings, autoFailover } = assessSite(facts);
+  const { causes } = diagnose({ ...facts, findings, autoFailover, cluster: clusterInfo(1), proxies: [] });
+  const { nextStep } = siteAdvice(site, findings)(tenants[0]);
+  return { causes, findings, autoFailover, inProgress: progressText(findings), nextStep };
+}
+
+const standby = (syncStatus, more = {}) => ({
+  role: 'STANDBY',
+  standby: {
+    source: 'SERVICE=b:1',
+    sourceSite: 's2',
+    syncStatus,
+    comment: 'why',
+    lag: { datumTime: null },
+    ...more,
+  },
+});
+const step = (nextStepCode, nextStep = 'Run obstandby rollback t1') => ({ nextStepCode, nextStep });
+const running = {
+  role: 'STANDBY',
+  switchoverStatus: 'SWITCHING TO PRIMARY',
+  ...step('wait-for-role-change'),
+};
+const sealed = { ...standby('NOT AVAILABLE'), ...step('role-change-unfinished') };
+const checking = { writesRefused: 'not yet', settling: true, ...step('wait-for-restart-check') };
+const unpolled = {
+  cold: true,
+  writesRefused: 'the restart check waits',
+  awaited: { archive: null, sites: ['s2'] },
+  ...step('restart-check-unanswered'),
+};
+const slow = { ...checking, awaited: { archive: 's3://b', sites: [], isPending: true } };
+
+test.each([
+  ['the target of a switchover', { ...running, roleChange: recent }, {}],
+  ['its sealed source', { ...sealed, roleChange: recent }, {}],
+  ['a new standby that connects', { ...standby('NOT AVAILABLE'), roleChange: recent }, {}],
+  [
+    'a cold handover',
+    { ...running, nextStep: null, nextStepCode: undefined, cold: true },
+    { transition: 'role-change' },
+  ],
+  ['a restart check', checking, {}],
+  ['a slow restart check just after the start', slow, { transition: 'start' }],
+  ['a cold primary before the first poll', unpolled, { transition: 'start' }],
+])('%s is in progress, without a cause or advice, and all is not yet well', (_, tenant, site) => {
+  const { causes, findings, inProgress, nextStep } = shown(tenant, site);
+  expect({ causes, inProgress }).toEqual({ causes: [], inProgress: expect.any(String) });
+  expect(findings).toMatchObject([{ nextStep: null, commands: [] }]);
+  expect(findings.some(needsAction)).toBe(true);
+  expect(nextStep ?? '').not.toContain('obstandby');
+});
+
+test.each([
+  ['a role change that is stuck', { ...running, roleChange: long }, { transition: 'role-change' }],
+  [
+    'an interrupted one',
+    { ...running, ...step('role-change-unfinished'), roleChange: recent },
+    { transition: 'start' },
+  ],
+  ['a seal that no site has taken', { ...sealed, roleChange: long }, { transition: 'role-change' }],
+  ['a log that an operator has sealed', sealed, { transition: 'start' }],
+  ['a seal whose target is lost', { ...sealed, roleChange: recent }, { findings: [lost] }],
+  ['a restart check that stays slow', slow, {}],
+  ['a cold primary whose standby is lost', unpolled, { transition: 'start', findings: [lost] }],
+  ['a failed restart check', { ...unpolled, cold: undefined }, { transition: 'start' }],
+  ['an objection to opening', { ...checking, objection: 'it is older' }, { transition: 'start' }],
+  ['a full disk after a switchover', { writesRefused: 'the log disk is full', roleChange: recent }, {}],
+  [
+    'a standby whose source is lost',
+    { ...standby('CHECK NETWORK'), roleChange: recent },
+    { transition: 'start', findings: [lost] },
+  ],
+])('%s is critical and named', (_, tenant, site) => {
+  const [first] = shown(tenant, site).causes;
+  expect(first?.severity).toBe('critical');
+  expect(`${first.problem} ${first.names?.join()}`).toContain('t1');
+});
+
+test('a standby whose source restarts waits, unless that has failed to open or stays closed', () => {
+  const codes = (datumTime, problem) =>
+    shown(standby('WAIT LOG STREAM CREATED', { lag: { datumTime } }), {
+      unready: [{ tenant: 't1', kind: 'closed', problem, remote: { id: 's2', site: 'oslo', tenant: 't1' } }],
+    }).causes.map(({ code }) => code);
+  expect(codes(recent.time, 'it takes no writes')).toEqual([]);
+  expect(codes(long.time, 'it takes no writes')).toEqual(['no-primary']);
+  expect(codes(recent.time, 'it failed to open')).toEqual(['no-primary']);
+});
+
+test('a transition excuses the obstacles of automatic failover, but not a lost observer or lease', () => {
+  const during = autoFailover => shown({}, { transition: 'role-change', autoFailover });
+  expect(during(failoverInfo({}, failoverPlan([])))).toMatchObject({
+    causes: [],
+    autoFailover: { state: 'not-possible', isChanging: true, steps: [] },
+  });
+  expect(during(failoverInfo({ observer: down })).causes).toMatchObject([{ code: 'observer' }]);
+  expect(during(failoverInfos['no-lease']).causes).toMatchObject([{ code: 'lease' }]);
+});
