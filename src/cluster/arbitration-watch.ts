@@ -8,7 +8,6 @@
  * that shows that this server is not the isolated one. Otherwise the verdict is `unknown`, which triggers
  * nothing (A2). A probe that timed out because this process was slow is ignored.
  */
-import { z } from 'zod';
 import { isObError, type ObError } from '../base/errors.ts';
 import type { LogState } from '../base/log-access.ts';
 import type { MonoMs, NodeId, TenantId } from '../base/scalars.ts';
@@ -16,9 +15,11 @@ import type { Verdict } from '../palf/inputs.ts';
 import { Periodic } from '../platform/periodic.ts';
 import type { ServicePorts } from '../platform/service-ports.ts';
 import type { LocalReplica, LocalReplicas } from '../replica/lifecycle/local-replicas.ts';
-import { nodeShape, parseBody, tenantShape } from '../rpc/node-body.ts';
+import { arbiterCalls } from '../rpc/arbiter-calls.ts';
+import { type ResponseOf, toServer } from '../rpc/call-table.ts';
 import type { NodeCalls } from '../rpc/node-calls.ts';
 import { type ArbitrationSettings, timeoutMsOf } from './arbitration.ts';
+import { clusterCalls } from './calls.ts';
 import { arbitrationProbeMs, arbitrationProbeTimeoutMs, probeSilenceMs } from './limits.ts';
 import { sysTenant } from './root/root-state.ts';
 
@@ -35,14 +36,7 @@ export interface ArbitrationWatchOptions extends ServicePorts {
   readonly isRootReachable: () => boolean;
 }
 
-const healthSchema = z.object({
-  isFull: z.boolean(),
-  /** The local replicas that accept log normally. */
-  working: z.array(tenantShape).transform(ids => new Set(ids)),
-});
-type Health = Readonly<z.output<typeof healthSchema>>;
-
-const hearsSchema = z.object({ nodes: z.array(nodeShape) });
+type Health = ResponseOf<typeof clusterCalls, 'node.health'>;
 
 /** The probe state of one server. */
 interface Probed {
@@ -56,7 +50,7 @@ interface Probed {
 export class ArbitrationWatch {
   readonly #options: ArbitrationWatchOptions;
   readonly #probed = new Map<NodeId, Probed>();
-  readonly #stops: (() => void)[];
+  readonly #stopServing: () => void;
   readonly #takeChanged: () => Iterable<TenantId>;
   /** The tenants whose stream has an arbiter. */
   readonly #arbitrated = new Set<TenantId>();
@@ -69,12 +63,11 @@ export class ArbitrationWatch {
     this.#probes = new Periodic(options.clock, arbitrationProbeMs, () => this.#look());
     this.#lookedAt = options.clock.now();
     this.#takeChanged = options.replicas.changes();
-    const { calls } = options;
-    this.#stops = [
-      calls.onRequest('node.health', () => Promise.resolve(this.#health())),
-      calls.onRequest('node.hears', () => Promise.resolve({ nodes: this.#heard() })),
-      calls.onRequest('node.arbiter', () => Promise.resolve({ active: this.hearsArbiter })),
-    ];
+    this.#stopServing = clusterCalls.serve(options.calls, {
+      'node.health': () => this.#health(),
+      'node.hears': () => ({ nodes: this.#heard() }),
+      'node.arbiter': () => ({ active: this.hearsArbiter }),
+    });
   }
 
   start(): void {
@@ -83,7 +76,7 @@ export class ArbitrationWatch {
 
   stop(): void {
     this.#probes.stop();
-    for (const stop of this.#stops) stop();
+    this.#stopServing();
   }
 
   /** The arbiter answered this server within the last seconds. */
@@ -151,10 +144,11 @@ export class ArbitrationWatch {
     if (probed.isAsked) return;
     const asked = probed;
     asked.isAsked = true;
-    this.#ask(node, 'node.health')
+    clusterCalls
+      .ask(toServer(this.#options.calls, node), 'node.health', {})
       .then(
-        answer => {
-          asked.health = parseBody(healthSchema, answer);
+        health => {
+          asked.health = health;
           asked.silentSince = null;
           this.#judge(node, asked, 'alive');
         },
@@ -196,25 +190,26 @@ export class ArbitrationWatch {
 
   /** True if the arbiter or a third server responds. Otherwise this server may be the isolated one. */
   async #isAnybodyThere(silent: NodeId): Promise<boolean> {
-    const { self, servers, settings } = this.#options;
+    const { self, calls, servers, settings } = this.#options;
     const { arbiter } = settings();
     const third = servers().filter(node => node !== self && node !== silent);
     const replies = [
-      ...(arbiter === null ? [] : [this.#ask(arbiter.nodeId, 'arbiter.hears')]),
-      ...third.map(node => this.#ask(node, 'node.hears')),
+      ...(arbiter === null ? [] : [this.#probeArbiter(arbiter.nodeId)]),
+      ...third.map(node => clusterCalls.ask(toServer(calls, node), 'node.hears', {})),
     ];
-    return Promise.any(replies.map(async reply => parseBody(hearsSchema, await reply))).then(
+    return Promise.any(replies).then(
       () => true,
       () => false,
     );
   }
 
-  #ask(node: NodeId, op: string): Promise<unknown> {
-    return this.#options.calls.request(node, op, {}, { timeoutMs: arbitrationProbeTimeoutMs });
+  #probeArbiter(node: NodeId): Promise<unknown> {
+    const limits = { timeoutMs: arbitrationProbeTimeoutMs };
+    return arbiterCalls.ask(toServer(this.#options.calls, node), 'arbiter.hears', {}, limits);
   }
 
   #askArbiter(node: NodeId): void {
-    void this.#ask(node, 'arbiter.hears').then(
+    void this.#probeArbiter(node).then(
       () => {
         this.#arbiterAnsweredAt = this.#options.clock.now();
       },
@@ -226,7 +221,7 @@ export class ArbitrationWatch {
 
   // --- requests from other servers ---
 
-  #health(): z.input<typeof healthSchema> {
+  #health(): { isFull: boolean; working: TenantId[] } {
     const { replicas, isFull } = this.#options;
     const works = ({ isImpaired, isStuck }: LogState) => !isImpaired && !isStuck;
     const working = replicas.all().filter(replica => works(replica.state()));

@@ -47,16 +47,6 @@ export function timeoutMsOf({ timeouts }: ArbitrationSettings, tenant: number): 
 
 export const isArbitrable = (fullReplicas: number): boolean => arbitratedReplicas.includes(fullReplicas);
 
-export const arbiterDescriptionSchema = z.object({
-  format: z.literal('obstandby-arbiter'),
-  nodeId: nodeShape,
-  version: z.string(),
-  clusterName: z.string(),
-  clusterId: z.string().nullable(),
-  streams: z.int(),
-});
-export type DescribedArbiter = Readonly<z.output<typeof arbiterDescriptionSchema>>;
-
 /** The value as it is stored and shown. Throws OBS_PARAMETER_VALUE. */
 export function checkedParameter(name: ParameterName, value: string): string {
   const wrong = (wanted: string): ObError => new ObError('OBS_PARAMETER_VALUE', { name, value, wanted });

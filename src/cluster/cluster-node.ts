@@ -5,7 +5,6 @@
  * code.
  */
 import { isSurvivable, ObError } from '../base/errors.ts';
-import { rootCallMs } from '../base/limits.ts';
 import type { NodeId, TenantId } from '../base/scalars.ts';
 import { unfitPriority } from '../palf/settings.ts';
 import type { Timer } from '../platform/clock.ts';
@@ -13,11 +12,12 @@ import { isNoRoom } from '../platform/disk.ts';
 import type { ServicePorts } from '../platform/service-ports.ts';
 import type { NodeEndpoints } from '../replica/host.ts';
 import type { LocalReplicas } from '../replica/lifecycle/local-replicas.ts';
+import { toRoot } from '../rpc/call-table.ts';
 import { LeaderCalls } from '../rpc/leader-calls.ts';
-import { parseBody } from '../rpc/node-body.ts';
 import type { NodeCalls } from '../rpc/node-calls.ts';
 import { type ArbitrationSettings, noArbitration } from './arbitration.ts';
 import { ArbitrationWatch } from './arbitration-watch.ts';
+import { clusterCalls } from './calls.ts';
 import { DegradeHistory } from './degrade-history.ts';
 import type { ClusterServer } from './cluster-file.ts';
 import { HeartbeatSender } from './heartbeat.ts';
@@ -26,13 +26,7 @@ import { NodeAgent } from './node-agent.ts';
 import { notRootLeader } from './not-leader.ts';
 import type { RootService } from './root/root-service.ts';
 import { replicaPriority, sysTenant } from './root/root-state.ts';
-import {
-  reportSchema,
-  type ServerDescription,
-  type TenantEntry,
-  type Topology,
-  topologyPageRequestSchema,
-} from './topology.ts';
+import type { ServerDescription, TenantEntry, Topology } from './topology.ts';
 import { type TopologyCopy, tenantChanges, tenantEntry } from './topology-copy.ts';
 
 /** A server with a full disk still ranks before a stopped one. */
@@ -123,10 +117,10 @@ export class ClusterNode {
     this.#stops = [
       () => this.#agent.stop(),
       () => this.#watch.stop(),
-      calls.onRequest('root.report', body => this.root().report(parseBody(reportSchema, body))),
-      calls.onRequest('root.topology', body =>
-        Promise.resolve(this.root().feed.nextPage(parseBody(topologyPageRequestSchema, body))),
-      ),
+      clusterCalls.serve(calls, {
+        'root.report': report => this.root().report(report),
+        'root.topology': request => this.root().feed.nextPage(request),
+      }),
     ];
   }
 
@@ -277,12 +271,9 @@ export class ClusterNode {
       this.#unplaced.add(id);
     }
     const heartbeat = { server: description(), leaseMs, events: this.#history.events };
-    const options = { findMs, timeoutMs: rootCallMs, repeatable: true };
+    const root = toRoot(this.leaders);
     try {
-      await this.#sender.send(
-        (op, body) => this.leaders.ask(sysTenant.id, 'the root service', op, body, options),
-        heartbeat,
-      );
+      await this.#sender.send((name, body, limits) => root(name, body, { ...limits, findMs }), heartbeat);
       this.#problem = null;
       this.#history.forget(heartbeat.events);
       this.#take(this.#sender.topology.current);

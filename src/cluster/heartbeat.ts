@@ -5,20 +5,19 @@
 import { mustBeSupported } from '../base/release.ts';
 import type { TenantId } from '../base/scalars.ts';
 import type { LocalReplica, LocalReplicas } from '../replica/lifecycle/local-replicas.ts';
-import { parseBody } from '../rpc/node-body.ts';
+import type { Route } from '../rpc/call-table.ts';
+import { clusterCalls } from './calls.ts';
 import { reportedReplicasMax } from './limits.ts';
 import {
   isNewer,
   type ReplicaChanges,
   type ReplicaReport,
   type Report,
-  reportResponseSchema,
   type TopologyPage,
-  topologyPageSchema,
 } from './topology.ts';
 import { TopologyCopy } from './topology-copy.ts';
 
-type AskRoot = (op: string, body: object) => Promise<unknown>;
+type Heartbeat = Omit<Report, 'replicas' | 'revision'>;
 
 export class HeartbeatSender {
   readonly topology = new TopologyCopy();
@@ -41,20 +40,20 @@ export class HeartbeatSender {
   }
 
   /**
-   * May be called concurrently; only one of the calls reports replicas. Throws what `ask` throws, and
+   * May be called concurrently; only one of the calls reports replicas. Throws what `route` throws, and
    * OBS_RELEASE_TOO_OLD.
    */
-  async send(ask: AskRoot, heartbeat: Omit<Report, 'replicas' | 'revision'>): Promise<void> {
-    if (this.#isReporting) await this.#exchange(ask, heartbeat, null);
-    else await this.#report(ask, heartbeat);
+  async send(route: Route<'root'>, heartbeat: Heartbeat): Promise<void> {
+    if (this.#isReporting) await this.#exchange(route, heartbeat, null);
+    else await this.#report(route, heartbeat);
   }
 
-  async #report(ask: AskRoot, heartbeat: object): Promise<void> {
+  async #report(route: Route<'root'>, heartbeat: Heartbeat): Promise<void> {
     this.#isReporting = true;
     try {
       for (let isDone = false; !isDone;) {
         const changes = this.#takeChanges();
-        const isTaken = await this.#exchange(ask, heartbeat, changes).catch((error: unknown) => {
+        const isTaken = await this.#exchange(route, heartbeat, changes).catch((error: unknown) => {
           for (const id of [...changes.gone, ...changes.changed.map(each => each.tenantId)])
             this.#unsure.add(id);
           throw error;
@@ -96,19 +95,21 @@ export class HeartbeatSender {
   }
 
   /** Resolves with whether the root service took the changes. */
-  async #exchange(ask: AskRoot, heartbeat: object, replicas: ReplicaChanges | null): Promise<boolean> {
+  async #exchange(
+    route: Route<'root'>,
+    heartbeat: Heartbeat,
+    replicas: ReplicaChanges | null,
+  ): Promise<boolean> {
     const before = this.topology.current;
     const body = { ...heartbeat, replicas, revision: before?.revision ?? null };
-    const { page, isTaken } = parseBody(reportResponseSchema, await ask('root.report', body));
+    const { page, isTaken } = await clusterCalls.ask(route, 'root.report', body);
     if (page === null) return isTaken;
     const { base, head } = page;
     const root = head.servers.find(({ nodeId }) => nodeId === head.root);
     if (root !== undefined) mustBeSupported(`server ${root.address}`, root.version);
     const pages: TopologyPage[] = [page];
     for (let after = page.next; after !== null; after = pages.at(-1)?.next ?? null)
-      pages.push(
-        parseBody(topologyPageSchema, await ask('root.topology', { base, revision: head.revision, after })),
-      );
+      pages.push(await clusterCalls.ask(route, 'root.topology', { base, revision: head.revision, after }));
     if (!this.#isNews(head)) return isTaken;
     const tenants = pages.flatMap(each => each.tenants);
     const removed = pages.flatMap(each => each.removed);

@@ -23,11 +23,13 @@ import { SerialQueue } from '../base/serial-queue.ts';
 import type { ClusterNode } from '../cluster/cluster-node.ts';
 import type { ServerEntry, TenantEntry, Topology } from '../cluster/topology.ts';
 import { sleep } from '../platform/clock.ts';
+import { replicaCalls } from '../replica/calls.ts';
 import type { ReplicaHost } from '../replica/host.ts';
 import { tenantPaths } from '../replica/storage/tenant-paths.ts';
 import type { TenantRegistry } from '../replica/lifecycle/tenant-registry.ts';
 import type { ByteSink, ByteStream } from '../rpc/byte-stream.ts';
-import { parseBody, tenantShape } from '../rpc/node-body.ts';
+import { toServer } from '../rpc/call-table.ts';
+import { ofTenant, parseBody } from '../rpc/node-body.ts';
 import type { NodeLinks } from '../rpc/node-links.ts';
 import { requireDuckdb } from './installation.ts';
 import { queryBytesMax, queryMsMax, queryPollMs, serverQueriesMax, verifyMsMax } from './limits.ts';
@@ -50,12 +52,10 @@ interface QueryResult {
   readonly scn: number;
 }
 
-const ofTenant = z.object({ tenantId: tenantShape });
 /** `query` is serialized by V8, which keeps big integers and bytes. */
 const queryRequest = ofTenant.extend({ query: z.base64() });
 /** The last item of a query's stream. Notes before it only show that the query still runs. */
 const resultEnd = z.object({ scn: z.int() });
-const verifyResponse = z.object({ tables: z.int(), different: z.array(z.string()) });
 
 export class Columnstores {
   readonly #options: ColumnstoresOptions;
@@ -75,10 +75,12 @@ export class Columnstores {
     this.#options = options;
     this.#root = join(host.dataDirectory, 'columnstores');
     this.#stops = [
-      links.onRequest('columnstore.check', async () => requireDuckdb(address)),
-      links.onRequest('columnstore.verify', async body => {
-        const { tables, different } = await (await this.#store(parseBody(ofTenant, body).tenantId)).verify();
-        return { tables, different };
+      replicaCalls.serve(links, {
+        'columnstore.check': () => requireDuckdb(address),
+        'columnstore.verify': async ({ tenantId }) => {
+          const { tables, different } = await (await this.#store(tenantId)).verify();
+          return { tables, different };
+        },
       }),
       links.onStream('columnstore.query', (body, _from, sink) => this.#serveQuery(body, sink)),
     ];
@@ -132,13 +134,13 @@ export class Columnstores {
     return Promise.all(
       servers.map(async ({ nodeId, address: server }): Promise<ColumnstoreComparison> => {
         try {
-          const response = await this.#options.links.request(
-            nodeId,
+          const to = toServer(this.#options.links, nodeId);
+          const { tables, different } = await replicaCalls.ask(
+            to,
             'columnstore.verify',
             { tenantId },
             options,
           );
-          const { tables, different } = parseBody(verifyResponse, response);
           return different.length === 0
             ? { server, state: 'equal', tables }
             : { server, state: 'different', different };

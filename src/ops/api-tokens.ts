@@ -6,15 +6,9 @@
  */
 import { createHash } from 'node:crypto';
 import { z } from 'zod';
-import {
-  type CreatedToken,
-  type TokenChange,
-  type TokenInfo,
-  type TokenScope,
-} from '../api/cluster/token-types.ts';
+import type { CreatedToken, TokenChange, TokenInfo, TokenScope } from '../api/cluster/token-types.ts';
 import { must } from '../base/assert.ts';
 import { isFatal, ObError } from '../base/errors.ts';
-import { rootCallMs } from '../base/limits.ts';
 import type { NodeId } from '../base/scalars.ts';
 import { SerialQueue } from '../base/serial-queue.ts';
 import { expiryOf, hasExpired, withExpiry, withoutExpiry } from '../base/token-expiry.ts';
@@ -24,9 +18,11 @@ import { Periodic } from '../platform/periodic.ts';
 import type { Random } from '../platform/random.ts';
 import type { ServicePorts } from '../platform/service-ports.ts';
 import { onTick } from '../platform/tick.ts';
+import { toServer } from '../rpc/call-table.ts';
 import type { NodeCalls } from '../rpc/node-calls.ts';
 import type { SysStore } from '../sys/sys-store.ts';
 import type { StoredToken } from '../sys/token-table.ts';
+import { opsCalls } from './calls.ts';
 import { tokenPollMs } from './limits.ts';
 import { signUpScopeOf, withTemplate } from './sign-up.ts';
 
@@ -90,7 +86,7 @@ export class ApiTokens {
     const { data } = fileSchema.safeParse(bytes === undefined ? undefined : parseJson(bytes));
     if (data?.clusterId === clusterId) this.#tokens = data.tokens;
     this.#saved = JSON.stringify(this.#tokens);
-    this.#stopServing = calls.onRequest('node.refreshTokens', () => this.#refresh());
+    this.#stopServing = opsCalls.serve(calls, { 'node.refreshTokens': () => this.#refresh() });
     this.#polls.start({ runNow: true });
   }
 
@@ -155,7 +151,7 @@ export class ApiTokens {
   async #refreshAll(): Promise<string[]> {
     const { calls, servers } = this.#options;
     const requests = (await servers()).map(({ nodeId, address }) =>
-      calls.request(nodeId, 'node.refreshTokens', {}, { timeoutMs: rootCallMs }).then(
+      opsCalls.ask(toServer(calls, nodeId), 'node.refreshTokens', {}).then(
         () => [],
         () => [address],
       ),

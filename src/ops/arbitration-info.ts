@@ -2,25 +2,14 @@
  * Arbitration status: combines the root service's record, each server's view of the arbiter, and the
  * arbiter's own state.
  */
-import { z } from 'zod';
 import type { ArbitrationRecords, ArbitrationInfo } from '../api/cluster/cluster-types.ts';
 import { isObError } from '../base/errors.ts';
-import { rootCallMs } from '../base/limits.ts';
 import type { NodeId } from '../base/scalars.ts';
+import { clusterCalls } from '../cluster/calls.ts';
 import { reviveRecord } from '../codec/config-record.ts';
-import { nodeShape, parseBody, tenantShape } from '../rpc/node-body.ts';
+import { arbiterCalls } from '../rpc/arbiter-calls.ts';
+import { toServer } from '../rpc/call-table.ts';
 import type { NodeCalls } from '../rpc/node-calls.ts';
-
-const activeSchema = z.object({ active: z.boolean() });
-
-const streamsSchema = z.object({
-  streams: z.array(
-    z.object({
-      key: z.object({ tenantId: tenantShape, stream: z.int() }),
-      image: z.object({ self: nodeShape, promised: z.int(), config: z.unknown() }),
-    }),
-  ),
-});
 
 export async function gatherArbitration(
   calls: NodeCalls,
@@ -38,19 +27,16 @@ export async function gatherArbitration(
 
 /** Asks one server how it sees the arbiter. Returns an empty list if the server is unreachable. */
 async function howSeen(calls: NodeCalls, nodeId: NodeId): Promise<ArbitrationInfo['servers']> {
-  const answer = await attempt(() => calls.request(nodeId, 'node.arbiter', {}, { timeoutMs: rootCallMs }));
+  const answer = await attempt(clusterCalls.ask(toServer(calls, nodeId), 'node.arbiter', {}));
   if (answer === null) return [];
-  return [{ nodeId, status: parseBody(activeSchema, answer).active ? 'ACTIVE' : 'INACTIVE' }];
+  return [{ nodeId, status: answer.active ? 'ACTIVE' : 'INACTIVE' }];
 }
 
 async function rememberedBy(calls: NodeCalls, arbiter: NodeId): Promise<ArbitrationInfo['streams']> {
   const all: ArbitrationInfo['streams'][number][] = [];
   for (let after = 0; ;) {
-    const body = { after };
-    const answer = await attempt(() =>
-      calls.request(arbiter, 'arbiter.streams', body, { timeoutMs: rootCallMs }),
-    );
-    const { streams } = answer === null ? { streams: [] } : parseBody(streamsSchema, answer);
+    const answer = await attempt(arbiterCalls.ask(toServer(calls, arbiter), 'arbiter.streams', { after }));
+    const streams = answer?.streams ?? [];
     for (const { key, image } of streams) {
       const config = image.config === null ? null : reviveRecord(image.config);
       all.push({
@@ -69,9 +55,9 @@ async function rememberedBy(calls: NodeCalls, arbiter: NodeId): Promise<Arbitrat
   }
 }
 
-async function attempt(ask: () => Promise<unknown>): Promise<unknown> {
+async function attempt<Value>(call: Promise<Value>): Promise<Value | null> {
   try {
-    return await ask();
+    return await call;
   } catch (error) {
     if (isObError(error)) return null;
     throw error;

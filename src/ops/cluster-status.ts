@@ -3,7 +3,6 @@
  * this server's reports to the others, in pages.
  */
 import { setImmediate } from 'node:timers/promises';
-import { z } from 'zod';
 import type { ClusterInfo, PlacedTenant, ReplicaInfo } from '../api/cluster/cluster-types.ts';
 import type { ColumnstoreInfo } from '../api/columnstore-types.ts';
 import { lagsOf } from '../api/status/lags.ts';
@@ -12,7 +11,6 @@ import type { Lags } from '../api/status/overview-types.ts';
 import { isLed, stateOf, type TenantState } from '../api/status/tenant-state.ts';
 import type { TenantInfo } from '../api/tenant-types.ts';
 import { isObError, ObError } from '../base/errors.ts';
-import { rootCallMs } from '../base/limits.ts';
 import { type NodeId, type TenantId, wallMicros } from '../base/scalars.ts';
 import type { ClusterNode } from '../cluster/cluster-node.ts';
 import { sysTenant } from '../cluster/root/root-state.ts';
@@ -20,21 +18,15 @@ import type { ServerEntry, TenantEntry, Topology } from '../cluster/topology.ts'
 import { tenantEntry } from '../cluster/topology-copy.ts';
 import type { LocalReplica, LocalReplicas } from '../replica/lifecycle/local-replicas.ts';
 import { tenantJson } from '../replica/status/tenant-json.ts';
-import { parseBody, tenantShape } from '../rpc/node-body.ts';
+import { type RequestOf, type ResponseOf, toServer } from '../rpc/call-table.ts';
 import type { NodeCalls } from '../rpc/node-calls.ts';
+import { opsCalls } from './calls.ts';
 import { noReplicaStep } from './cluster-steps.ts';
 import { nodeTenantsBytes, nodeTenantsMax } from './limits.ts';
 
-/** Requests at most `max` tenants with an id greater than `after`. */
-const pageRequest = z.object({
-  after: z.int(),
-  max: z.int().min(1).max(nodeTenantsMax).optional(),
-  withFollowers: z.boolean().default(true),
-  /** In ascending order. No other tenants are wanted. */
-  only: z.array(tenantShape).optional(),
-});
-
-type PageRequest = Readonly<z.output<typeof pageRequest>>;
+type PageRequest = RequestOf<typeof opsCalls, 'node.tenants'>;
+type Listing = 'node.tenants' | 'node.lags' | 'node.replicas';
+type InfoOf<Name extends Listing> = ResponseOf<typeof opsCalls, Name>['infos'][number];
 
 interface Report<Info> {
   readonly info: Info;
@@ -42,7 +34,7 @@ interface Report<Info> {
   readonly from: NodeId | null;
 }
 
-interface Page<Info> {
+export interface Page<Info> {
   readonly infos: readonly Info[];
   readonly isLast: boolean;
   /** Comes with the first page of a server's replicas. */
@@ -79,19 +71,15 @@ export class ClusterStatus {
 
   constructor(options: ClusterStatusOptions) {
     this.#options = options;
-    options.calls.onRequest('node.tenants', body =>
-      Promise.resolve(this.#serveTenants(parseBody(pageRequest, body))),
-    );
-    options.calls.onRequest('node.lags', body =>
-      Promise.resolve(this.#serveLags(parseBody(pageRequest, body))),
-    );
+    opsCalls.serve(options.calls, {
+      'node.tenants': request => this.#serveTenants(request),
+      'node.lags': request => this.#serveLags(request),
+    });
   }
 
   /** Call once all local replicas are known. A replica missing from an earlier report would count as lost. */
   reportReplicas(): void {
-    this.#options.calls.onRequest('node.replicas', body =>
-      Promise.resolve(this.#serveReplicas(parseBody(pageRequest, body))),
-    );
+    opsCalls.serve(this.#options.calls, { 'node.replicas': request => this.#serveReplicas(request) });
   }
 
   tenants(except?: ReadonlySet<TenantId>): Promise<readonly TenantInfo[]> {
@@ -142,7 +130,7 @@ export class ClusterStatus {
     lost: Set<NodeId>,
   ): Promise<Map<TenantId, Report<TenantInfo>>> {
     const best = new Map<TenantId, Report<TenantInfo>>();
-    for (const each of await this.#gather<TenantInfo>(topology, 'node.tenants', request, lost)) {
+    for (const each of await this.#gather(topology, 'node.tenants', request, lost)) {
       const before = best.get(each.info.tenantId);
       if (before === undefined || rank(each.info) < rank(before.info)) best.set(each.info.tenantId, each);
     }
@@ -154,7 +142,7 @@ export class ClusterStatus {
     const { topology, problem } = this.#options.node;
     if (topology === null)
       throw new ObError('OBS_CLUSTER_NO_LEADER', { what: 'the root service', why: problem ?? '' });
-    const reports = await this.#gather<Omit<TenantLags, 'name'>>(topology, 'node.lags', {}, new Set());
+    const reports = await this.#gather(topology, 'node.lags', {}, new Set());
     const known = new Map(reports.map(({ info }) => [info.tenantId, info]));
     return topology.tenants
       .filter(({ tenantId }) => tenantId !== sysTenant.id)
@@ -179,8 +167,7 @@ export class ClusterStatus {
   async #ask(calls: NodeCalls, server: NodeId, id: TenantId): Promise<TenantInfo | null> {
     try {
       const body = { after: id - 1, max: 1, only: [id] };
-      const response = await calls.request(server, 'node.tenants', body, { timeoutMs: rootCallMs });
-      const [info] = (response as Page<TenantInfo>).infos;
+      const [info] = (await opsCalls.ask(toServer(calls, server), 'node.tenants', body)).infos;
       return info !== undefined && info.tenantId === id && isLed(info) ? info : null;
     } catch (error) {
       if (isObError(error)) return null;
@@ -193,7 +180,7 @@ export class ClusterStatus {
     const topology = await node.freshTopology();
     const unreachable = new Set<NodeId>();
     const limits = new Map<string, LimitWarning>();
-    const replicas = await this.#gather<ReplicaInfo>(topology, 'node.replicas', {}, unreachable, page => {
+    const replicas = await this.#gather(topology, 'node.replicas', {}, unreachable, page => {
       for (const each of page.limits ?? []) limits.set(each.problem, each);
     });
     return {
@@ -216,29 +203,24 @@ export class ClusterStatus {
   }
 
   /** Fetches all pages from every server that is not in `lost`, and adds those to it that do not respond. */
-  async #gather<Info extends { readonly tenantId: TenantId }>(
+  async #gather<Name extends Listing>(
     topology: Topology | null,
-    op: string,
+    name: Name,
     request: Partial<PageRequest>,
     lost: Set<NodeId>,
-    onPage?: (page: Page<Info>) => void,
-  ): Promise<readonly Report<Info>[]> {
+    onPage?: (page: Page<unknown>) => void,
+  ): Promise<readonly Report<InfoOf<Name>>[]> {
     const { calls, self } = this.#options;
     const nodes = new Set([self, ...(topology?.servers ?? []).map(({ nodeId }) => nodeId)]);
     for (const node of lost) nodes.delete(node);
     const end = request.only?.at(-1) ?? Number.POSITIVE_INFINITY;
-    const ask = async (node: NodeId): Promise<readonly Info[]> => {
-      const all: Info[] = [];
+    const ask = async (node: NodeId): Promise<readonly InfoOf<Name>[]> => {
+      const all: InfoOf<Name>[] = [];
       for (let after = 0; ;) {
         const only = request.only?.filter(id => id > after).slice(0, nodeTenantsMax);
-        const response = await calls.request(
-          node,
-          op,
-          { ...request, only, after },
-          { timeoutMs: rootCallMs },
-        );
-        const { infos, isLast } = response as Page<Info>;
-        onPage?.(response as Page<Info>);
+        const page = await opsCalls.ask<Listing>(toServer(calls, node), name, { ...request, only, after });
+        const { infos, isLast } = page;
+        onPage?.(page);
         all.push(...infos);
         after = (isLast ? only?.at(-1) : infos.at(-1)?.tenantId) ?? end;
         if (after >= end) return all;

@@ -3,19 +3,14 @@
  * failover of thousands of tenants. The server that ran the operation keeps the result, and the caller
  * fetches it in parts.
  */
-import { z } from 'zod';
 import { ObError } from '../base/errors.ts';
-import { rootOrderMs } from '../base/limits.ts';
 import type { NodeId } from '../base/scalars.ts';
-import { nodeShape, parseBody } from '../rpc/node-body.ts';
+import { type ResponseOf, toServer } from '../rpc/call-table.ts';
 import type { NodeCalls } from '../rpc/node-calls.ts';
+import { opsCalls } from './calls.ts';
 import { largeResultsMax, resultPartLength } from './limits.ts';
 
-const partRequest = z.object({ id: z.string(), from: z.int().min(0) });
-const responseSchema = z.object({
-  value: z.unknown().optional(),
-  kept: z.object({ node: nodeShape, id: z.string(), length: z.int() }).optional(),
-});
+export type Result = ResponseOf<typeof opsCalls, 'node.operate'>;
 
 export class LargeResults {
   readonly #self: NodeId;
@@ -24,11 +19,11 @@ export class LargeResults {
 
   constructor(calls: NodeCalls, self: NodeId) {
     this.#self = self;
-    calls.onRequest('node.result', async body => this.#part(parseBody(partRequest, body)));
+    opsCalls.serve(calls, { 'node.result': ({ id, from }) => this.#part(id, from) });
   }
 
   /** The caller names the result with `id`. Without one, it gets the result whole. */
-  respond(value: unknown, id: string | undefined): z.output<typeof responseSchema> {
+  respond(value: unknown, id: string | undefined): Result {
     const text = JSON.stringify(value);
     if (id === undefined || text.length <= resultPartLength) return { value };
     this.#kept.set(id, text);
@@ -36,7 +31,7 @@ export class LargeResults {
     return { kept: { node: this.#self, id, length: text.length } };
   }
 
-  #part({ id, from }: z.output<typeof partRequest>): string {
+  #part(id: string, from: number): string {
     const text = this.#kept.get(id);
     if (text === undefined)
       throw new ObError('OBS_CLUSTER_OUTCOME_UNKNOWN', { node: this.#self, what: 'node.result' });
@@ -46,19 +41,11 @@ export class LargeResults {
 }
 
 /** Returns the value that was passed to `respond`, fetching its parts if necessary. */
-export async function resultOf(calls: NodeCalls, response: unknown): Promise<unknown> {
-  const { value = null, kept } = parseBody(responseSchema, response);
+export async function resultOf(calls: NodeCalls, { value = null, kept }: Result): Promise<unknown> {
   if (kept === undefined) return value;
   const { node, id, length } = kept;
   let text = '';
-  while (text.length < length) {
-    const part = await calls.request(
-      node,
-      'node.result',
-      { id, from: text.length },
-      { timeoutMs: rootOrderMs },
-    );
-    text += parseBody(z.string().min(1), part);
-  }
+  while (text.length < length)
+    text += await opsCalls.ask(toServer(calls, node), 'node.result', { id, from: text.length });
   return JSON.parse(text);
 }

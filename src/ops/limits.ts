@@ -69,8 +69,6 @@ export const protectionEffectMs = 12_000;
 export const causeSampleIntervals = 20;
 /** A scrape waits this long for the metric of causes to be renewed, and then reports the previous causes. */
 export const causeScrapeMs = 250;
-/** `status` waits this long for a server to report its condition. */
-export const conditionCallMs = 500;
 /**
  * `status` warns when the free disk space is below this, so that it warns before the alert at 2 GiB fires.
  */

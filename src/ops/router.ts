@@ -42,18 +42,16 @@ import type {
 } from '../api/cluster/token-types.ts';
 import { must } from '../base/assert.ts';
 import { isObError, isSurvivable, ObError, unlessFailed } from '../base/errors.ts';
-import { routedFindMs, routedVerbMs, serverEventsMax, serverEventsReportMax } from '../base/limits.ts';
+import { serverEventsMax, serverEventsReportMax } from '../base/limits.ts';
 import type { TenantId } from '../base/scalars.ts';
 import { tenantTokenText } from '../base/tenant-token.ts';
 import { expiryOf, withExpiry } from '../base/token-expiry.ts';
-import { sysTenant } from '../cluster/root/root-state.ts';
 import type { Random } from '../platform/random.ts';
+import { type RequestOf, toLeader, toRoot } from '../rpc/call-table.ts';
+import { opsCalls } from './calls.ts';
 import type { WhileAwake } from './while-awake.ts';
-import { decryptJson, encryptJson } from '../rpc/encrypted-json.ts';
 import { isLedElsewhere } from '../rpc/leader-calls.ts';
 import { acrossLeaderChanges } from '../rpc/leader-changes.ts';
-import { parseBody } from '../rpc/node-body.ts';
-import type { SecretBox } from '../rpc/secret-box.ts';
 import type { ApiTokens } from './api-tokens.ts';
 import { gatherArbitration } from './arbitration-info.ts';
 import {
@@ -64,7 +62,7 @@ import {
 } from './cluster-status.ts';
 import type { ProxyList } from './config-server/proxy-list.ts';
 import type { EventLog } from './events/event-log.ts';
-import { LargeResults, resultOf } from './large-results.ts';
+import { LargeResults, type Result, resultOf } from './large-results.ts';
 import { roleChanges } from './role-change/role-retry.ts';
 import type { ServerConditions } from './server-conditions.ts';
 import { acrossRootChanges } from './role-change/continued-change.ts';
@@ -83,8 +81,6 @@ export interface RouterOptions extends ClusterStatusOptions, StalledChangeOption
   readonly root: () => RootOperations;
   /** `RootTenants.wake` */
   readonly wakeAtRoot: (name: string, stage: WakeStage) => Promise<void>;
-  /** Encrypts forwarded calls, because some carry passwords. */
-  readonly box: SecretBox;
   readonly proxyKey: string;
   readonly random: Random;
   readonly tokens: ApiTokens;
@@ -99,12 +95,8 @@ const forwardedRoutes = Object.values(operations).flatMap(({ method, route }): [
 /** Every method that `node.operate` accepts. */
 const routes = new Map<string, ForwardedRoute>([...forwardedRoutes, ...Object.entries(internalRoutes)]);
 
-const envelope = z.object({ sealed: z.base64(), resultId: z.string().max(64).optional() });
-/** The encrypted content of `node.operate`. `verb` is the method name. */
-const forwardedCall = z.object({
-  verb: z.string().refine(method => routes.has(method)),
-  parameters: z.array(z.unknown()),
-});
+/** `verb` is the method name. */
+type ForwardedCall = RequestOf<typeof opsCalls, 'node.operate'>;
 
 /**
  * CREATE TENANT may be repeated at the next leader only if it carries an id, by which that leader recognises
@@ -126,7 +118,7 @@ const interruptions: ReadonlySet<ObError['code']> = new Set([
 
 /** Runs a method where its route says. A progress callback may follow the parameters. */
 async function forward(
-  { node, calls, box, random }: RouterOptions,
+  { node, calls, random }: RouterOptions,
   method: string,
   given: readonly unknown[],
 ): Promise<unknown> {
@@ -135,27 +127,20 @@ async function forward(
   if (method === 'createTenant') parameters[0] = { ...(parameters[0] as object), creationId: random.uuid() };
   const progress = given[arity] as Progress | undefined;
   const name = parameters[0] as string;
-  const [tenant, what] =
-    runsAt === 'root' ? [sysTenant.id, 'the root service'] : [await node.tenantId(name), `tenant '${name}'`];
-  const body = {
-    sealed: encryptJson(box, 'operation', { verb: method, parameters }),
-    resultId: random.uuid(),
-  };
-  const ask = (): Promise<unknown> =>
-    node.leaders.ask(tenant, what, 'node.operate', body, {
-      findMs: routedFindMs,
-      timeoutMs: routedVerbMs,
-      repeatable: false,
-      onProgress: report => progress?.(report as StepReport),
-    });
+  const leader =
+    runsAt === 'root' ? toRoot(node.leaders) : toLeader(node.leaders, await node.tenantId(name), name);
+  const call = { verb: method, parameters, resultId: random.uuid() };
+  const onProgress = (report: unknown): void => progress?.(report as StepReport);
+  const ask = (): Promise<Result> => opsCalls.ask(leader, 'node.operate', call, { onProgress });
   const isResumable = roleChanges.has(method) && (node.topology?.servers.length ?? 1) > 1;
   const response = await (isResumable ? acrossLeaderChanges(ask) : ask());
   return resultOf(calls, response);
 }
 
 /** Runs a call that another server, or this one, forwarded here. */
-async function serve(options: RouterOptions, sealed: string, progress: Progress): Promise<unknown> {
-  const call = parseBody(forwardedCall, decryptJson(options.box, 'operation', sealed));
+async function serve(options: RouterOptions, call: ForwardedCall, progress: Progress): Promise<unknown> {
+  if (!routes.has(call.verb))
+    throw new ObError('OBS_NODE_BAD_REQUEST', { what: `unknown operation '${call.verb}'` });
   // `unlessStalled` ends the caller's wait when a full disk holds up a role change. `memberCommand` is
   // exempt: its caller is the role change of a tenant group, which goes on after the operator has stopped
   // waiting, and needs the real outcome of each member's step.
@@ -167,7 +152,7 @@ async function serve(options: RouterOptions, sealed: string, progress: Progress)
 
 async function runHere(
   { root, local, self, wakeAtRoot }: RouterOptions,
-  { verb: method, parameters }: z.output<typeof forwardedCall>,
+  { verb: method, parameters }: ForwardedCall,
   progress: Progress,
 ): Promise<unknown> {
   const { runsAt, arity, repeatable, wakes, wakesUnless, demand } = must(
@@ -223,9 +208,9 @@ export class Router extends Forwarder implements ServerOperations {
     this.#options = options;
     this.#status = new ClusterStatus(options);
     const results = new LargeResults(options.calls, options.self);
-    options.calls.onRequest('node.operate', async (body, _from, progress) => {
-      const { sealed, resultId } = parseBody(envelope, body);
-      return results.respond(await serve(options, sealed, report => progress(report)), resultId);
+    opsCalls.serve(options.calls, {
+      'node.operate': async (call, progress) =>
+        results.respond(await serve(options, call, progress), call.resultId),
     });
   }
 

@@ -1,10 +1,7 @@
 /** Collects what is wrong with the machines of a cluster for `status`, and confirms steps of their clocks. */
-import { z } from 'zod';
 import type { SiteFinding } from '../api/site/site-types.ts';
-import { sharedSettingsSchema } from '../archive/catalogue/records.ts';
 import { catalogue } from '../base/catalogue.ts';
 import { isObError, ObError } from '../base/errors.ts';
-import { rootCallMs } from '../base/limits.ts';
 import { bytesText, secondsText } from '../base/quantities.ts';
 import type { NodeId } from '../base/scalars.ts';
 import { type HeldStep, othersAgree } from '../base/steady-time.ts';
@@ -13,25 +10,15 @@ import { type Clock, systemWall, within } from '../platform/clock.ts';
 import { Periodic } from '../platform/periodic.ts';
 import type { ResourceBudget } from '../platform/resource-budget.ts';
 import { housekeepingMs, onTick } from '../platform/tick.ts';
-import { parseBody } from '../rpc/node-body.ts';
+import { replicaCalls } from '../replica/calls.ts';
+import { conditionCallMs } from '../replica/limits.ts';
+import { type ResponseOf, toServer } from '../rpc/call-table.ts';
 import type { NodeCalls } from '../rpc/node-calls.ts';
+import { opsCalls } from './calls.ts';
 import { configDifferences } from './catalogue/differences.ts';
-import { conditionCallMs, lowDiskBytes } from './limits.ts';
+import { lowDiskBytes } from './limits.ts';
 
-const conditionSchema = z.object({
-  wall: z.number(),
-  step: z.object({ ms: z.number(), acceptedInMs: z.number() }).nullable(),
-  shortage: z.string().nullable(),
-  configuration: z
-    .object({
-      compared: sharedSettingsSchema,
-      unapplied: z.string().nullable(),
-    })
-    .optional(),
-  /** Absent if the disk does not respond. */
-  freeBytes: z.number().optional(),
-});
-type Condition = z.output<typeof conditionSchema>;
+type Condition = ResponseOf<typeof replicaCalls, 'node.condition'>;
 
 /** Whether each of the servers responds, and runs with this value of a configuration key. */
 export async function allConfigure(
@@ -70,9 +57,8 @@ export class ServerConditions {
     const { calls, clock, onFatal } = options;
     this.#options = options;
     this.#comparison = new Periodic(onTick(clock), housekeepingMs, () => this.#compare(), onFatal);
-    calls.onRequest(
-      'node.condition',
-      async (): Promise<Condition> => ({
+    replicaCalls.serve(calls, {
+      'node.condition': async () => ({
         wall: clock.wall(),
         step: clock.steady?.time().step ?? null,
         shortage: options.budget?.shortage ?? null,
@@ -82,8 +68,8 @@ export class ServerConditions {
           unapplied: options.configuration.unapplied,
         },
       }),
-    );
-    calls.onRequest('node.accept-clock', async () => clock.steady?.confirm());
+    });
+    opsCalls.serve(calls, { 'node.accept-clock': () => clock.steady?.confirm() });
   }
 
   /**
@@ -141,7 +127,7 @@ export class ServerConditions {
     const { self, servers, calls } = this.#options;
     const node = address === null ? self : servers().find(server => server.address === address)?.nodeId;
     if (node === undefined) throw new ObError('OBS_CLUSTER_NO_SUCH_SERVER', { address });
-    await calls.request(node, 'node.accept-clock', {}, { timeoutMs: rootCallMs });
+    await opsCalls.ask(toServer(calls, node), 'node.accept-clock', {});
   }
 
   async #freeBytes(): Promise<number | undefined> {
@@ -171,8 +157,9 @@ async function conditionsOf(
 ): Promise<(Server & Condition)[]> {
   const responses = servers.map(async server => {
     try {
-      const body = await calls.request(server.nodeId, 'node.condition', {}, { timeoutMs: conditionCallMs });
-      return [{ ...server, ...parseBody(conditionSchema, body) }];
+      return [
+        { ...server, ...(await replicaCalls.ask(toServer(calls, server.nodeId), 'node.condition', {})) },
+      ];
     } catch (error) {
       if (isObError(error)) return [];
       throw error;

@@ -2,18 +2,17 @@
  * Whether a standby's servers have the disk space to take writes. Only a switchover asks, because its primary
  * still serves. A failover has no better site to choose.
  */
-import { z } from 'zod';
 import { isObError, ObError } from '../base/errors.ts';
 import { bytesText } from '../base/quantities.ts';
 import type { NodeId } from '../base/scalars.ts';
 import { within } from '../platform/clock.ts';
+import { toServer } from '../rpc/call-table.ts';
+import { replicaCalls } from './calls.ts';
 import type { ReplicaHost } from './host.ts';
 import { freeSpaceWaitMs, switchoverRoomBytes } from './limits.ts';
 import { userLogStream } from './storage/replica-log.ts';
 
 type Host = Pick<ReplicaHost, 'self' | 'disk' | 'dataDirectory' | 'clock' | 'cluster'>;
-
-const condition = z.object({ freeBytes: z.number() });
 
 /**
  * Returns the refusal if full disks leave no majority of `voters` with room, or else null. Servers that do
@@ -51,9 +50,10 @@ async function freeBytesAt(host: Host, node: NodeId): Promise<number | undefined
       freeSpaceWaitMs,
       disk.freeBytes(dataDirectory).catch(() => undefined),
     );
+  if (cluster === null) return undefined;
   try {
-    const body = await cluster?.links.request(node, 'node.condition', {}, { timeoutMs: freeSpaceWaitMs });
-    return condition.safeParse(body).data?.freeBytes;
+    const limits = { timeoutMs: freeSpaceWaitMs };
+    return (await replicaCalls.ask(toServer(cluster.links, node), 'node.condition', {}, limits)).freeBytes;
   } catch (error) {
     // The cluster reports a server that does not respond.
     if (isObError(error)) return undefined;

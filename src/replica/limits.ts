@@ -143,6 +143,10 @@ export const siteLeaseRetryMs = 100;
 export const siteLeaseCallMs = 2_000;
 /** The time limit for having a waiver stored by the observer or the other site. */
 export const waiverCallMs = 10_000;
+/** The promises that one request asks the root service about. */
+export const promisesPerCallMax = 500;
+/** `status` waits this long for a server to report its condition. */
+export const conditionCallMs = 500;
 
 /** Replay waits at most this long for a columnstore to take its snapshot. */
 export const replayPauseMsMax = 250;

@@ -10,6 +10,8 @@ export const tenantShape = z
   .min(1)
   .transform(value => tenantId(value));
 
+export const ofTenant = z.object({ tenantId: tenantShape });
+
 /** The version of a config record. */
 export const versionShape = z.object({
   proposalId: z

@@ -456,7 +456,7 @@ async function listenForSites(
     cluster: config.clusterName,
     site: directory.siteId,
     advertise: () => host.advertise(),
-    directory: parts.site.withPairedSites(withRegistration(peerDirectory(parts), parts, configServer)),
+    directory: withRegistration(parts.site.withPairedSites(peerDirectory(parts)), parts, configServer),
     // A standby that is further behind reads the archive, so it never stops the primary.
     followerHoldBytesMax: () => Math.floor(host.settings.logDiskBytesMax / 2),
     clock: context.clock,

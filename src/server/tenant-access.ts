@@ -24,10 +24,7 @@ import { remoteSysEngine } from '../sys/remote-engine.ts';
 import { inheritedRule } from './inherited-binding.ts';
 import type { TenantComponents } from './wiring/tenants.ts';
 
-type Parts = Pick<
-  TenantComponents,
-  'host' | 'registry' | 'replicas' | 'control' | 'box' | 'local' | 'columnstores'
-> &
+type Parts = Pick<TenantComponents, 'host' | 'registry' | 'replicas' | 'control' | 'local' | 'columnstores'> &
   Partial<Pick<TenantComponents, 'site'>>;
 
 export function sqlDirectory(parts: Parts): TenantDirectory {
@@ -168,7 +165,7 @@ function awaySysAccess(parts: Parts): TenantAccess {
   const { control, host } = parts;
   const { leaders } = control.node;
   const refusal = (): ObError => elsewhere(parts, 'sys', leaders.leaderOf(sysTenantId));
-  const engine = remoteSysEngine({ leaders, box: parts.box, elsewhere: refusal });
+  const engine = remoteSysEngine({ leaders, elsewhere: refusal });
   return {
     id: sysTenantId,
     name: 'sys',

@@ -13,29 +13,18 @@ import { TaskLimiter } from '../base/task-limiter.ts';
 import type { Urgency } from '../base/urgency.ts';
 import { type Clock, sleep } from '../platform/clock.ts';
 import type { RoleRow } from '../role/row.ts';
-import type { SecretBox } from '../rpc/secret-box.ts';
-import {
-  isRepeatable,
-  openSysReply,
-  runSysCall,
-  type SysMethod,
-  type SysParameters,
-  type SysValue,
-  sealSysRequest,
-  sysMethods,
-  tenantOf,
-} from './sys-calls.ts';
+import type { Route } from '../rpc/call-table.ts';
+import { runSysCall, sysCalls, type SysMethods, sysMethods } from './calls.ts';
 import type { SysStore } from './sys-store.ts';
 import type { CallDelays } from './call-delays.ts';
 
-/** Sends a body to the sys tenant's leader. Fails as `not-leader` or `unavailable` while none is known. */
-type AskSysLeader = (body: object, timeoutMs: number) => Promise<unknown>;
+type SysMethod = keyof SysMethods;
 
 export interface SysClientOptions {
   /** Returns the tables while this server leads the sys tenant. */
   readonly local: () => SysStore | null;
-  readonly remote: AskSysLeader;
-  readonly box: SecretBox;
+  /** Fails as `not-leader` or `unavailable` while no leader is known. */
+  readonly remote: Route<'root'>;
   readonly clock: Clock;
   readonly delays?: CallDelays;
   /** Calls that have to wait go by their tenants' ranks. */
@@ -47,18 +36,13 @@ export interface SysClientOptions {
 /** This is well below a connection's request limit, so heartbeats pass while thousands of tenants call. */
 const remoteCallsMax = 96;
 
-type SysCalls = {
-  readonly [Method in SysMethod]: (...parameters: SysParameters<Method>) => Promise<SysValue<Method>>;
-};
-
 /** Each method of the store is the call of that name, except for `startState` and `roleStore`. */
 export function sysClient(options: SysClientOptions): SysStore {
   const caller = new SysCaller(options);
-  const callOf =
-    (method: SysMethod) =>
-    (...parameters: SysParameters<SysMethod>) =>
-      caller.ask(method, parameters);
-  const calls = Object.fromEntries(sysMethods.map(method => [method, callOf(method)])) as unknown as SysCalls;
+  const methods = Object.keys(sysMethods) as SysMethod[];
+  const calls = Object.fromEntries(
+    methods.map(method => [method, (...parameters: unknown[]) => caller.ask(method, parameters)]),
+  ) as unknown as SysMethods;
   return {
     ...calls,
     // Until 0.10: 0.8.0 reads `leads` from the fourth parameter. The next release can read the second.
@@ -87,10 +71,7 @@ class SysCaller {
     this.#options = options;
   }
 
-  async ask<Method extends SysMethod>(
-    method: Method,
-    parameters: SysParameters<Method>,
-  ): Promise<SysValue<Method>> {
+  async ask(method: SysMethod, parameters: readonly unknown[]): Promise<unknown> {
     const { clock, delays } = this.#options;
     const deadline = clock.now() + sysCallMs;
     const noteEnd = delays?.begin();
@@ -111,26 +92,22 @@ class SysCaller {
     }
   }
 
-  async #askOnce<Method extends SysMethod>(
-    method: Method,
-    parameters: SysParameters<Method>,
-    deadline: number,
-  ): Promise<SysValue<Method>> {
-    const { local, remote, box, clock, urgencyOf } = this.#options;
+  async #askOnce(method: SysMethod, parameters: readonly unknown[], deadline: number): Promise<unknown> {
+    const { local, remote, clock, urgencyOf } = this.#options;
     const store = local();
     if (store !== null) return runSysCall(store, method, parameters);
     const send = async (): Promise<unknown> => {
       // While the leader responds, time in the queue does not count. Otherwise a long queue would leave no
       // call the time to finish, and their repetitions would keep it long.
       const leftMs = Math.max(deadline, this.#respondedAt + sysCallMs) - clock.now();
-      const reply = await remote(sealSysRequest(box, method, parameters), Math.max(sysCallRetryMs, leftMs));
+      const timeoutMs = Math.max(sysCallRetryMs, leftMs);
+      const reply = await sysCalls.ask(remote, 'sys.store', { method, parameters }, { timeoutMs });
       this.#respondedAt = clock.now();
       return reply;
     };
-    const id = tenantOf(method, parameters);
-    const body = await this.#remoteCalls.run(send, id === undefined ? undefined : urgencyOf?.(id));
+    const urgency = sysMethods[method] === 'ranked' ? urgencyOf?.(parameters[0] as TenantId) : undefined;
     // A method without a result is answered with null.
-    return (openSysReply(box, body) ?? undefined) as SysValue<Method>;
+    return (await this.#remoteCalls.run(send, urgency)) ?? undefined;
   }
 }
 
@@ -138,5 +115,5 @@ class SysCaller {
 function mayRepeat(method: SysMethod, error: unknown): error is ObError {
   if (!isObError(error)) return false;
   if (error.kind === 'not-leader') return true;
-  return isRepeatable(method) && (error.kind === 'unavailable' || error.kind === 'unknown');
+  return sysMethods[method] !== 'once' && (error.kind === 'unavailable' || error.kind === 'unknown');
 }

@@ -476,7 +476,6 @@ export class FakeCluster {
       leaseMs: 1200,
       clusterName: 'c',
       sealJoinKey: () => '',
-      seal: value => JSON.stringify(value),
       blockBytes: 65_536,
       reached: () => {},
       onFatal: error => this.failures.push(error),
@@ -555,7 +554,7 @@ export class FakeCluster {
     }
   }
 
-  async #askRoot(op: string, body: object): Promise<unknown> {
+  async #askRoot(op: string, body: unknown): Promise<unknown> {
     const root = this.rootService;
     const response =
       op === 'root.report'

@@ -21,19 +21,14 @@ import { silentLogger } from '../../src/platform/logger.ts';
 import { nodeNet } from '../../src/platform/net.ts';
 import { nodeRandom } from '../../src/platform/random.ts';
 import type { TenantHost, TenantSettings } from '../../src/replica/host.ts';
-import {
-  ClosedEndRequests,
-  closedEndsOp,
-  serveClosedEnds,
-} from '../../src/replica/follower/follower-scns.ts';
-import { guideOp, serveGuide } from '../../src/replica/follower/leader-poll.ts';
+import { ClosedEndRequests, serveClosedEnds } from '../../src/replica/follower/follower-scns.ts';
+import { serveGuide } from '../../src/replica/follower/leader-poll.ts';
 import { PollScheduler } from '../../src/replica/follower/poll-scheduler.ts';
 import { serveCopy } from '../../src/replica/storage/rebuild.ts';
 import { openReplicaLog, userLogStream } from '../../src/replica/storage/replica-log.ts';
 import { SiteNames } from '../../src/replica/sites/site-names.ts';
 import { tenantPaths } from '../../src/replica/storage/tenant-paths.ts';
 import { UserTenant } from '../../src/replica/user-tenant.ts';
-import { verifyReplicaOp } from '../../src/replica/verify/messages.ts';
 import { Verifier } from '../../src/replica/verify/verifier.ts';
 import { newPrimaryRow, newStandbyRow } from '../../src/role/row.ts';
 import type { ByteStream, StreamItem } from '../../src/rpc/byte-stream.ts';
@@ -106,14 +101,15 @@ class Mesh {
         return () => this.#handlers.delete(at(self, key));
       },
       request: async (to: NodeId, op: string, body: unknown): Promise<unknown> => {
-        if (op === verifyReplicaOp) {
+        if (op === 'replica.verify') {
           const { userTenant, verifier } = this.#reach(self, to);
-          return verifier.serveReplica(() => userTenant.replica, body);
+          return verifier.serveReplica(() => userTenant.replica, body as never);
         }
-        const { userTenant } = this.#reach(self, to, op === guideOp || op === closedEndsOp);
+        const { userTenant } = this.#reach(self, to, op === 'replica.guide' || op === 'replica.closed-ends');
         await new Promise<void>(resolve => setImmediate(resolve));
-        if (op === closedEndsOp) return serveClosedEnds({ replica: () => ({ userTenant }) }, body);
-        return JSON.parse(JSON.stringify(serveGuide(() => userTenant.replica, body))) as unknown;
+        if (op === 'replica.closed-ends')
+          return serveClosedEnds({ replica: () => ({ userTenant }) }, body as never);
+        return JSON.parse(JSON.stringify(serveGuide(() => userTenant.replica, body as never))) as unknown;
       },
       openStream: async (to: NodeId, _op: string, body: unknown): Promise<ByteStream> => {
         const source = this.#reach(self, to);

@@ -9,7 +9,8 @@
 import { netAddress } from '../../base/address.ts';
 import { isObError, ObError } from '../../base/errors.ts';
 import type { StepReport } from '../../role/steps.ts';
-import { parseBody } from '../../rpc/node-body.ts';
+import type { Route } from '../../rpc/call-table.ts';
+import { clusterCalls } from '../calls.ts';
 import {
   addressesOf,
   chooseSysNodes,
@@ -17,18 +18,15 @@ import {
   type JoinState,
   type ServerDescription,
   sameAddresses,
-  serverDescriptionSchema,
 } from './join-plan.ts';
 import type { WaitingServer } from './waiting-server.ts';
-
-type JoinOp = 'join.describe' | 'join.prepare' | 'join.commit' | 'join.abandon' | 'join.admit';
 
 export interface BootstrapOptions {
   /** This server, which takes part in the bootstrap. */
   readonly self: WaitingServer;
   readonly addresses: readonly string[];
   /** Sends a request to another server. After an `unavailable` error it may still have been executed. */
-  readonly ask: (address: string, op: JoinOp, body: unknown) => Promise<unknown>;
+  readonly ask: (address: string, op: string, body: unknown) => Promise<unknown>;
   readonly newPlanId: () => string;
   /** Encrypts this server's key for the plan. */
   readonly sealKey: (planId: string) => string;
@@ -67,12 +65,13 @@ export async function bootstrapCluster(options: BootstrapOptions): Promise<Boots
   const tell = (step: string, detail: string): void =>
     progress({ step, site: '', state: 'done', detail, ms: 0 });
 
-  const prepare = (address: string): Promise<unknown> => askFor(options, address, 'join.prepare', plan);
+  const prepare = (address: string): Promise<unknown> =>
+    clusterCalls.ask(to(options, address), 'join.prepare', plan);
   await Promise.all([...others.map(prepare), self.prepare(plan)]);
   tell('prepare', `${reached.length} servers, sys tenant on ${plan.sysNodes.length} of them`);
   await self.decide(plan.planId);
   const body = { planId: plan.planId };
-  await Promise.all(others.map(address => askFor(options, address, 'join.commit', body)));
+  await Promise.all(others.map(address => clusterCalls.ask(to(options, address), 'join.commit', body)));
   await self.commit(plan.planId);
   tell('commit', `cluster ${plan.planId}`);
   const missing = addresses.filter(address => !reached.includes(address));
@@ -91,40 +90,38 @@ function checkList(given: readonly string[], self: string): readonly string[] {
 
 /** Abandons this server's plan for a different server list, if no server can have decided on it. */
 async function abandonOther(options: BootstrapOptions, addresses: readonly string[]): Promise<void> {
-  const { self, ask } = options;
+  const { self } = options;
   const { state } = self;
   if (state === null || sameAddresses(addressesOf(state.plan), addresses)) return;
   await self.abandon(state.plan.planId);
   for (const address of addressesOf(state.plan)) {
     if (address === self.address) continue;
     // A server that misses this refuses other plans until its directory is emptied.
-    await ask(address, 'join.abandon', { planId: state.plan.planId }).catch(() => {});
+    await clusterCalls
+      .ask(to(options, address), 'join.abandon', { planId: state.plan.planId })
+      .catch(() => {});
   }
 }
 
 async function describe(options: BootstrapOptions, address: string): Promise<ServerDescription | ObError> {
   if (address === options.self.address) return options.self.describe();
   try {
-    const answer = await askFor(options, address, 'join.describe', {});
-    return parseBody(serverDescriptionSchema, answer);
+    return await clusterCalls.ask(to(options, address), 'join.describe', {});
   } catch (error) {
     if (isObError(error)) return error;
     throw error;
   }
 }
 
-async function askFor(
-  { ask }: BootstrapOptions,
-  address: string,
-  op: JoinOp,
-  body: unknown,
-): Promise<unknown> {
-  try {
-    return await ask(address, op, body);
-  } catch (error) {
-    if (!isObError(error) || error.kind !== 'unavailable') throw error;
-    throw new ObError('OBS_CLUSTER_SERVER_UNREACHABLE', { address, why: error.message }, error);
-  }
+function to({ ask }: BootstrapOptions, address: string): Route<'server'> {
+  return async (name, body) => {
+    try {
+      return await ask(address, name, body);
+    } catch (error) {
+      if (!isObError(error) || error.kind !== 'unavailable') throw error;
+      throw new ObError('OBS_CLUSTER_SERVER_UNREACHABLE', { address, why: error.message }, error);
+    }
+  };
 }
 
 /** Returns the plan that a server has decided on, or whose cluster a server has already joined. */

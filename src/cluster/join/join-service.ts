@@ -12,27 +12,17 @@ import { rootOrderMs } from '../../base/limits.ts';
 import { parseJson } from '../../codec/json-bytes.ts';
 import type { Disk } from '../../platform/disk.ts';
 import type { Random } from '../../platform/random.ts';
-import { nodeShape, parseBody } from '../../rpc/node-body.ts';
 import type { NodeCalls } from '../../rpc/node-calls.ts';
-import { clusterServerSchema } from '../cluster-file.ts';
+import { clusterCalls } from '../calls.ts';
 import { joinBox } from '../cluster-secret.ts';
 import { bootstrapCluster } from './bootstrap.ts';
-import { type JoinState, joinPlanSchema, joinStateSchema, type ServerDescription } from './join-plan.ts';
+import { type JoinState, joinStateSchema } from './join-plan.ts';
 import { WaitingServer, type WaitingServerPorts } from './waiting-server.ts';
 
 const formatVersion = 1;
 const stored = joinStateSchema.extend({
   format: z.literal('obstandby-join'),
   version: z.literal(formatVersion),
-});
-const ofPlan = z.object({ planId: z.uuid() });
-const admission = z.object({
-  cluster: z.object({
-    clusterId: z.uuid(),
-    servers: z.array(clusterServerSchema).min(1),
-    sysNodes: z.array(nodeShape).min(1),
-  }),
-  sealedKey: z.base64().max(512),
 });
 
 export interface JoinServiceOptions {
@@ -48,23 +38,19 @@ export interface JoinServiceOptions {
 
 export class JoinService {
   readonly server: WaitingServer;
+  readonly stop: () => void;
   readonly #options: JoinServiceOptions;
-  readonly #stops: readonly (() => void)[];
 
   private constructor(options: JoinServiceOptions, server: WaitingServer) {
     this.#options = options;
     this.server = server;
-    const { calls } = options;
-    this.#stops = [
-      calls.onRequest('join.describe', (): Promise<ServerDescription> => server.describe()),
-      calls.onRequest('join.prepare', body => server.prepare(parseBody(joinPlanSchema, body))),
-      calls.onRequest('join.commit', body => server.commit(parseBody(ofPlan, body).planId)),
-      calls.onRequest('join.abandon', body => server.abandon(parseBody(ofPlan, body).planId)),
-      calls.onRequest('join.admit', body => {
-        const { cluster, sealedKey } = parseBody(admission, body);
-        return server.admit(cluster, sealedKey);
-      }),
-    ];
+    this.stop = clusterCalls.serve(options.calls, {
+      'join.describe': () => server.describe(),
+      'join.prepare': plan => server.prepare(plan),
+      'join.commit': ({ planId }) => server.commit(planId),
+      'join.abandon': ({ planId }) => server.abandon(planId),
+      'join.admit': ({ cluster, sealedKey }) => server.admit(cluster, sealedKey),
+    });
   }
 
   static async open(options: JoinServiceOptions): Promise<JoinService> {
@@ -92,10 +78,6 @@ export class JoinService {
       sealKey: planId => sealedJoinKey(secret, planId, directory.secretKey, random),
       progress,
     });
-  }
-
-  stop(): void {
-    for (const stop of this.#stops) stop();
   }
 }
 

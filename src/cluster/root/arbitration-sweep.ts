@@ -9,11 +9,11 @@
  */
 import type { ArbitrationState } from '../../api/cluster/parameters.ts';
 import { isSurvivable, ObError } from '../../base/errors.ts';
-import { rootOrderMs } from '../../base/limits.ts';
 import type { NodeId, TenantId } from '../../base/scalars.ts';
+import { toServer } from '../../rpc/call-table.ts';
 import type { StoredTenant } from '../../sys/sys-store.ts';
 import { isArbitrable } from '../arbitration.ts';
-import type { StreamLook } from '../node-agent.ts';
+import { clusterCalls, type StreamLook } from '../calls.ts';
 import type { RootContext } from './root-context.ts';
 
 export type ArbitrationStep =
@@ -139,12 +139,8 @@ export class ArbitrationSweep {
       default: {
         const change = { kind: step.kind, node: step.node };
         await this.#tell(id, step.kind === 'set-arbiter' ? 'setting the arbiter' : 'removing the arbiter');
-        await options.calls.request(
-          look.leader,
-          'stream.change',
-          { tenantId: id, fence, change, version: look.version },
-          { timeoutMs: rootOrderMs },
-        );
+        const order = { tenantId: id, fence, change, version: look.version };
+        await clusterCalls.ask(toServer(options.calls, look.leader), 'stream.change', order);
         this.#seen.set(id, step.kind === 'set-arbiter' ? step.node : null);
       }
     }

@@ -6,12 +6,12 @@
  * Must never report success before the target itself reports that it leads.
  */
 import { isObError, ObError } from '../../base/errors.ts';
-import { rootCallMs, routedFindMs } from '../../base/limits.ts';
+import { rootCallMs } from '../../base/limits.ts';
 import { monoMs, type NodeId, type TenantId } from '../../base/scalars.ts';
-import { parseBody } from '../../rpc/node-body.ts';
+import { toLeader, toServer } from '../../rpc/call-table.ts';
 import type { StoredTenant } from '../../sys/sys-store.ts';
+import { clusterCalls } from '../calls.ts';
 import { leaderTransferMs, leaderTransferPauseMs } from '../limits.ts';
-import { replicaLookSchema } from '../node-agent.ts';
 import type { ServerEntry } from '../topology.ts';
 import type { RootContext } from './root-context.ts';
 
@@ -44,9 +44,14 @@ async function ask(
   to: NodeId,
 ): Promise<string | null> {
   // A leader transfers or refuses within one lease.
-  const call = { findMs: routedFindMs, timeoutMs: options.leaseMs + rootCallMs, repeatable: true };
+  const limits = { timeoutMs: options.leaseMs + rootCallMs };
   try {
-    await options.leaders.ask(id, `tenant '${name}'`, 'stream.transfer', { tenantId: id, to }, call);
+    await clusterCalls.ask(
+      toLeader(options.leaders, id, name),
+      'stream.transfer',
+      { tenantId: id, to },
+      limits,
+    );
     return null;
   } catch (error) {
     if (!isObError(error)) throw error;
@@ -67,8 +72,8 @@ async function leaderNow(context: RootContext, tenant: TenantId): Promise<string
 
 async function leads({ options }: RootContext, node: NodeId, tenantId: TenantId): Promise<boolean> {
   try {
-    const answer = await options.calls.request(node, 'replica.look', { tenantId }, { timeoutMs: rootCallMs });
-    return parseBody(replicaLookSchema.nullable(), answer)?.leads ?? false;
+    const look = await clusterCalls.ask(toServer(options.calls, node), 'replica.look', { tenantId });
+    return look?.leads ?? false;
   } catch (error) {
     if (isObError(error)) return false;
     throw error;

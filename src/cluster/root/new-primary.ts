@@ -1,20 +1,19 @@
 /** Creates a primary with all its replicas at once, either empty or from a small upload. */
 import type { Progress } from '../../api/tenant-types.ts';
 import { isObError, isRetried, ObError } from '../../base/errors.ts';
-import { rootCallMs, rootOrderMs, tenantOpenMs } from '../../base/limits.ts';
 import type { NodeId } from '../../base/scalars.ts';
 import type { ReplicaSpec } from '../../replica/lifecycle/local-replicas.ts';
-import {
-  type CopyRequest,
-  type FinishOrder,
-  type ProtectOrder,
-  type SmallUpload,
-  takenUploadSchema,
+import type {
+  CopyRequest,
+  FinishOrder,
+  ProtectOrder,
+  SmallUpload,
 } from '../../replica/creation/provisioner.ts';
 import { newPrimaryRow } from '../../role/row.ts';
+import { toLeader, toServer } from '../../rpc/call-table.ts';
 import { acrossLeaderChanges } from '../../rpc/leader-changes.ts';
-import { parseBody } from '../../rpc/node-body.ts';
 import type { StoredTenant } from '../../sys/sys-store.ts';
+import { clusterCalls } from '../calls.ts';
 import { localityText, parseLocality } from '../locality.ts';
 import { transferLeader } from './leader-transfer.ts';
 import type { TaskReplica } from './locality-core.ts';
@@ -34,7 +33,7 @@ export async function createPrimary(
   context: RootContext,
   record: StoredTenant,
   place: Place,
-  { rootPassword, ...content }: Omit<FinishOrder, 'tenantId'>,
+  content: Omit<FinishOrder, 'tenantId'>,
 ): Promise<Made> {
   const { options, rootState } = context;
   const { id: tenantId, name, incarnation, createTime, pageBytes } = record;
@@ -47,12 +46,9 @@ export async function createPrimary(
   options.reached(`role:${row.step}`);
   await rootState.refreshTenant(tenantId);
   await createReplicas(context, record, replicas);
-  const call = { findMs: tenantOpenMs, timeoutMs: tenantOpenMs, repeatable: true };
-  const body = { tenantId, ...content, sealed: options.seal({ rootPassword }) };
+  const leader = toLeader(options.leaders, tenantId, name);
   // Two new replicas may stand for election together, so the first leader can change without any fault.
-  await acrossLeaderChanges(() =>
-    options.leaders.ask(tenantId, `tenant '${name}'`, 'tenant.finish', body, call),
-  );
+  await acrossLeaderChanges(() => clusterCalls.ask(leader, 'tenant.finish', { tenantId, ...content }));
   return { incarnation, pageBytes };
 }
 
@@ -62,10 +58,8 @@ export async function protectNew(
   { id: tenantId, name }: StoredTenant,
   setting: ProtectOrder['setting'],
 ): Promise<void> {
-  const call = { findMs: tenantOpenMs, timeoutMs: tenantOpenMs, repeatable: true };
-  await acrossLeaderChanges(() =>
-    options.leaders.ask(tenantId, `tenant '${name}'`, 'tenant.protect', { tenantId, setting }, call),
-  );
+  const leader = toLeader(options.leaders, tenantId, name);
+  await acrossLeaderChanges(() => clusterCalls.ask(leader, 'tenant.protect', { tenantId, setting }));
 }
 
 /**
@@ -80,10 +74,10 @@ export async function takeSmallUpload(
 ): Promise<SmallUpload | null> {
   const { options, rootState } = context;
   if (replicas.length === 1) return null;
-  const ask = (to: NodeId, op: string, body: object): Promise<unknown> =>
-    options.calls.request(to, op, body, { timeoutMs: rootCallMs });
   const looks = await Promise.allSettled(
-    replicas.map(each => ask(each.node, 'replica.look', { tenantId: tenant.id })),
+    replicas.map(each =>
+      clusterCalls.ask(toServer(options.calls, each.node), 'replica.look', { tenantId: tenant.id }),
+    ),
   );
   const failed = looks.find(look => look.status === 'rejected');
   if (failed !== undefined)
@@ -93,7 +87,7 @@ export async function takeSmallUpload(
     );
   const holder = rootState.servers.find(({ nodeId }) => nodeId === node);
   if (holder === undefined || failed !== undefined) return null;
-  return parseBody(takenUploadSchema, await ask(holder.nodeId, 'upload.take', { id })).upload;
+  return (await clusterCalls.ask(toServer(options.calls, holder.nodeId), 'upload.take', { id })).upload;
 }
 
 /** Throws OBS_ADOPT_REPLICAS if a server is lost meanwhile, or the leader keeps changing. */
@@ -163,7 +157,7 @@ async function createReplicas(
   const create = async ({ node, replicaId }: TaskReplica): Promise<void> => {
     const { blockBytes } = options;
     const spec: ReplicaSpec = { replicaId, tenant, blockBytes, priority: priorityOf(node), birth };
-    await options.calls.request(node, 'replica.create', spec, { timeoutMs: rootOrderMs });
+    await clusterCalls.ask(toServer(options.calls, node), 'replica.create', spec);
   };
   for (const wave of waves) await Promise.all(wave.map(create));
 }

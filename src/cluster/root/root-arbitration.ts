@@ -10,19 +10,18 @@
 import type { ArbitrationRecords } from '../../api/cluster/cluster-types.ts';
 import type { ArbitrationState, ParameterName } from '../../api/cluster/parameters.ts';
 import type { Progress } from '../../api/tenant-types.ts';
-import { netAddress } from '../../base/address.ts';
 import { isObError, ObError } from '../../base/errors.ts';
-import { rootCallMs } from '../../base/limits.ts';
 import type { NodeId, TenantId } from '../../base/scalars.ts';
+import {
+  type Adoption,
+  arbiterCalls,
+  type ArbiterDescription,
+  arbiterDescriptionSchema,
+} from '../../rpc/arbiter-calls.ts';
+import { type Route, toAddress } from '../../rpc/call-table.ts';
 import { parseBody } from '../../rpc/node-body.ts';
 import type { StoredTenant } from '../../sys/sys-store.ts';
-import {
-  arbiterDescriptionSchema,
-  checkedParameter,
-  type DescribedArbiter,
-  isArbitrable,
-  timeoutMsOf,
-} from '../arbitration.ts';
+import { checkedParameter, isArbitrable, timeoutMsOf } from '../arbitration.ts';
 import { arbitrationWaitMs } from '../limits.ts';
 import { countOf, parseLocality } from '../locality.ts';
 import type { ArbitrationService, StoredServerEvent } from './arbitration-store.ts';
@@ -163,7 +162,7 @@ export class RootArbitration {
 
   /** Throws OBS_ARBITRATION_UNREACHABLE, OBS_ARBITRATION_WIPED. */
   async mustAnswer({ address, nodeId }: ArbitrationService): Promise<void> {
-    const described = await this.#ask(address, 'arbiter.describe', {});
+    const described = await this.#describe(address);
     if (described.nodeId !== nodeId || described.clusterId === null)
       throw new ObError('OBS_ARBITRATION_WIPED', { address });
   }
@@ -207,7 +206,7 @@ export class RootArbitration {
   async readopt(): Promise<void> {
     const service = this.#context.rootState.arbitration;
     if (service === null) return;
-    const described = await this.#ask(service.address, 'arbiter.describe', {});
+    const described = await this.#describe(service.address);
     if (described.nodeId !== service.nodeId)
       throw new ObError('OBS_ARBITRATION_WIPED', { address: service.address });
     await this.#adopt(service.address, service);
@@ -252,31 +251,29 @@ export class RootArbitration {
   async forget(tenant: TenantId): Promise<void> {
     const service = this.#context.rootState.arbitration;
     if (service === null) return;
-    const body = { tenants: [tenant] };
     try {
-      const { calls } = this.#context.options;
-      await calls.requestAt(netAddress(service.address), 'arbiter.forget', body, { timeoutMs: rootCallMs });
+      await arbiterCalls.ask(this.#to(service.address), 'arbiter.forget', { tenants: [tenant] });
     } catch (error) {
       if (!isObError(error)) throw error;
     }
   }
 
   /** Refuses the `current` arbiter, or one that it replaced, if that has lost its promises. */
-  async #adopt(address: string, current: ArbitrationService | null): Promise<DescribedArbiter> {
+  async #adopt(address: string, current: ArbitrationService | null): Promise<ArbiterDescription> {
     const { options, rootState } = this.#context;
     const { clusterId, leaseMs } = options;
-    const described = await this.#ask(address, 'arbiter.describe', {});
+    const described = await this.#describe(address);
     const counted = [current, ...rootState.replacedArbiters].map(arbiter => arbiter?.nodeId);
     if (counted.includes(described.nodeId) && described.clusterId === null)
       throw new ObError('OBS_ARBITRATION_WIPED', { address });
-    return this.#ask(address, 'arbiter.adopt', { clusterId, leaseMs });
+    return this.#describe(address, { clusterId, leaseMs });
   }
 
   /** Tells the arbiter that it is no longer used. Returns null, or the manual step after a failure. */
   async #release(address: string): Promise<string | null> {
-    const { calls, clusterId } = this.#context.options;
+    const { clusterId } = this.#context.options;
     try {
-      await calls.requestAt(netAddress(address), 'arbiter.release', { clusterId }, { timeoutMs: rootCallMs });
+      await arbiterCalls.ask(this.#to(address), 'arbiter.release', { clusterId });
       return null;
     } catch (error) {
       if (!isObError(error)) throw error;
@@ -290,7 +287,7 @@ export class RootArbitration {
    */
   async #releaseOther(address: string, used: NodeId): Promise<string | null> {
     try {
-      const { nodeId } = await this.#ask(address, 'arbiter.describe', {});
+      const { nodeId } = await this.#describe(address);
       if (nodeId === used) return null;
     } catch (error) {
       if (!isObError(error)) throw error;
@@ -307,11 +304,17 @@ export class RootArbitration {
     return `${stale.message}. ${stale.hint}`;
   }
 
-  async #ask(address: string, op: string, body: object): Promise<DescribedArbiter> {
-    const { calls, clusterName, clusterId } = this.#context.options;
+  #to(address: string): Route<'server'> {
+    return toAddress(this.#context.options.calls, address);
+  }
+
+  /** With an `adoption`, the arbiter first accepts it. */
+  async #describe(address: string, adoption?: Adoption): Promise<ArbiterDescription> {
+    const { clusterName, clusterId } = this.#context.options;
+    const name = adoption === undefined ? 'arbiter.describe' : 'arbiter.adopt';
     let answer: unknown;
     try {
-      answer = await calls.requestAt(netAddress(address), op, body, { timeoutMs: rootCallMs });
+      answer = await arbiterCalls.ask(this.#to(address), name, adoption ?? {});
     } catch (error) {
       if (!isObError(error)) throw error;
       throw askingFailed(error, address, clusterName, clusterId);

@@ -3,7 +3,6 @@
  * task, which the next root service leader continues. The plan itself is not stored, because planning again
  * finds the moves that remain.
  */
-import { z } from 'zod';
 import type {
   BalanceOperations,
   BalanceOutcome,
@@ -13,10 +12,10 @@ import type {
 import type { Progress } from '../../api/tenant-types.ts';
 import { must } from '../../base/assert.ts';
 import { isSurvivable, ObError } from '../../base/errors.ts';
-import { rootCallMs } from '../../base/limits.ts';
 import type { NodeId, TenantId } from '../../base/scalars.ts';
 import { calendarOf } from '../../platform/calendar.ts';
-import { parseBody } from '../../rpc/node-body.ts';
+import { toServer } from '../../rpc/call-table.ts';
+import { clusterCalls } from '../calls.ts';
 import { localityWaitMs, serverSilenceMs } from '../limits.ts';
 import type { ServerEntry } from '../topology.ts';
 import { type BalancedTenant, type Move, planBalance } from './balance-plan.ts';
@@ -102,14 +101,11 @@ export class RootBalance implements BalanceOperations {
   async #busyTenants(): Promise<ReadonlySet<string>> {
     const { rootState, options } = this.#context;
     const ask = ({ nodeId }: ServerEntry): Promise<readonly string[]> =>
-      options.calls.request(nodeId, 'node.busy', {}, { timeoutMs: rootCallMs }).then(
-        names => parseBody(z.array(z.string()), names),
-        (error: unknown) => {
-          if (!isSurvivable(error)) throw error;
-          // The tenants of a server that does not respond count as idle.
-          return [];
-        },
-      );
+      clusterCalls.ask(toServer(options.calls, nodeId), 'node.busy', {}).catch((error: unknown) => {
+        if (!isSurvivable(error)) throw error;
+        // The tenants of a server that does not respond count as idle.
+        return [];
+      });
     return new Set((await Promise.all(rootState.servers.map(ask))).flat());
   }
 

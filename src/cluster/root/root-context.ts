@@ -34,8 +34,6 @@ export interface RootServiceOptions extends ServicePorts {
   readonly clusterName: string;
   /** Encrypts the key of the sys tenant's credentials for a joining server. */
   readonly sealJoinKey: () => string;
-  /** Encrypts the secret part of a command. */
-  readonly seal: (value: object) => string;
   /** The block size of new logs. */
   readonly blockBytes: number;
   /** Called after a step has durably begun. Tests stop the process here. */

@@ -3,12 +3,12 @@
  * directory and replace their previous node.
  */
 import type { Progress } from '../../api/tenant-types.ts';
-import { netAddress } from '../../base/address.ts';
 import { isObError, ObError } from '../../base/errors.ts';
-import { rootCallMs, rootOrderMs } from '../../base/limits.ts';
+import { rootOrderMs } from '../../base/limits.ts';
 import type { MonoMs, NodeId } from '../../base/scalars.ts';
-import { parseBody } from '../../rpc/node-body.ts';
-import { type ServerDescription, serverDescriptionSchema } from '../join/join-plan.ts';
+import { toAddress } from '../../rpc/call-table.ts';
+import { clusterCalls } from '../calls.ts';
+import type { ServerDescription } from '../join/join-plan.ts';
 import { silentServerProbeMs } from '../limits.ts';
 import type { RootContext } from './root-context.ts';
 import { sysTenant } from './root-state.ts';
@@ -43,7 +43,7 @@ export class RootJoins {
       throw new ObError('OBS_CLUSTER_ZONE_MISMATCH', { address, configured: server.zone, zone });
     await options.store.addServer(server, options.clock.wall());
     await rootState.refreshCluster();
-    await this.#order(address, 'join.admit', this.#admission());
+    await this.#admit(address);
     progress({ step: 'admit', site: '', state: 'done', detail: `node ${server.nodeId}`, ms: 0 });
     const isHeard = await this.#context.until(rootOrderMs, () => rootState.isAlive(server.nodeId));
     if (!isHeard) throw new ObError('OBS_CLUSTER_SERVER_UNHEARD', { address, node: server.nodeId });
@@ -72,7 +72,7 @@ export class RootJoins {
     });
     if (found === null || found.clusterId !== null) return;
     if (found.join?.plan.planId === options.clusterId && found.nodeId === nodeId) {
-      await this.#order(address, 'join.commit', { planId: options.clusterId });
+      await clusterCalls.ask(toAddress(options.calls, address), 'join.commit', { planId: options.clusterId });
       return;
     }
     this.#mustFit(found);
@@ -82,15 +82,13 @@ export class RootJoins {
       const names = { old: nodeId, node: found.nodeId, address };
       options.logger.info(names, 'a server restarted without its data and joins as a new node');
     }
-    await this.#order(address, 'join.admit', this.#admission());
+    await this.#admit(address);
   }
 
   async #describe(address: string): Promise<ServerDescription> {
     const { calls } = this.#context.options;
     try {
-      const options = { timeoutMs: rootCallMs };
-      const answer = await calls.requestAt(netAddress(address), 'join.describe', {}, options);
-      return parseBody(serverDescriptionSchema, answer);
+      return await clusterCalls.ask(toAddress(calls, address), 'join.describe', {});
     } catch (error) {
       if (isObError(error, 'OBS_NODE_OTHER_CLUSTER')) {
         const cluster = String(error.details['theirs'] ?? 'another');
@@ -99,10 +97,6 @@ export class RootJoins {
       if (!isObError(error) || error.kind !== 'unavailable') throw error;
       throw new ObError('OBS_CLUSTER_SERVER_UNREACHABLE', { address, why: error.message }, error);
     }
-  }
-
-  async #order(address: string, op: string, body: unknown): Promise<void> {
-    await this.#context.options.calls.requestAt(netAddress(address), op, body, { timeoutMs: rootOrderMs });
   }
 
   /** Throws OBS_CLUSTER_SERVER_* for a server that cannot become part of this cluster. */
@@ -122,8 +116,8 @@ export class RootJoins {
       throw refuse(`its clusterName is ${clusterName}, but this cluster has ${own.clusterName}`);
   }
 
-  /** What a new server must know to belong to the cluster. */
-  #admission(): object {
+  /** Tells a new server what it must know to belong to the cluster. */
+  async #admit(address: string): Promise<void> {
     const { rootState, options } = this.#context;
     const servers = rootState.servers.map(({ nodeId, address, zone, region }) => ({
       nodeId,
@@ -132,9 +126,9 @@ export class RootJoins {
       region,
     }));
     const sysNodes = rootState.replicasOf(sysTenant.id).map(({ node }) => node);
-    return {
+    await clusterCalls.ask(toAddress(options.calls, address), 'join.admit', {
       cluster: { clusterId: options.clusterId, servers, sysNodes },
       sealedKey: options.sealJoinKey(),
-    };
+    });
   }
 }

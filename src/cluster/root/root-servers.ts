@@ -4,7 +4,9 @@ import { isObError, ObError } from '../../base/errors.ts';
 import { rootCallMs } from '../../base/limits.ts';
 import type { MonoMs, TenantId } from '../../base/scalars.ts';
 import { SerialQueue } from '../../base/serial-queue.ts';
+import { toServer } from '../../rpc/call-table.ts';
 import type { StoredTenant } from '../../sys/sys-store.ts';
+import { clusterCalls } from '../calls.ts';
 import {
   localityWaitMs,
   namedTenantsMax,
@@ -161,7 +163,7 @@ export class RootServers {
     if (to === undefined) return;
     const order = { tenantId: id, to };
     try {
-      await options.calls.request(nodeId, 'stream.transfer', order, { timeoutMs: rootCallMs });
+      await clusterCalls.ask(toServer(options.calls, nodeId), 'stream.transfer', order);
     } catch (error) {
       // The caller retries for as long as this server leads.
       if (!isObError(error)) options.onFatal(error);

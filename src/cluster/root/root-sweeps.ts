@@ -4,9 +4,10 @@
  *
  * Must never remove a replica that is in its stream's configuration, or whose id appears in a row.
  */
-import { rootCallMs, rootOrderMs } from '../../base/limits.ts';
 import type { NodeId, TenantId } from '../../base/scalars.ts';
+import { toServer } from '../../rpc/call-table.ts';
 import type { StoredTenant } from '../../sys/sys-store.ts';
+import { clusterCalls } from '../calls.ts';
 import { moveCountsMs, movesAtOnceMax } from '../limits.ts';
 import { localityText, parseLocality } from '../locality.ts';
 import type { Assignment } from './placement.ts';
@@ -54,8 +55,7 @@ export class RootSweeps {
     if (isNew) await place(sysTenant, first.sysReplicas);
     for (const tenant of unplaced) {
       if (tenant.id === sysTenant.id) continue;
-      const body = { tenantId: tenant.id };
-      const look = await calls.request(self, 'replica.look', body, { timeoutMs: rootCallMs });
+      const look = await clusterCalls.ask(toServer(calls, self), 'replica.look', { tenantId: tenant.id });
       if (look !== null) await place(tenant, [{ node: self, type: 'F' }]);
     }
     return unplaced.length > 0;
@@ -103,15 +103,14 @@ export class RootSweeps {
 
   async #orderStray({ node, tenantId, replicaId, number }: Stray): Promise<void> {
     const { rootState, options } = this.#context;
+    const server = toServer(options.calls, node);
     if (number !== null) {
-      const order = { tenantId, replicaId: number };
-      await options.calls.request(node, 'replica.number', order, { timeoutMs: rootCallMs });
+      await clusterCalls.ask(server, 'replica.number', { tenantId, replicaId: number });
     } else if (replicaId !== 0 && !this.#mayTakePart(tenantId, node)) {
       const tenantGone = rootState.withId(tenantId) === undefined;
       const level = tenantGone ? 'debug' : 'info';
       options.logger[level]({ node, tenant: tenantId, replica: replicaId }, 'removing an obsolete replica');
-      const order = { tenantId, replicaId, tenantGone };
-      await options.calls.request(node, 'replica.drop', order, { timeoutMs: rootOrderMs });
+      await clusterCalls.ask(server, 'replica.drop', { tenantId, replicaId, tenantGone });
     }
   }
 

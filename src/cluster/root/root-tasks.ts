@@ -6,16 +6,16 @@
  * dead, choose other servers, and orphan its replicas.
  */
 import { isSurvivable, ObError } from '../../base/errors.ts';
-import { rootCallMs, rootOrderMs } from '../../base/limits.ts';
+import { rootOrderMs } from '../../base/limits.ts';
 import type { NodeId, TenantId } from '../../base/scalars.ts';
 import type { Clock } from '../../platform/clock.ts';
 import type { ReplicaSpec } from '../../replica/lifecycle/local-replicas.ts';
+import { toLeader, toServer } from '../../rpc/call-table.ts';
 import type { LeaderCalls } from '../../rpc/leader-calls.ts';
-import { parseBody } from '../../rpc/node-body.ts';
 import type { NodeCalls } from '../../rpc/node-calls.ts';
+import { clusterCalls, type ReplicaLook, type StreamLook } from '../calls.ts';
 import { promoteLagBytesMax } from '../limits.ts';
 import { parseLocality } from '../locality.ts';
-import { type ReplicaLook, replicaLookSchema, type StreamLook, streamLookSchema } from '../node-agent.ts';
 import type { Revision } from '../topology.ts';
 import type { LocalityAction, LocalitySight, LocalityTask, StreamSight } from './locality-core.ts';
 import { LocalityDriver } from './locality-driver.ts';
@@ -76,10 +76,8 @@ export class RootTasks {
     const { leaders, epoch } = this.#options;
     const fence = { epoch, number: ++this.#looks };
     const body = { tenantId: tenant, fence };
-    const options = { findMs: 0, timeoutMs: rootCallMs, repeatable: true };
     try {
-      const answer = await leaders.ask(tenant, `tenant ${tenant}`, 'stream.look', body, options);
-      return { look: parseBody(streamLookSchema, answer), fence };
+      return { look: await clusterCalls.ask(toLeader(leaders, tenant), 'stream.look', body), fence };
     } catch (error) {
       if (error instanceof ObError && error.kind === 'unavailable') return null;
       throw error;
@@ -147,13 +145,12 @@ export class RootTasks {
     const { calls } = this.#options;
     const body = { tenantId: tenant };
     const answers = await Promise.allSettled(
-      nodes.map(node => calls.request(node, 'replica.look', body, { timeoutMs: rootCallMs })),
+      nodes.map(node => clusterCalls.ask(toServer(calls, node), 'replica.look', body)),
     );
     const looks = new Map<NodeId, ReplicaLook | null>();
     for (const [index, answer] of answers.entries()) {
       const node = nodes[index];
-      if (node !== undefined && answer.status === 'fulfilled')
-        looks.set(node, parseBody(replicaLookSchema.nullable(), answer.value));
+      if (node !== undefined && answer.status === 'fulfilled') looks.set(node, answer.value);
     }
     return looks;
   }
@@ -165,7 +162,6 @@ export class RootTasks {
   ): Promise<void> {
     const { store, calls, clock, rootState } = this.#options;
     const { tenantId } = job;
-    const timeoutMs = rootOrderMs;
     if (this.#stopped)
       throw new ObError('OBS_CLUSTER_STALE_ORDER', {
         what: 'this server is no longer the root service leader',
@@ -191,32 +187,31 @@ export class RootTasks {
             since: seen.look.version,
           },
         };
-        await calls.request(action.node, 'replica.create', spec, { timeoutMs });
+        await clusterCalls.ask(toServer(calls, action.node), 'replica.create', spec);
         return;
       }
       case 'drop':
         await store.noteDropping(action.replicaId);
-        await calls.request(
-          action.node,
-          'replica.drop',
-          { tenantId, replicaId: action.replicaId },
-          { timeoutMs },
-        );
+        await clusterCalls.ask(toServer(calls, action.node), 'replica.drop', {
+          tenantId,
+          replicaId: action.replicaId,
+        });
         return;
       case 'change':
       case 'transfer': {
         if (seen === null) throw new ObError('OBS_CLUSTER_STALE_ORDER', { what: 'reconfigure a log stream' });
         const { look, fence } = seen;
+        const leader = toServer(calls, look.leader);
         if (action.kind === 'transfer')
-          await calls.request(look.leader, 'stream.transfer', { tenantId, to: action.to }, { timeoutMs });
+          await clusterCalls.ask(
+            leader,
+            'stream.transfer',
+            { tenantId, to: action.to },
+            { timeoutMs: rootOrderMs },
+          );
         else {
           const { change, version } = action;
-          await calls.request(
-            look.leader,
-            'stream.change',
-            { tenantId, fence, change, version },
-            { timeoutMs },
-          );
+          await clusterCalls.ask(leader, 'stream.change', { tenantId, fence, change, version });
         }
         return;
       }

@@ -10,20 +10,15 @@ import type { ReinstateOutcome } from '../../api/site/rejoin-types.ts';
 import type { Progress, TenantInfo } from '../../api/tenant-types.ts';
 import { must } from '../../base/assert.ts';
 import { isObError, isSurvivable, ObError } from '../../base/errors.ts';
-import { rootCallMs, rootOrderMs, routedFindMs, routedVerbMs } from '../../base/limits.ts';
 import type { NodeId, TenantId } from '../../base/scalars.ts';
-import {
-  type CopyRequest,
-  copyResultSchema,
-  type ProtectOrder,
-  type TenantPlace,
-} from '../../replica/creation/provisioner.ts';
-import type { ReinstateResponse, RewindResponse } from '../../replica/rejoin/reinstater.ts';
+import { replicaCalls } from '../../replica/calls.ts';
+import type { CopyRequest, ProtectOrder, TenantPlace } from '../../replica/creation/provisioner.ts';
 import { holdsWrites, type TenantRole } from '../../role/row.ts';
+import { toLeader, toServer } from '../../rpc/call-table.ts';
 import { isOtherServer } from '../../rpc/leader-calls.ts';
-import { parseBody } from '../../rpc/node-body.ts';
 import type { StoredTenant } from '../../sys/sys-store.ts';
 import { isArbitrable } from '../arbitration.ts';
+import { clusterCalls } from '../calls.ts';
 import { defaultReplicasMax, localityWaitMs, standbyReturnMs } from '../limits.ts';
 import {
   checkZones,
@@ -149,17 +144,15 @@ export class RootTenants {
       };
       const [replica] = await options.store.addStream(stream, [{ node: first.node, type: 'F' }]);
       await rootState.refreshTenant(record.id);
-      const body = { record, replicaId: replica?.replicaId ?? 0, sealed: options.seal(request) };
+      const body = { record, replicaId: replica?.replicaId ?? 0, request };
       const onProgress = (sent: unknown): void => {
         const report = sent as Parameters<Progress>[0];
         this.copies.set(name, report);
         progress(report);
       };
-      const copying = options.calls.request(first.node, 'tenant.copy', body, {
-        timeoutMs: routedVerbMs,
-        onProgress,
-      });
-      const made = parseBody(copyResultSchema, await copying.finally(() => this.copies.delete(name)));
+      const made = await clusterCalls
+        .ask(toServer(options.calls, first.node), 'tenant.copy', body, { onProgress })
+        .finally(() => this.copies.delete(name));
       if (isDeferred || localityText(possible) !== whole.locality)
         await this.#replicateUnpublished({ ...record, ...made }, possible);
       return made;
@@ -198,19 +191,11 @@ export class RootTenants {
     try {
       // An interrupted attempt may have left a replica that answers to the tenant's name.
       await this.clearName(replacementName(tenant));
-      const sealed = options.seal({ source });
-      const body = { tenantId: tenant.id, planOnly, sealed };
-      const call = { findMs: routedFindMs, timeoutMs: routedVerbMs, repeatable: true };
-      const response = await options.leaders.ask(
-        tenant.id,
-        `tenant '${name}'`,
-        'tenant.reinstate',
-        body,
-        call,
-      );
-      const { plan, node } = response as ReinstateResponse;
+      const leader = toLeader(options.leaders, tenant.id, name);
+      const order = { tenantId: tenant.id, planOnly, source };
+      const { plan, node } = await clusterCalls.ask(leader, 'tenant.reinstate', order);
       if (planOnly || plan.action !== 'rewind') return { ...plan, saved: null, transferredBytes: 0 };
-      return await this.#replace(tenant, node, sealed, progress);
+      return await this.#replace(tenant, node, source, progress);
     } finally {
       this.#busy.delete(tenant.id);
     }
@@ -223,7 +208,7 @@ export class RootTenants {
   async #replace(
     old: StoredTenant,
     node: NodeId,
-    sealed: string,
+    source: string,
     progress: Progress,
   ): Promise<ReinstateOutcome> {
     const { rootState, options, tasks } = this.#context;
@@ -243,15 +228,10 @@ export class RootTenants {
       const stream = { tenantId: record.id, locality: `FULL{1}@${zone}`, primaryZone };
       const [replica] = await options.store.addStream(stream, [{ node, type: 'F' }]);
       await rootState.refreshTenant(record.id);
-      const body = { tenantId: old.id, record, replicaId: replica?.replicaId ?? 0, sealed };
+      const body = { tenantId: old.id, record, replicaId: replica?.replicaId ?? 0, source };
       const onProgress = (report: unknown): void => progress(report as Parameters<Progress>[0]);
-      const call = { timeoutMs: routedVerbMs, onProgress };
-      const { outcome, ...planned } = (await options.calls.request(
-        node,
-        'tenant.rewind',
-        body,
-        call,
-      )) as RewindResponse;
+      const server = toServer(options.calls, node);
+      const { outcome, ...planned } = await clusterCalls.ask(server, 'tenant.rewind', body, { onProgress });
       await options.store.alterLocality(record, locality, options.clock.wall());
       if (arbitration === 'ENABLED' || arbitration === 'ENABLING') await this.#arbitration.note(record);
       await options.store.replaceTenant(old, record.id, planned);
@@ -333,9 +313,8 @@ export class RootTenants {
     const { rootState, options } = this.#context;
     const id = rootState.named(name)?.id;
     if (id === undefined || id === sysTenant.id) return;
-    const call = { findMs: rootCallMs, timeoutMs: rootOrderMs, repeatable: true };
     try {
-      await options.leaders.ask(id, `tenant '${name}'`, 'tenant.wake', { tenantId: id, stage }, call);
+      await clusterCalls.ask(toLeader(options.leaders, id, name), 'tenant.wake', { tenantId: id, stage });
     } catch (error) {
       if (!isSurvivable(error)) throw error;
       options.logger.info({ tenant: name, ...error.toJSON() }, 'tenant was not woken before an operation');
@@ -348,10 +327,8 @@ export class RootTenants {
    */
   async leaderInfo({ id, name }: StoredTenant): Promise<TenantInfo> {
     const { leaders, tenants } = this.#context.options;
-    const ask = async (): Promise<TenantInfo> => {
-      const call = { findMs: routedFindMs, timeoutMs: rootCallMs, repeatable: true };
-      return (await leaders.ask(id, `tenant '${name}'`, 'tenant.info', { tenantId: id }, call)) as TenantInfo;
-    };
+    const ask = (): Promise<TenantInfo> =>
+      clusterCalls.ask(toLeader(leaders, id, name), 'tenant.info', { tenantId: id });
     const report = this.#context.rootState.leaderReport(id);
     const hadLeader = report !== undefined && report.isCold !== true;
     let info = await ask();
@@ -429,7 +406,7 @@ export class RootTenants {
     const drop = async ({ node, replicaId }: TaskReplica): Promise<void> => {
       const order = { tenantId, replicaId, tenantGone: true };
       try {
-        await options.calls.request(node, 'replica.drop', order, { timeoutMs: rootOrderMs });
+        await clusterCalls.ask(toServer(options.calls, node), 'replica.drop', order);
       } catch (error) {
         // A new server at the address of one that lost its directory has no replica to drop.
         const isGone = isObError(error) && (error.kind === 'unavailable' || isOtherServer(error));
@@ -519,7 +496,7 @@ export class RootTenants {
     // A server that is down reports a missing DuckDB in its status when it returns.
     for (const { node, zone, alive, keeps } of rootState.seenServers(null))
       if (alive && keeps && zones.includes(zone))
-        await options.calls.request(node, 'columnstore.check', {}, { timeoutMs: rootCallMs });
+        await replicaCalls.ask(toServer(options.calls, node), 'columnstore.check', {});
   }
 }
 

@@ -24,28 +24,11 @@ import { ArbiterCore, type ArbiterEffect } from '../../palf/arbiter.ts';
 import type { ClientTls, Net, ServerTls } from '../../platform/net.ts';
 import type { Random } from '../../platform/random.ts';
 import type { ServicePorts } from '../../platform/service-ports.ts';
+import { type Adoption, arbiterCalls, type ArbiterDescription } from '../../rpc/arbiter-calls.ts';
 import type { StreamKey } from '../../rpc/member-net.ts';
 import { NodeLinks } from '../../rpc/node-links.ts';
 import { arbiterPageStreams } from '../limits.ts';
 import type { ArbiterJournal } from './arbiter-journal.ts';
-
-/** The root service's request to adopt an arbiter. */
-export interface Adoption {
-  readonly clusterId: string;
-  /** The lease of the root service's leader, which is the arbiter's minimum silence after a restart. */
-  readonly leaseMs: number;
-}
-
-/** The arbiter's identity, which the root service checks before it adopts it. */
-export interface ArbiterDescription {
-  readonly format: 'obstandby-arbiter';
-  readonly nodeId: NodeId;
-  readonly version: string;
-  readonly clusterName: string;
-  /** The cluster that adopted it, or null if none has. */
-  readonly clusterId: string | null;
-  readonly streams: number;
-}
 
 export interface ArbiterStream {
   readonly key: StreamKey;
@@ -145,15 +128,14 @@ export class ArbiterCluster {
   // --- requests from the cluster's servers ---
 
   #serve(): void {
-    const { links } = this;
-    links.onRequest('arbiter.describe', () => Promise.resolve(this.#describe()));
-    links.onRequest('arbiter.adopt', body => this.#adopt(body as Adoption));
-    links.onRequest('arbiter.release', body => this.#release((body as Adoption).clusterId));
-    links.onRequest('arbiter.forget', body => this.#forget(body as { tenants: readonly number[] }));
-    links.onRequest('arbiter.streams', body =>
-      Promise.resolve(this.#pageAfter(body as { clusterId: string; after: number })),
-    );
-    links.onRequest('arbiter.hears', () => Promise.resolve({ nodes: this.connected }));
+    arbiterCalls.serve(this.links, {
+      'arbiter.describe': () => this.#describe(),
+      'arbiter.adopt': adoption => this.#adopt(adoption),
+      'arbiter.release': ({ clusterId }) => this.#release(clusterId),
+      'arbiter.forget': ({ tenants }) => this.#forget(new Set(tenants)),
+      'arbiter.streams': ({ after }) => ({ streams: this.streamsAfter(after) }),
+      'arbiter.hears': () => ({ nodes: this.connected }),
+    });
   }
 
   #describe(): ArbiterDescription {
@@ -169,9 +151,6 @@ export class ArbiterCluster {
   }
 
   async #adopt({ clusterId, leaseMs }: Adoption): Promise<ArbiterDescription> {
-    const isAsked =
-      typeof clusterId === 'string' && clusterId !== '' && Number.isInteger(leaseMs) && leaseMs > 0;
-    if (!isAsked) throw new ObError('OBS_NODE_BAD_REQUEST', { what: 'malformed adoption request' });
     this.#mustBeOf(clusterId);
     const before = this.#adoption;
     if (before?.leaseMs === leaseMs) return this.#describe();
@@ -204,9 +183,7 @@ export class ArbiterCluster {
   }
 
   /** Forgets dropped tenants, whose ids are never reused. */
-  async #forget({ tenants }: { readonly tenants: readonly number[] }): Promise<object> {
-    if (!Array.isArray(tenants)) throw new ObError('OBS_NODE_BAD_REQUEST', { what: 'tenants' });
-    const gone = new Set<number>(tenants);
+  async #forget(gone: ReadonlySet<number>): Promise<object> {
     await this.#drop([...this.#streams.values()].filter(({ key }) => gone.has(key.tenantId)));
     return {};
   }
@@ -215,10 +192,6 @@ export class ArbiterCluster {
     for (const { key } of streams) this.#streams.delete(nameOf(key.tenantId, key.stream));
     this.#options.giveRoom(streams.length);
     await Promise.all(streams.map(({ journalKey }) => this.#note(journalKey, null)));
-  }
-
-  #pageAfter({ after }: { readonly after: number }): object {
-    return { streams: this.streamsAfter(Number(after)) };
   }
 
   #mustBeOf(clusterId: string): void {

@@ -2,23 +2,19 @@
  * Requests between the config servers of one cluster. Each watches all the others, so any of them serves the
  * whole table, with or without a root service.
  */
-import { z } from 'zod';
-import { watchRequestSchema, watchResponseSchema } from '../../api/proxy/route-protocol.ts';
+import type { WatchRequest } from '../../api/proxy/route-protocol.ts';
 import { backoffMs } from '../../base/backoff.ts';
-import { isSurvivable } from '../../base/errors.ts';
+import { unlessFailed } from '../../base/errors.ts';
 import type { NodeId } from '../../base/scalars.ts';
 import { type Clock, sleep } from '../../platform/clock.ts';
-import { parseBody } from '../../rpc/node-body.ts';
+import { type ResponseOf, toServer } from '../../rpc/call-table.ts';
 import type { NodeCalls } from '../../rpc/node-calls.ts';
-import { caughtUpSampleMs, relayRetryMsMax, relayRetryMsMin, relayWaitMs, progressCallMs } from './limits.ts';
+import { opsCalls } from '../calls.ts';
+import { caughtUpSampleMs, relayRetryMsMax, relayRetryMsMin, relayWaitMs } from './limits.ts';
 import type { RouteFeed } from './route-feed.ts';
 
 /** Pairs of a tenant id and the SCN that its replica shows to readers. */
-const progressSchema = z.array(z.tuple([z.int(), z.int()]));
-export type ReadProgress = z.output<typeof progressSchema>;
-
-/** Without `tenants`, the response has all. */
-const progressRequest = z.object({ tenants: z.array(z.int()).optional() });
+export type ReadProgress = ResponseOf<typeof opsCalls, 'routes.progress'>;
 
 export interface ClusterRelayOptions {
   readonly calls: NodeCalls;
@@ -31,7 +27,7 @@ export interface ClusterRelayOptions {
 
 export class ClusterRelay {
   readonly #options: ClusterRelayOptions;
-  readonly #stops: readonly (() => void)[];
+  readonly #stopServing: () => void;
   #servers: ReadonlySet<NodeId> = new Set();
   readonly #watched = new Set<NodeId>();
   /** The lag by server, then by tenant. */
@@ -46,12 +42,10 @@ export class ClusterRelay {
   constructor(options: ClusterRelayOptions) {
     const { calls, feed, progress } = options;
     this.#options = options;
-    this.#stops = [
-      calls.onRequest('routes.watch', body => feed.watch(parseBody(watchRequestSchema, body))),
-      calls.onRequest('routes.progress', body =>
-        Promise.resolve(progress(parseBody(progressRequest, body).tenants)),
-      ),
-    ];
+    this.#stopServing = opsCalls.serve(calls, {
+      'routes.watch': request => feed.watch(request),
+      'routes.progress': ({ tenants }) => progress(tenants),
+    });
   }
 
   /** The other servers of the cluster. */
@@ -71,7 +65,7 @@ export class ClusterRelay {
     for (const lags of this.#lagMs.values()) for (const id of others) lags.delete(id);
     for (const id of others) this.#caughtUpScns.delete(id);
     if (this.#servers.size === 0) return;
-    const { clock, progress } = this.#options;
+    const { calls, clock, progress } = this.#options;
     if (clock.now() >= this.#caughtUpUntil) {
       this.#caughtUpScns.clear();
       this.#caughtUpUntil = clock.now() + caughtUpSampleMs;
@@ -85,7 +79,7 @@ export class ClusterRelay {
     for (const id of tenants) this.#caughtUpScns.set(id, own.get(id));
     const measure = async (server: NodeId): Promise<void> => {
       const theirs = new Map(
-        await this.#ask(server, 'routes.progress', { tenants }, progressSchema, progressCallMs),
+        await unlessFailed(opsCalls.ask(toServer(calls, server), 'routes.progress', { tenants })),
       );
       const lags = this.#lagMs.get(server) ?? new Map<number, number>();
       this.#lagMs.set(server, lags);
@@ -101,19 +95,19 @@ export class ClusterRelay {
 
   stop(): void {
     this.#servers = new Set();
-    for (const stop of this.#stops) stop();
+    this.#stopServing();
   }
 
   async #watch(server: NodeId): Promise<void> {
-    const { feed, clock } = this.#options;
+    const { calls, feed, clock } = this.#options;
     this.#watched.add(server);
     this.#caughtUpScns.clear();
     let cursor: string | null = null;
     let failures = 0;
     while (this.#servers.has(server)) {
-      const request: object = { cursor, waitMs: relayWaitMs, deltas: true };
-      const response = await this.#ask(server, 'routes.watch', request, watchResponseSchema, 2 * relayWaitMs);
-      if (response === null) {
+      const request: WatchRequest = { cursor, waitMs: relayWaitMs, deltas: true };
+      const response = await unlessFailed(opsCalls.ask(toServer(calls, server), 'routes.watch', request));
+      if (response === undefined) {
         this.#caughtUpScns.clear();
         await sleep(clock, backoffMs(failures++, relayRetryMsMin, relayRetryMsMax));
         continue;
@@ -123,20 +117,5 @@ export class ClusterRelay {
     }
     this.#watched.delete(server);
     this.#lagMs.delete(server);
-  }
-
-  async #ask<Shape extends z.ZodType>(
-    server: NodeId,
-    op: string,
-    body: object,
-    shape: Shape,
-    timeoutMs: number,
-  ): Promise<z.output<Shape> | null> {
-    try {
-      return parseBody(shape, await this.#options.calls.request(server, op, body, { timeoutMs }));
-    } catch (error) {
-      if (!isSurvivable(error)) throw error;
-      return null;
-    }
   }
 }

@@ -6,14 +6,14 @@ import { z } from 'zod';
 import type { ProxySummary } from '../../api/status/overview-types.ts';
 import type { ProxyReport } from '../../api/proxy/route-protocol.ts';
 import { isObError, ObError } from '../../base/errors.ts';
-import { rootCallMs } from '../../base/limits.ts';
 import type { NodeId } from '../../base/scalars.ts';
 import { SerialQueue } from '../../base/serial-queue.ts';
 import type { Clock } from '../../platform/clock.ts';
 import type { Disk } from '../../platform/disk.ts';
 import type { Logger } from '../../platform/logger.ts';
-import { parseBody } from '../../rpc/node-body.ts';
+import { toServer } from '../../rpc/call-table.ts';
 import type { NodeCalls } from '../../rpc/node-calls.ts';
+import { opsCalls } from '../calls.ts';
 import { proxiesMax, proxySilenceMs } from './limits.ts';
 
 /** The tenants for which a proxy that still reports sees two writable sites. */
@@ -40,7 +40,6 @@ interface Entry {
 
 const noReport = { workers: 0, sessions: 0, held: 0, twoPrimaries: [], blocklist: [] };
 const namesSchema = z.array(z.string());
-const forgetCall = z.object({ name: z.string() });
 
 export class ProxyList {
   readonly #options: ProxyListOptions;
@@ -50,7 +49,7 @@ export class ProxyList {
 
   constructor(options: ProxyListOptions) {
     this.#options = options;
-    options.calls.onRequest('proxy.forget', body => this.#forgetHere(parseBody(forgetCall, body).name));
+    opsCalls.serve(options.calls, { 'proxy.forget': ({ name }) => this.#forgetHere(name) });
   }
 
   /** Call it when proxies can reach this server, because the stored ones then have to report. */
@@ -89,7 +88,7 @@ export class ProxyList {
     const unconfirmed: string[] = [];
     const known = await Promise.all(
       servers().map(({ nodeId, address }) =>
-        calls.request(nodeId, 'proxy.forget', { name }, { timeoutMs: rootCallMs }).catch((error: unknown) => {
+        opsCalls.ask(toServer(calls, nodeId), 'proxy.forget', { name }).catch((error: unknown) => {
           if (!isObError(error)) throw error;
           unconfirmed.push(address);
         }),

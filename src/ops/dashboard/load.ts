@@ -5,11 +5,14 @@
 import type { ServerLoad, SiteLoad, TenantLoad } from '../../api/status/overview-types.ts';
 import { isObError } from '../../base/errors.ts';
 import type { NodeId } from '../../base/scalars.ts';
+import { clusterCalls } from '../../cluster/calls.ts';
 import type { Clock } from '../../platform/clock.ts';
 import { Periodic } from '../../platform/periodic.ts';
 import { onTick } from '../../platform/tick.ts';
+import { toServer } from '../../rpc/call-table.ts';
 import type { NodeCalls } from '../../rpc/node-calls.ts';
-import { busiestTenantsMax, busyPercentMin, loadCallMs, loadSampleMs, loadSamplesMax } from '../limits.ts';
+import { opsCalls } from '../calls.ts';
+import { busiestTenantsMax, busyPercentMin, loadSampleMs, loadSamplesMax } from '../limits.ts';
 import type { BusyTimes } from '../metrics.ts';
 
 /** The work since the previous call. */
@@ -31,8 +34,6 @@ export interface LoadMeterOptions {
   readonly calls: NodeCalls;
   readonly clock: Clock;
 }
-
-type Report = ServerLoad & Pick<SiteLoad, 'busiest'>;
 
 /** Adds up the loads of each tenant, and ranks the sums. A figure that is missing counts as 0. */
 function busiestOf(loads: readonly (Partial<TenantLoad> & Pick<TenantLoad, 'name'>)[]): TenantLoad[] {
@@ -66,11 +67,13 @@ export class LoadMeter {
   constructor(options: LoadMeterOptions) {
     this.#options = options;
     this.#sampler = this.#startSampling();
-    options.calls.onRequest('node.busy', () => Promise.resolve(this.#busy));
-    options.calls.onRequest('node.load', async (): Promise<Report> => {
-      const free = await options.freeBytes();
-      const freeBytes = Number.isNaN(free) ? null : free;
-      return { samples: this.#samples, busiest: this.#busiest, cores: options.cores, freeBytes };
+    clusterCalls.serve(options.calls, { 'node.busy': () => this.#busy });
+    opsCalls.serve(options.calls, {
+      'node.load': async () => {
+        const free = await options.freeBytes();
+        const freeBytes = Number.isNaN(free) ? null : free;
+        return { samples: this.#samples, busiest: this.#busiest, cores: options.cores, freeBytes };
+      },
     });
   }
 
@@ -81,8 +84,7 @@ export class LoadMeter {
     const tenants: TenantLoad[] = [];
     const ask = async (node: NodeId): Promise<void> => {
       try {
-        const response = await calls.request(node, 'node.load', {}, { timeoutMs: loadCallMs });
-        const { busiest, ...load } = response as Report;
+        const { busiest, ...load } = await opsCalls.ask(toServer(calls, node), 'node.load', {});
         loads[node] = load;
         tenants.push(...busiest);
       } catch (error) {

@@ -2,25 +2,19 @@
  * Proxy fleets at one server. Any server accepts a proxy's requests and forwards them to the leader of the
  * root service, which keeps the fleets and runs the operations, one change per fleet at a time.
  */
-import { z } from 'zod';
 import type { FleetOperations } from '../../api/proxy/fleet-operations.ts';
-import {
-  fleetSyncWaitMs,
-  type JoinResponse,
-  type SyncRequest,
-  syncRequestSchema,
-} from '../../api/proxy/fleet-protocol.ts';
+import type { JoinResponse, SyncRequest } from '../../api/proxy/fleet-protocol.ts';
 import type { FleetChange } from '../../api/proxy/fleet-types.ts';
 import type { Progress } from '../../api/tenant-types.ts';
 import { ObError } from '../../base/errors.ts';
-import { rootCallMs, routedFindMs } from '../../base/limits.ts';
-import { type NodeId, sysTenantId } from '../../base/scalars.ts';
+import type { NodeId } from '../../base/scalars.ts';
 import { notRootLeader } from '../../cluster/not-leader.ts';
+import { toRoot } from '../../rpc/call-table.ts';
 import type { LeaderCalls } from '../../rpc/leader-calls.ts';
-import { parseBody } from '../../rpc/node-body.ts';
 import type { NodeCalls } from '../../rpc/node-calls.ts';
 import type { SysSession } from '../../sys/sys-session.ts';
 import { hashToken } from '../api-tokens.ts';
+import { opsCalls } from '../calls.ts';
 import { FleetChanges, type FleetChangesOptions, type Plan } from './fleet-changes.ts';
 import { parametersOf, withMember } from './fleet-core.ts';
 import { type FleetTerm, listFleets, performanceOf, requestsOf } from './fleet-reports.ts';
@@ -36,9 +30,6 @@ export interface FleetServiceOptions extends FleetChangesOptions {
   /** Reverses `seal`; null if another key sealed the text. */
   readonly open: (sealed: string) => string | null;
 }
-
-const joinCall = z.object({ hash: z.string(), tokenName: z.string() });
-const joined = z.object({ fleet: z.string(), name: z.string() });
 
 export class FleetService {
   readonly #options: FleetServiceOptions;
@@ -70,26 +61,26 @@ export class FleetService {
 
   constructor(options: FleetServiceOptions) {
     this.#options = options;
-    options.calls.onRequest('fleet.sync', async body => {
-      const request = parseBody(syncRequestSchema, body);
-      const { store, links } = await this.#term();
-      return links.sync(request, () => {
-        const found = store.findMember(({ name }) => name === request.status.name);
-        return found === undefined ? null : assignmentOf(found.fleet, found.member);
-      });
-    });
-    options.calls.onRequest('fleet.invitation', async body => {
-      const { fleet, member } = this.#invited((await this.#term()).store, parseBody(joinCall, body).hash);
-      return { fleet: fleet.name, name: member.name };
-    });
-    options.calls.onRequest('fleet.join', async body => {
-      const { hash, tokenName } = parseBody(joinCall, body);
-      const { store } = await this.#term();
-      await store.save(() => {
-        const { fleet, member } = this.#invited(store, hash);
-        return withMember(fleet, { ...member, invitation: null, tokenName });
-      });
-      return {};
+    opsCalls.serve(options.calls, {
+      'fleet.sync': async request => {
+        const { store, links } = await this.#term();
+        return links.sync(request, () => {
+          const found = store.findMember(({ name }) => name === request.status.name);
+          return found === undefined ? null : assignmentOf(found.fleet, found.member);
+        });
+      },
+      'fleet.invitation': async ({ hash }) => {
+        const { fleet, member } = this.#invited((await this.#term()).store, hash);
+        return { fleet: fleet.name, name: member.name };
+      },
+      'fleet.join': async ({ hash, tokenName }) => {
+        const { store } = await this.#term();
+        await store.save(() => {
+          const { fleet, member } = this.#invited(store, hash);
+          return withMember(fleet, { ...member, invitation: null, tokenName });
+        });
+        return {};
+      },
     });
   }
 
@@ -135,18 +126,18 @@ export class FleetService {
   sync(request: SyncRequest): Promise<unknown> {
     if (this.#options.open(request.proof) !== request.status.name)
       throw new ObError('OBS_FLEET_TOKEN', { what: 'proxy key' });
-    return this.#askRoot('fleet.sync', request, rootCallMs, true);
+    return opsCalls.ask(toRoot(this.#options.leaders), 'fleet.sync', request);
   }
 
   /** Exchanges a join token for a read token and the proxy key. Throws OBS_FLEET_TOKEN. */
   async join(joinToken: string): Promise<JoinResponse> {
-    const { tokens, random, clusterId, proxyKey } = this.#options;
+    const { tokens, random, clusterId, proxyKey, leaders } = this.#options;
     const tokenName = `proxy-${Buffer.from(random.bytes(4)).toString('hex')}`;
     const call = { hash: hashToken(joinToken), tokenName };
-    const names = parseBody(joined, await this.#askRoot('fleet.invitation', call, routedFindMs, true));
+    const names = await opsCalls.ask(toRoot(leaders), 'fleet.invitation', call);
     const { token } = await tokens.create(tokenName, 'read');
     try {
-      await this.#askRoot('fleet.join', call, routedFindMs, false);
+      await opsCalls.ask(toRoot(leaders), 'fleet.join', call);
     } catch (error) {
       await Promise.allSettled([tokens.revoke(tokenName)]);
       throw error;
@@ -159,11 +150,6 @@ export class FleetService {
     const found = store.findMember(({ invitation }) => invitation?.hash === hash && invitation.expires > now);
     if (found === undefined) throw new ObError('OBS_FLEET_TOKEN', { what: 'join token' });
     return found;
-  }
-
-  #askRoot(op: string, body: object, findMs: number, repeatable: boolean): Promise<unknown> {
-    const options = { findMs, timeoutMs: findMs + fleetSyncWaitMs, repeatable };
-    return this.#options.leaders.ask(sysTenantId, 'the root service', op, body, options);
   }
 
   #term(): Promise<FleetTerm> {

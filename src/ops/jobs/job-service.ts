@@ -5,25 +5,23 @@
  *
  * Nothing else in the server waits for this service.
  */
-import { z } from 'zod';
-import { type JobRun, jobOutcomes } from '../../api/cluster/job-types.ts';
+import type { JobRun } from '../../api/cluster/job-types.ts';
 import { failureOf, isObError, isSurvivable, reviveError } from '../../base/errors.ts';
-import { rootCallMs } from '../../base/limits.ts';
-import { type NodeId, nodeId, sysTenantId, wallMicros } from '../../base/scalars.ts';
+import { type NodeId, nodeId } from '../../base/scalars.ts';
 import { notRootLeader } from '../../cluster/not-leader.ts';
 import type { LoadShedder } from '../../platform/load-shedder.ts';
 import type { ServicePorts } from '../../platform/service-ports.ts';
+import { toRoot, toServer } from '../../rpc/call-table.ts';
 import type { LeaderCalls } from '../../rpc/leader-calls.ts';
-import { parseBody } from '../../rpc/node-body.ts';
 import type { NodeCalls } from '../../rpc/node-calls.ts';
 import type { SysSession } from '../../sys/sys-session.ts';
 import { showsDamage } from '../archive-maintenance.ts';
+import { opsCalls } from '../calls.ts';
 import type { EventLog } from '../events/event-log.ts';
-import { type Assignment, runOfBackup, type UnscheduledBackup } from './assignment.ts';
+import { runOfBackup, type UnscheduledBackup } from './assignment.ts';
 import { EmbeddedQueue } from './embedded.ts';
 import { executeJob, type JobOperations } from './job-kinds.ts';
 import { JobStore } from './job-store.ts';
-import { workerCallMs } from './limits.ts';
 import type { JobQueue, RunHandler } from './queue.ts';
 import { Scheduler, type SchedulerOptions } from './scheduler.ts';
 
@@ -50,28 +48,6 @@ export interface JobServiceOptions extends ServicePorts {
   readonly load?: LoadShedder | undefined;
 }
 
-const ofRun = z.object({ runId: z.int() });
-const beginRequest = ofRun.extend({ node: z.string(), address: z.string() });
-const finishRequest = ofRun.extend({
-  attempt: z.int(),
-  report: z.object({
-    outcome: z.enum(jobOutcomes),
-    detail: z.string(),
-    error: z.object({ code: z.string(), message: z.string(), hint: z.string() }).nullable(),
-    isTransient: z.boolean(),
-    wasVain: z.boolean().optional(),
-  }),
-});
-const time = z.int().transform(wallMicros);
-const backupRequest = z.object({
-  tenant: z.string(),
-  backupId: z.string(),
-  isManual: z.boolean(),
-  startTime: time,
-  endTime: time,
-  address: z.string(),
-});
-
 export class JobService {
   /** Called on the scheduler's server when the end of a run is stored. */
   onFinished: (run: JobRun) => void = () => {};
@@ -82,29 +58,24 @@ export class JobService {
   #isStopped = false;
 
   constructor(options: JobServiceOptions) {
-    const { calls } = options;
     this.#options = options;
-    calls.onRequest('jobs.begin', async body => {
-      const { runId, ...worker } = parseBody(beginRequest, body);
-      const assignment = await this.scheduler().begin(runId, worker);
-      if (assignment?.kind !== 'retention') return { assignment };
-      return {
-        assignment: { ...assignment, keepMs: await options.keepMs(assignment.tenant, assignment.keepMs) },
-      };
+    opsCalls.serve(options.calls, {
+      'jobs.begin': async ({ runId, ...worker }) => {
+        const assignment = await this.scheduler().begin(runId, worker);
+        if (assignment?.kind !== 'retention') return { assignment };
+        const keepMs = await options.keepMs(assignment.tenant, assignment.keepMs);
+        return { assignment: { ...assignment, keepMs } };
+      },
+      'jobs.finish': async ({ runId, attempt, report }) => {
+        await this.scheduler().finish(runId, attempt, report);
+        return {};
+      },
+      'jobs.backup': async ({ address, ...backup }) => {
+        await this.scheduler().addToHistory(runOfBackup(backup, address));
+        return {};
+      },
+      'jobs.holds': ({ runId }) => ({ holds: this.#executing.has(runId) }),
     });
-    calls.onRequest('jobs.finish', async body => {
-      const { runId, attempt, report } = parseBody(finishRequest, body);
-      await this.scheduler().finish(runId, attempt, report);
-      return {};
-    });
-    calls.onRequest('jobs.backup', async body => {
-      const { address, ...backup } = parseBody(backupRequest, body);
-      await this.scheduler().addToHistory(runOfBackup(backup, address));
-      return {};
-    });
-    calls.onRequest('jobs.holds', body =>
-      Promise.resolve({ holds: this.#executing.has(parseBody(ofRun, body).runId) }),
-    );
   }
 
   start(): void {
@@ -151,8 +122,8 @@ export class JobService {
 
   /** Does not wait. If the scheduler cannot be reached, only the archive lists the backup. */
   addToHistory(backup: UnscheduledBackup): void {
-    const { address, onFatal } = this.#options;
-    failureOf(this.#askScheduler('jobs.backup', { ...backup, address: address() }, false)).catch(onFatal);
+    const { address, leaders, onFatal } = this.#options;
+    failureOf(opsCalls.ask(toRoot(leaders), 'jobs.backup', { ...backup, address: address() })).catch(onFatal);
   }
 
   /** Null unless the scheduler runs here. */
@@ -175,17 +146,17 @@ export class JobService {
 
   async #execute(runId: number): Promise<void> {
     const { self: node, address, operations, load, logger } = this.#options;
+    const root = toRoot(this.#options.leaders);
     if (this.#isStopped || this.#executing.has(runId)) return;
     this.#executing.add(runId);
     try {
       await load?.admit('background jobs');
-      const response = await this.#askScheduler('jobs.begin', { runId, node, address: address() });
-      const { assignment } = response as { readonly assignment: Assignment | null };
+      const { assignment } = await opsCalls.ask(root, 'jobs.begin', { runId, node, address: address() });
       if (assignment === null) return;
       const report = await executeJob(operations, assignment);
       // A shutdown fails operations in many ways; the run is left for the next worker.
       if (this.#isStopped && report.outcome === 'failed') return;
-      await this.#askScheduler('jobs.finish', { runId, attempt: assignment.attempt, report });
+      await opsCalls.ask(root, 'jobs.finish', { runId, attempt: assignment.attempt, report });
     } catch (error) {
       if (!isSurvivable(error)) throw error;
       if (!this.#isStopped)
@@ -198,20 +169,9 @@ export class JobService {
     }
   }
 
-  #askScheduler(op: string, body: object, repeatable = true): Promise<unknown> {
-    const options = { findMs: workerCallMs, timeoutMs: workerCallMs, repeatable };
-    return this.#options.leaders.ask(sysTenantId, 'the root service', op, body, options);
-  }
-
   async #holds(node: NodeId, runId: number): Promise<boolean> {
     try {
-      const response = await this.#options.calls.request(
-        node,
-        'jobs.holds',
-        { runId },
-        { timeoutMs: rootCallMs },
-      );
-      return (response as { readonly holds: boolean }).holds;
+      return (await opsCalls.ask(toServer(this.#options.calls, node), 'jobs.holds', { runId })).holds;
     } catch (error) {
       if (!isObError(error)) throw error;
       return false;

@@ -1,4 +1,5 @@
 /** Fixed limits of pairing and of role changes of many tenants. */
+import { promisesPerCallMax } from '../../replica/limits.ts';
 
 /**
  * The interval between comparisons of this site's tenants with those of its paired sites: a minimum, and an
@@ -69,7 +70,7 @@ export const demandedParallel = 64;
 /** Tenants whose protection setting the policy changes concurrently. The changes share sys tenant commits. */
 export const policyParallel = 16;
 /** The cold tenants whose roles change in one transaction, and in one request to the paired site. */
-export const coldRolesPageMax = 500;
+export const coldRolesPageMax = promisesPerCallMax;
 /** How long a role change waits for a lapsed lease of `sys`. By then, another server would lead it. */
 export const leaseReturnMs = 5_000;
 /** The pause before a switchover repeats a failed request. The site poll reconnects within it. */

@@ -34,8 +34,6 @@ export const copyRequestSchema = z.discriminatedUnion('kind', [
 ]);
 export type CopyRequest = Readonly<z.output<typeof copyRequestSchema>>;
 
-export const copyResultSchema = z.object({ incarnation: z.string(), pageBytes: z.int() });
-
 export const copyOrderSchema = z.object({
   record: z.object({
     id: tenantShape,
@@ -49,8 +47,6 @@ export const copyOrderSchema = z.object({
     status: z.enum(['CREATING', 'NORMAL', 'DROPPING']),
   }),
   replicaId: z.int(),
-  /** An encrypted `CopyRequest`. */
-  sealed: z.string(),
 });
 
 export const finishOrderSchema = z.object({
@@ -61,10 +57,9 @@ export const finishOrderSchema = z.object({
   /** The file of a `SmallUpload` that the tenant adopts. */
   database: z.string().optional(),
   foreignKeys,
-  /** An encrypted `{rootPassword}`. */
-  sealed: z.string(),
+  rootPassword: z.string(),
 });
-export type FinishOrder = Omit<z.output<typeof finishOrderSchema>, 'sealed'> & { rootPassword: string };
+export type FinishOrder = z.output<typeof finishOrderSchema>;
 
 export const protectOrderSchema = z.object({
   tenantId: tenantShape,
@@ -79,9 +74,8 @@ export const protectOrderSchema = z.object({
 export type ProtectOrder = z.output<typeof protectOrderSchema>;
 
 /** `database` is the whole file, as base64. */
-const smallUploadSchema = z.object({ database: z.string(), pageBytes: z.int() });
+export const smallUploadSchema = z.object({ database: z.string(), pageBytes: z.int() });
 export type SmallUpload = z.output<typeof smallUploadSchema>;
-export const takenUploadSchema = z.object({ upload: smallUploadSchema.nullable() });
 
 export interface Provisioner {
   /** Resolves when the tenant, which this server leads, accepts writes and has its users. Idempotent. */

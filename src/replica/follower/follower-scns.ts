@@ -3,35 +3,26 @@
  * leaders' do. One request to each leading server covers all followers before the metrics are collected, or
  * those that clients and proxies ask about.
  */
-import { z } from 'zod';
 import { coalesced } from '../../base/coalesced.ts';
 import { isSurvivable } from '../../base/errors.ts';
-import { lsn, type NodeId, scn, type TenantId, tenantId } from '../../base/scalars.ts';
+import type { NodeId, TenantId } from '../../base/scalars.ts';
 import type { Clock } from '../../platform/clock.ts';
-import { parseBody } from '../../rpc/node-body.ts';
+import { type RequestOf, type ResponseOf, toServer } from '../../rpc/call-table.ts';
 import type { ClosedEnd } from '../../standby/closed-scn.ts';
+import { replicaCalls } from '../calls.ts';
 import type { ClusterPorts, ReplicaHost } from '../host.ts';
-import { closedScnRefreshMs, followerScnsMax, followerScnsWaitMs } from '../limits.ts';
+import { closedScnRefreshMs, followerScnsMax } from '../limits.ts';
 import type { TenantRegistry } from '../lifecycle/tenant-registry.ts';
 
-/** Name of the request between nodes. */
-export const closedEndsOp = 'replica.closed-ends';
-
-const id = z.int().min(1).transform(tenantId);
-const whole = z.int().min(0);
-/** Without `tenants` the response has all. */
-const request = z.object({ tenants: z.array(id).optional() });
-const closedEnds = z.array(z.tuple([id, whole.transform(lsn), whole.transform(scn)]));
-
+type Request = RequestOf<typeof replicaCalls, 'replica.closed-ends'>;
 type Links = Pick<ClusterPorts['links'], 'request'>;
 type ClosedEnds = ReadonlyMap<TenantId, ClosedEnd>;
 
 /** Rows of tenant id, committed end and closed SCN, for the tenants that this server leads. */
 export function serveClosedEnds(
   registry: Pick<TenantRegistry, 'ids' | 'replica'>,
-  body: unknown,
-): z.output<typeof closedEnds> {
-  const { tenants = [...registry.ids()] } = parseBody(request, body);
+  { tenants = [...registry.ids()] }: Request,
+): ResponseOf<typeof replicaCalls, 'replica.closed-ends'> {
   return tenants.flatMap(tenant => {
     const replica = registry.replica(tenant)?.userTenant?.replica;
     if (replica === undefined || replica.leadership === null) return [];
@@ -41,10 +32,10 @@ export function serveClosedEnds(
 }
 
 /** Empty if the server does not respond. */
-async function fetchClosedEnds(links: Links, leader: NodeId, body: object): Promise<ClosedEnds> {
+async function fetchClosedEnds(links: Links, leader: NodeId, request: Request): Promise<ClosedEnds> {
   try {
-    const reply = await links.request(leader, closedEndsOp, body, { timeoutMs: followerScnsWaitMs });
-    return new Map(closedEnds.safeParse(reply).data?.map(([tenant, lsn, scn]) => [tenant, { lsn, scn }]));
+    const ends = await replicaCalls.ask(toServer(links, leader), 'replica.closed-ends', request);
+    return new Map(ends.map(([tenant, lsn, scn]) => [tenant, { lsn, scn }]));
   } catch (error) {
     if (!isSurvivable(error)) throw error;
     return new Map();
@@ -76,7 +67,7 @@ export class ClosedEndRequests {
 
   async #fetch(leader: NodeId, tenants: readonly TenantId[]): Promise<ClosedEnds> {
     const until = this.#clock.now() + closedScnRefreshMs / 2;
-    const ends = await fetchClosedEnds(this.#links, leader, { tenants });
+    const ends = await fetchClosedEnds(this.#links, leader, { tenants: [...tenants] });
     this.#last.set(leader, { ends, until });
     return ends;
   }

@@ -11,71 +11,24 @@
  * A new leader sends the same request to the other members, to learn when any of them last knew a serving
  * leader.
  */
-import { z } from 'zod';
 import { isSurvivable, ObError } from '../../base/errors.ts';
-import { followerHoldMs, groupMembersMax, recycleAtShare, refuseAtShare } from '../../base/limits.ts';
+import { followerHoldMs, recycleAtShare, refuseAtShare } from '../../base/limits.ts';
 import type { LogHold } from '../../base/log-access.ts';
-import {
-  type Lsn,
-  lsn,
-  type MonoMs,
-  type NodeId,
-  scn,
-  type TenantId,
-  tenantId,
-  wallMicros,
-} from '../../base/scalars.ts';
+import { type Lsn, lsn, type MonoMs, type NodeId, type TenantId, wallMicros } from '../../base/scalars.ts';
 import type { LogStream } from '../../logstream/log-stream.ts';
 import { sleep, type Timer } from '../../platform/clock.ts';
-import type { ApplyBound } from '../../role/group/membership.ts';
-import type { ClosedEnd } from '../../standby/closed-scn.ts';
+import { type RequestOf, type ResponseOf, toServer } from '../../rpc/call-table.ts';
+import { replicaCalls } from '../calls.ts';
 import type { ClusterPorts, ReplicaHost, TenantSettings } from '../host.ts';
-import { heardLeaderMs, leaderPollMs, leaderPollRetryMs, memberRequestMs } from '../limits.ts';
+import { heardLeaderMs, leaderPollMs, leaderPollRetryMs } from '../limits.ts';
 import { type Moment, momentOf } from '../moment.ts';
 import type { PollScheduler } from './poll-scheduler.ts';
 import type { ReplicaIdentity } from '../storage/replica-log.ts';
 
-/** Name of the request between nodes. */
-export const guideOp = 'replica.guide';
-
-const request = z.object({
-  tenantId: z.int().min(1).transform(tenantId),
-  incarnation: z.string(),
-  want: z.literal('last-served').optional(),
-});
-const reply = z.object({
-  keptFrom: z.int().min(0).transform(lsn),
-  delayMs: z.number().min(0),
-  applyBound: z
-    .object({
-      scn: z.int().min(0).transform(scn),
-      members: z.array(z.object({ name: z.string(), incarnation: z.string() })).max(groupMembersMax),
-    })
-    .optional(),
-  serves: z.boolean().default(false),
-  owes: z.boolean().optional(),
-  readIndex: z.int().min(0).transform(lsn).nullable().optional(),
-  closed: z.object({ lsn: z.int().min(0).transform(lsn), scn: z.int().min(0).transform(scn) }).optional(),
-});
-const lastServedReply = z.object({ servedAgoMs: z.number().min(0) });
-
 /** A leader whose log fills this share of its quota releases the retention that it inherited. */
 const keptShareMax = (recycleAtShare + refuseAtShare) / 2;
 
-export interface Guidance {
-  readonly keptFrom: Lsn;
-  readonly delayMs: number;
-  /** Present for a member of a group. */
-  readonly applyBound?: ApplyBound | undefined;
-  /** The tenant accepts writes at the leader. */
-  readonly serves: boolean;
-  /** See `Leadership.owes`. */
-  readonly owes?: boolean | undefined;
-  /** The committed end of the log. Null outside the lease. */
-  readonly readIndex?: Lsn | null | undefined;
-  /** The committed end with its closed SCN. */
-  readonly closed?: ClosedEnd | undefined;
-}
+export type Guidance = Extract<ResponseOf<typeof replicaCalls, 'replica.guide'>, { keptFrom: Lsn }>;
 
 /** The part of the guidance that a follower keeps between polls. */
 export type LeaderPolicy = Pick<Guidance, 'keptFrom' | 'delayMs' | 'applyBound' | 'serves' | 'owes'>;
@@ -95,14 +48,12 @@ export interface GuideSource {
 
 export function serveGuide(
   find: (tenant: TenantId) => GuideSource | undefined,
-  body: unknown,
+  { tenantId, incarnation, want }: RequestOf<typeof replicaCalls, 'replica.guide'>,
 ): Guidance | Pick<GuideSource, 'servedAgoMs'> {
-  const asked = request.safeParse(body);
-  if (!asked.success) throw new ObError('OBS_NODE_BAD_REQUEST', { what: 'malformed leader poll' });
-  const source = find(asked.data.tenantId);
-  if (source === undefined || source.tenant.incarnation !== asked.data.incarnation)
-    throw new ObError('OBS_SERVER_NO_SUCH_TENANT', { tenant: asked.data.tenantId });
-  return asked.data.want === 'last-served' ? { servedAgoMs: source.servedAgoMs } : source.guidance();
+  const source = find(tenantId);
+  if (source?.tenant.incarnation !== incarnation)
+    throw new ObError('OBS_SERVER_NO_SUCH_TENANT', { tenant: tenantId });
+  return want === 'last-served' ? { servedAgoMs: source.servedAgoMs } : source.guidance();
 }
 
 export interface LeaderPollOptions {
@@ -135,7 +86,7 @@ export interface LeaderPollOptions {
 
 type Asker = Pick<LeaderPollOptions, 'host' | 'links' | 'tenant'>;
 
-/** One poll. Null if the response is malformed; throws what the request throws. */
+/** One poll. Null if the response is not guidance; throws what the request throws. */
 export async function askLeader(
   { host, links, tenant }: Asker,
   leader: NodeId,
@@ -143,20 +94,18 @@ export async function askLeader(
 ): Promise<{ readonly guidance: Guidance; readonly asked: Moment } | null> {
   const asked = momentOf(host.clock);
   const body = { tenantId: tenant.id, incarnation: tenant.incarnation };
-  const told = reply.safeParse(await links.request(leader, guideOp, body, { timeoutMs }));
-  return told.success ? { guidance: told.data, asked } : null;
+  const told = await replicaCalls.ask(toServer(links, leader), 'replica.guide', body, { timeoutMs });
+  return 'keptFrom' in told ? { guidance: told, asked } : null;
 }
 
 /** When that member last knew a serving leader, or slightly earlier. Null if it knows or reports none. */
 export async function askLastServed({ host, links, tenant }: Asker, member: NodeId): Promise<Moment | null> {
   const asked = momentOf(host.clock);
-  const body = { tenantId: tenant.id, incarnation: tenant.incarnation, want: 'last-served' };
+  const body = { tenantId: tenant.id, incarnation: tenant.incarnation, want: 'last-served' } as const;
   try {
-    const told = lastServedReply.safeParse(
-      await links.request(member, guideOp, body, { timeoutMs: memberRequestMs }),
-    );
-    if (!told.success) return null;
-    const agoMs = Math.ceil(told.data.servedAgoMs);
+    const told = await replicaCalls.ask(toServer(links, member), 'replica.guide', body);
+    if ('keptFrom' in told || told.servedAgoMs === null) return null;
+    const agoMs = Math.ceil(told.servedAgoMs);
     return agoMs > heardLeaderMs ? null : before(asked, agoMs);
   } catch (error) {
     if (!isSurvivable(error)) throw error;

@@ -2,20 +2,16 @@
  * Driver of `role/group/order.ts` for one server: raises the other servers' floors, and holds the replies
  * that wait for that. Each group has its own floor, so that one whose SCNs are ahead takes no other with it.
  */
-import { z } from 'zod';
 import { isSurvivable } from '../../base/errors.ts';
 import { type NodeId, type Scn, scn } from '../../base/scalars.ts';
 import type { Clock, Timer } from '../../platform/clock.ts';
 import { Periodic } from '../../platform/periodic.ts';
 import type { GroupDefinition } from '../../role/group/membership.ts';
 import { clockWaitMs, ScnOrder } from '../../role/group/order.ts';
-import { parseBody } from '../../rpc/node-body.ts';
+import { toServer } from '../../rpc/call-table.ts';
 import type { NodeCalls } from '../../rpc/node-calls.ts';
 import type { ReplyHold, ReplyWaiter } from '../../tenant/main/commit-pipeline.ts';
-import { memberRequestMs } from '../limits.ts';
-
-const floorOp = 'group.floor';
-const floorBody = z.object({ scn: z.int().min(0).transform(scn), group: z.string().max(64).optional() });
+import { replicaCalls } from '../calls.ts';
 
 export interface GroupClockOptions {
   readonly clock: Clock;
@@ -47,11 +43,12 @@ export class GroupClock {
 
   constructor(options: GroupClockOptions) {
     this.#options = options;
-    options.calls.onRequest(floorOp, async body => {
-      const { scn: floor, group } = parseBody(floorBody, body);
-      if (group !== undefined) return this.#withKey(group).raise(floor);
-      this.#sharedFloor = scn(Math.max(this.#sharedFloor, floor));
-      for (const each of this.#floors.values()) each.raise(floor);
+    replicaCalls.serve(options.calls, {
+      'group.floor': ({ scn: floor, group }) => {
+        if (group !== undefined) return this.#withKey(group).raise(floor);
+        this.#sharedFloor = scn(Math.max(this.#sharedFloor, floor));
+        for (const each of this.#floors.values()) each.raise(floor);
+      },
     });
   }
 
@@ -168,7 +165,7 @@ class GroupFloor {
     this.#asked.add(server);
     const { calls, onFatal } = this.#options;
     const { floor } = this;
-    calls.request(server, floorOp, { scn: floor, group: this.#key }, { timeoutMs: memberRequestMs }).then(
+    replicaCalls.ask(toServer(calls, server), 'group.floor', { scn: floor, group: this.#key }).then(
       () => {
         this.#asked.delete(server);
         this.#order.confirmed(server, floor);

@@ -1,19 +1,16 @@
 /** Sends and serves the request for the log and restart check progress of each group member's leader. */
-import { z } from 'zod';
 import { isSurvivable, ObError } from '../../base/errors.ts';
 import { type Scn, scn, type TenantId } from '../../base/scalars.ts';
 import type { GroupMember } from '../../role/group/membership.ts';
 import type { RoleRow } from '../../role/row.ts';
+import { type RequestOf, toLeader } from '../../rpc/call-table.ts';
 import type { LeaderCalls } from '../../rpc/leader-calls.ts';
-import { parseBody, tenantShape } from '../../rpc/node-body.ts';
 import type { NodeCalls } from '../../rpc/node-calls.ts';
+import { replicaCalls } from '../calls.ts';
 import type { GroupProgress, TenantHost } from '../host.ts';
-import { memberRequestMs } from '../limits.ts';
 import type { TenantRegistry } from '../lifecycle/tenant-registry.ts';
 
-const progressOp = 'group.progress';
-const request = z.object({ tenantId: tenantShape, incarnation: z.string(), reviews: z.boolean().optional() });
-const response = z.object({ scn: z.int().min(0).transform(scn), isChecking: z.boolean().default(false) });
+type Request = RequestOf<typeof replicaCalls, 'group.progress'>;
 
 interface Progress {
   readonly scn: Scn;
@@ -38,7 +35,7 @@ export class MemberProgress implements GroupProgress {
 
   constructor(options: MemberProgressOptions) {
     this.#options = options;
-    options.calls.onRequest(progressOp, async body => this.#serve(parseBody(request, body)));
+    replicaCalls.serve(options.calls, { 'group.progress': request => this.#serve(request) });
   }
 
   /** The closed SCN of that member's log, or 0 if it is missing or does not respond. */
@@ -83,9 +80,8 @@ export class MemberProgress implements GroupProgress {
     const tenantId = idOf(name);
     if (tenantId === undefined) return { scn: scn(0), isChecking: hasTopology() ? false : null };
     try {
-      const options = { findMs: 0, timeoutMs: memberRequestMs, repeatable: true };
       const body = { tenantId, incarnation, reviews };
-      return parseBody(response, await leaders.ask(tenantId, name, progressOp, body, options));
+      return await replicaCalls.ask(toLeader(leaders, tenantId, name), 'group.progress', body);
     } catch (error) {
       if (!isSurvivable(error)) host.onFatal(error);
       return { scn: scn(0), isChecking: null };
@@ -93,7 +89,7 @@ export class MemberProgress implements GroupProgress {
   }
 
   /** Another member has log that waits, so this one must not stay dormant, here or at its source. */
-  async #serve({ tenantId, incarnation, reviews }: z.output<typeof request>): Promise<Progress> {
+  async #serve({ tenantId, incarnation, reviews }: Request): Promise<{ scn: Scn; isChecking: boolean }> {
     const { host, registry } = this.#options;
     registry.want(tenantId, 'client');
     const tenant = registry.replica(tenantId)?.userTenant;

@@ -6,7 +6,6 @@
  * Must never change the diverged replica: until the swap, any failure leaves the tenant as it was. The new
  * replica starts as an ordinary new standby, so a rewind cannot create a primary.
  */
-import { z } from 'zod';
 import type { ReinstateOutcome, ReinstatePlan } from '../../api/site/rejoin-types.ts';
 import type { Progress } from '../../api/tenant-types.ts';
 import { must } from '../../base/assert.ts';
@@ -14,12 +13,10 @@ import { isSurvivable, ObError } from '../../base/errors.ts';
 import type { NodeId } from '../../base/scalars.ts';
 import { membershipOf } from '../../role/group/membership.ts';
 import { newStandbyRow, type RoleRow } from '../../role/row.ts';
-import { tenantShape } from '../../rpc/node-body.ts';
 import type { StoredTenant } from '../../sys/sys-store.ts';
 import type { TenantHost } from '../host.ts';
 import { mustKeepConfirming } from '../leader/awaited-standby.ts';
 import { rejoinReserveBytes } from '../limits.ts';
-import { copyOrderSchema } from '../creation/provisioner.ts';
 import { ScratchWork } from '../creation/scratch-work.ts';
 import { createFromArchive, createFromNetwork } from '../creation/standby-creation.ts';
 import { tenantPaths } from '../storage/tenant-paths.ts';
@@ -28,14 +25,6 @@ import type { UserTenant } from '../user-tenant.ts';
 import { locationOf } from './archived-primary.ts';
 import { type Divergence, findDivergence, reportLoss } from './divergence.ts';
 import { type SaveContext, saveDatabase, saveReport } from './saved-state.ts';
-
-/** In both orders, `sealed` is `{source}`. */
-export const reinstateOrderSchema = z.object({
-  tenantId: tenantShape,
-  planOnly: z.boolean(),
-  sealed: z.string(),
-});
-export const rewindOrderSchema = copyOrderSchema.extend({ tenantId: tenantShape });
 
 export interface ReinstateResponse {
   readonly plan: ReinstatePlan;

@@ -3,43 +3,23 @@
  * server's lease at the root service, and queues the replies that wait for it. The queue is bounded by the
  * sessions, each of which waits for one reply. Otherwise it runs no timer.
  */
-import { z } from 'zod';
 import { coalesced } from '../../base/coalesced.ts';
 import { isSurvivable, unlessFailed } from '../../base/errors.ts';
 import type { MonoMs } from '../../base/scalars.ts';
 import { type Clock, sleep } from '../../platform/clock.ts';
 import { standbyWaitSlackMs, waiversPerRenewalMax } from '../../role/limits.ts';
-import {
-  type PeerLease,
-  peerLeaseSchema,
-  type RevokeRequest,
-  type Waiver,
-} from '../../role/observer/protocol.ts';
-import {
-  type PromiseTerms,
-  type ServerGrant,
-  ServerLease,
-  serverGrantSchema,
-} from '../../role/observer/lease-share.ts';
+import type { PeerLease, RevokeRequest, Waiver } from '../../role/observer/protocol.ts';
+import { type PromiseTerms, type ServerGrant, ServerLease } from '../../role/observer/lease-share.ts';
 import type { HeldPromise } from '../../role/observer/kept-promise.ts';
 import type { Revocation } from '../../role/observer/site-core.ts';
-import { parseBody } from '../../rpc/node-body.ts';
+import type { Route } from '../../rpc/call-table.ts';
+import { replicaCalls } from '../calls.ts';
 import { momentOf } from '../moment.ts';
-import { siteLeaseCallMs, siteLeaseRenewMs, siteLeaseRetryMs, waiverCallMs } from '../limits.ts';
-
-/** The requests of a server to the root service, and the one in the other direction. */
-export const siteLeaseOps = {
-  renew: 'failover.lease',
-  waive: 'failover.waive',
-  confirm: 'failover.confirm',
-  areKept: 'failover.kept',
-  revoke: 'failover.revoke',
-  enforce: 'failover.enforce',
-} as const;
+import { siteLeaseCallMs, siteLeaseRenewMs, siteLeaseRetryMs } from '../limits.ts';
 
 export interface SiteLeaseOptions {
   readonly clock: Clock;
-  readonly askRoot: (op: string, body: object, timeoutMs: number) => Promise<unknown>;
+  readonly askRoot: Route<'root'>;
   readonly onFatal: (error: unknown) => void;
 }
 
@@ -48,10 +28,6 @@ export interface LeaseWaiter {
   retry(): boolean;
   refuse(): void;
 }
-
-const renewReply = z.object({ grant: serverGrantSchema.nullable() });
-const revokeReply = z.object({ lease: peerLeaseSchema.nullable() });
-const confirmReply = z.object({ isConfirmed: z.boolean() });
 
 export class SiteLease {
   readonly #options: SiteLeaseOptions;
@@ -66,7 +42,7 @@ export class SiteLease {
 
   /** Resolves once the observer or the other site has stored the waiver. Throws OBS_FAILOVER_NO_CONSENT. */
   readonly waive = coalesced(async (waivers: readonly Waiver[]) => {
-    await this.#options.askRoot(siteLeaseOps.waive, { waivers }, waiverCallMs);
+    await replicaCalls.ask(this.#options.askRoot, 'failover.waive', { waivers });
   }, waiversPerRenewalMax);
 
   constructor(options: SiteLeaseOptions) {
@@ -119,8 +95,8 @@ export class SiteLease {
    */
   async requireIfEnrolled(): Promise<void> {
     if (this.isRequired) return;
-    const reply = await this.#options.askRoot(siteLeaseOps.renew, {}, siteLeaseCallMs);
-    if (parseBody(renewReply, reply).grant === null) return;
+    const { grant } = await replicaCalls.ask(this.#options.askRoot, 'failover.lease', {});
+    if (grant === null) return;
     this.require();
     await this.isHeldAfterRenewal();
   }
@@ -142,20 +118,17 @@ export class SiteLease {
   }
 
   async confirm(revocation: Revocation): Promise<boolean> {
-    const reply = await this.#options.askRoot(siteLeaseOps.confirm, revocation, siteLeaseCallMs);
-    return parseBody(confirmReply, reply).isConfirmed;
+    return (await replicaCalls.ask(this.#options.askRoot, 'failover.confirm', revocation)).isConfirmed;
   }
 
   /** Without an answer, none counts as kept: a failover does not wait for its certificate. */
   async areKept(promises: readonly HeldPromise[]): Promise<readonly boolean[]> {
     if (promises.length === 0) return [];
-    const reply = await unlessFailed(this.#options.askRoot(siteLeaseOps.areKept, promises, siteLeaseCallMs));
-    return reply === undefined ? [] : parseBody(z.array(z.boolean()), reply);
+    return (await unlessFailed(replicaCalls.ask(this.#options.askRoot, 'failover.kept', promises))) ?? [];
   }
 
   async revoke(request: RevokeRequest): Promise<PeerLease | null> {
-    const reply = await this.#options.askRoot(siteLeaseOps.revoke, request, waiverCallMs);
-    return parseBody(revokeReply, reply).lease;
+    return (await replicaCalls.ask(this.#options.askRoot, 'failover.revoke', request)).lease;
   }
 
   /** Refuses the replies that wait. Later ones pass for as long as the lease lasts. */
@@ -177,8 +150,9 @@ export class SiteLease {
       const request = this.#core.request(momentOf(clock));
       const thresholdMs = this.#core.grant?.thresholdMs ?? Number.POSITIVE_INFINITY;
       try {
-        const reply = await askRoot(siteLeaseOps.renew, {}, Math.min(siteLeaseCallMs, thresholdMs / 5));
-        this.#core.answered(request, parseBody(renewReply, reply).grant, momentOf(clock));
+        const timeoutMs = Math.min(siteLeaseCallMs, thresholdMs / 5);
+        const { grant } = await replicaCalls.ask(askRoot, 'failover.lease', {}, { timeoutMs });
+        this.#core.answered(request, grant, momentOf(clock));
       } catch (error) {
         if (!isSurvivable(error)) throw error;
       }

@@ -1,29 +1,18 @@
 /** When this server last heard from each remote site, as evidence for `role/failover/signs-of-life.ts`. */
-import { z } from 'zod';
 import { isSurvivable, type ObError } from '../../base/errors.ts';
 import type { Scn } from '../../base/scalars.ts';
 import { isSilence } from '../../base/silence.ts';
 import type { Clock } from '../../platform/clock.ts';
 import { signInFlightMs, siteSignPeriodMs } from '../../role/limits.ts';
 import type { Sighting } from '../../role/failover/signs-of-life.ts';
-import { parseBody } from '../../rpc/node-body.ts';
-import { siteLeaseCallMs, siteNamesMax } from '../limits.ts';
-import type { SiteLeaseOptions } from './site-lease.ts';
-
-/** Asks the root service's server, which is the one that talks to paired sites and to the observer. */
-export const sightingsOp = 'failover.sightings';
+import type { ResponseOf, Route } from '../../rpc/call-table.ts';
+import { replicaCalls } from '../calls.ts';
+import { siteNamesMax } from '../limits.ts';
 
 const redialMs = 1_000;
 
-const siteChannel = z.enum(['login', 'pairing', 'observer']);
-/**
- * It has ages instead of times, because each server has its own monotonic clock. `witness` is the wire name
- * of the channel.
- */
-const reportSchema = z.object({ signs: z.array(z.object({ witness: siteChannel, ageMs: z.number() })) });
-
-type SiteChannel = z.output<typeof siteChannel>;
-type Report = z.output<typeof reportSchema>;
+type Report = ResponseOf<typeof replicaCalls, 'failover.sightings'>;
+type SiteChannel = Report['signs'][number]['witness'];
 
 /** The latest SCN of a site in an archive, and when it was first seen. */
 interface NewestScn {
@@ -36,13 +25,13 @@ interface NewestScn {
 export class SiteSightings {
   readonly startedAt: number;
   readonly #clock: Clock;
-  readonly #askRoot: SiteLeaseOptions['askRoot'] | undefined;
+  readonly #askRoot: Route<'root'> | undefined;
   readonly #sites = new Map<string, Map<SiteChannel, number>>();
   readonly #archives = new Map<string, NewestScn>();
   readonly #silences = new Map<string, ObError>();
   readonly #deadSites = new Map<string, { readonly error: ObError; dialAt: number }>();
 
-  constructor(clock: Clock, askRoot?: SiteLeaseOptions['askRoot']) {
+  constructor(clock: Clock, askRoot?: Route<'root'>) {
     this.#clock = clock;
     this.#askRoot = askRoot;
     this.startedAt = clock.now();
@@ -122,8 +111,8 @@ export class SiteSightings {
     const askedAt = this.#clock.now();
     const { signs } = this.report(site);
     try {
-      const reply = await this.#askRoot?.(sightingsOp, { site }, siteLeaseCallMs);
-      if (reply !== undefined) signs.push(...parseBody(reportSchema, reply).signs);
+      if (this.#askRoot !== undefined)
+        signs.push(...(await replicaCalls.ask(this.#askRoot, 'failover.sightings', { site })).signs);
     } catch (error) {
       // The root service is electing, and has no signs to report.
       if (!isSurvivable(error)) throw error;

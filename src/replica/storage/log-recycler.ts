@@ -6,37 +6,18 @@
  * Must never give up log for a reader whose position is unknown (L12). Unlike a hold, this retention yields
  * to the quota and to a full disk, so an absent reader cannot stop the writes.
  */
-import { z } from 'zod';
 import { coalesced } from '../../base/coalesced.ts';
 import { isSurvivable } from '../../base/errors.ts';
-import { type Lsn, lsn, type NodeId, type TenantId } from '../../base/scalars.ts';
+import { type Lsn, lsn, type NodeId } from '../../base/scalars.ts';
 import { blockIdOf } from '../../codec/block-header.ts';
 import { Periodic } from '../../platform/periodic.ts';
-import { parseBody, tenantShape } from '../../rpc/node-body.ts';
+import { toServer } from '../../rpc/call-table.ts';
+import { replicaCalls } from '../calls.ts';
 import type { ReplicaHost } from '../host.ts';
-import { memberRequestMs } from '../limits.ts';
 import type { TenantReplica } from '../tenant-replica.ts';
-
-/** Name of the request between nodes. */
-export const recycleOp = 'replica.recycle';
-
-const request = z.object({
-  tenantId: tenantShape,
-  incarnation: z.string(),
-  below: z.int().min(0).transform(lsn),
-});
 
 /** The pause doubles from the first to the second while a reader holds a block back. */
 const retryMs = { min: 1_000, max: 60_000 };
-
-export async function serveRecycle(
-  find: (id: TenantId) => TenantReplica | undefined,
-  body: unknown,
-): Promise<void> {
-  const { tenantId, incarnation, below } = parseBody(request, body);
-  const replica = find(tenantId);
-  if (replica?.tenant.incarnation === incarnation) await replica.recycleBelow(below);
-}
 
 export class LogRecycler {
   /** Resolves when the blocks that are unneeded now are gone, on the members that respond too. */
@@ -107,7 +88,8 @@ export class LogRecycler {
     const first = blockIdOf(below, log.blockBytes);
     if ((this.#told.get(node) ?? 0) >= first) return;
     const body = { tenantId: tenant.id, incarnation: tenant.incarnation, below };
-    await this.#host.cluster?.links.request(node, recycleOp, body, { timeoutMs: memberRequestMs });
+    const { cluster } = this.#host;
+    if (cluster !== null) await replicaCalls.ask(toServer(cluster.links, node), 'replica.recycle', body);
     this.#told.set(node, first);
   }
 }

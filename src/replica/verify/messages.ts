@@ -18,9 +18,8 @@ import {
 } from './limits.ts';
 import { pageHashBytes } from './page-range.ts';
 
-/** The names of the control request to a site's leader, and of the request to a replica. */
+/** The name of the control request to a site's leader. */
 export const verifySiteOp = 'verify';
-export const verifyReplicaOp = 'replica.verify';
 
 const text = z.string().max(textLengthMax);
 const count = z.int().min(0);
@@ -40,6 +39,7 @@ const replicaStep = z.discriminatedUnion('kind', [
 export type ReplicaStep = z.output<typeof replicaStep>;
 
 export const replicaRequest = z.object({ tenantId: tenantShape, step: replicaStep });
+export type ReplicaRequest = z.output<typeof replicaRequest>;
 
 export const siteRequest = z.object({
   /** The neighbours to relay through, each by the id that the site before it listed. Never an address. */

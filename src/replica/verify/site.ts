@@ -8,7 +8,9 @@
  */
 import { ObError } from '../../base/errors.ts';
 import type { NodeId } from '../../base/scalars.ts';
+import { toServer } from '../../rpc/call-table.ts';
 import { joinAddresses, parseSiteAddress, siteAddressText } from '../../standby/site-address.ts';
+import { replicaCalls } from '../calls.ts';
 import type { TenantHost } from '../host.ts';
 import { PeerLink, routesTo } from '../leader/peer-link.ts';
 import type { TenantLeader } from '../leader/tenant-leader.ts';
@@ -20,7 +22,6 @@ import {
   type SiteRequest,
   type Survey,
   stepTimeoutMs,
-  verifyReplicaOp,
   verifySiteOp,
 } from './messages.ts';
 import type { RangeHasher } from './range-hasher.ts';
@@ -112,7 +113,8 @@ export class VerifySite {
     if (node === host.self) return hasher.run(replica, step);
     if (host.cluster === null || !this.#nodes().includes(node)) throw new ObError('OBS_VERIFY_INTERRUPTED');
     const body = { tenantId: replica.tenant.id, step };
-    return host.cluster.links.request(node, verifyReplicaOp, body, { timeoutMs: stepTimeoutMs(step) });
+    const server = toServer(host.cluster.links, node);
+    return replicaCalls.ask(server, 'replica.verify', body, { timeoutMs: stepTimeoutMs(step) });
   }
 
   async #relay(id: string, request: SiteRequest): Promise<unknown> {

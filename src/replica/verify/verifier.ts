@@ -10,7 +10,7 @@ import type { TenantLeader } from '../leader/tenant-leader.ts';
 import type { TenantReplica } from '../tenant-replica.ts';
 import type { UserTenant } from '../user-tenant.ts';
 import { type VerifyOptions, verifyTenant } from './coordinator.ts';
-import { replicaRequest, siteRequest, verifySiteOp } from './messages.ts';
+import { type ReplicaRequest, siteRequest, verifySiteOp } from './messages.ts';
 import { RangeHasher } from './range-hasher.ts';
 import { VerifySite } from './site.ts';
 
@@ -29,9 +29,10 @@ export class Verifier {
     return verifyTenant(local, options, progress);
   }
 
-  /** Handles `verifyReplicaOp`. */
-  async serveReplica(find: (id: TenantId) => TenantReplica | undefined, body: unknown): Promise<unknown> {
-    const { tenantId, step } = parseBody(replicaRequest, body);
+  async serveReplica(
+    find: (id: TenantId) => TenantReplica | undefined,
+    { tenantId, step }: ReplicaRequest,
+  ): Promise<unknown> {
     const replica = find(tenantId);
     if (replica === undefined)
       throw new ObError('OBS_TENANT_NOT_OPEN', { tenant: tenantId, state: 'not open on this server' });

@@ -4,26 +4,27 @@
  *
  * The refusal of a handshake is not authenticated, so it only prompts the request that decides.
  */
-import { z } from 'zod';
 import { addressText } from '../../base/address.ts';
 import { isObError, ObError } from '../../base/errors.ts';
-import { rootCallMs } from '../../base/limits.ts';
-import { nodeShape, parseBody } from '../../rpc/node-body.ts';
+import { clusterCalls } from '../../cluster/calls.ts';
+import { toAddress } from '../../rpc/call-table.ts';
 import type { NodeAddress, NodeLinks } from '../../rpc/node-links.ts';
 import type { DataDirectory } from '../directory/data-directory.ts';
-
-const op = 'cluster.formerNodes';
 
 export function watchForReplacement(
   links: NodeLinks,
   directory: DataDirectory,
   onFatal: (error: unknown) => void,
 ): void {
-  links.onRequest(op, () => Promise.resolve(directory.cluster?.formerNodes ?? []));
+  clusterCalls.serve(links, { 'cluster.formerNodes': () => directory.cluster?.formerNodes ?? [] });
   const check = async ({ id, address }: NodeAddress): Promise<void> => {
     try {
-      const response = await links.requestAt(address, op, {}, { timeoutMs: rootCallMs });
-      if (!parseBody(z.array(nodeShape), response).includes(id)) return;
+      const former = await clusterCalls.ask(
+        toAddress(links, addressText(address)),
+        'cluster.formerNodes',
+        {},
+      );
+      if (!former.includes(id)) return;
     } catch (error) {
       // The next refused connection repeats the request.
       if (isObError(error)) return;

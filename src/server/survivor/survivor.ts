@@ -12,14 +12,13 @@ import { Catalogue } from '../../archive/catalogue/records.ts';
 import { ExpectedId } from '../../archive/identity/checked-store.ts';
 import { publicLocation } from '../../archive/store/location.ts';
 import { openObjectStore } from '../../archive/store/open.ts';
-import { netAddress } from '../../base/address.ts';
 import { must } from '../../base/assert.ts';
 import { isObError, ObError } from '../../base/errors.ts';
-import { rootCallMs, storePreflightMs, storePreflightRequestMs } from '../../base/limits.ts';
+import { storePreflightMs, storePreflightRequestMs } from '../../base/limits.ts';
 import { placeOf } from '../../base/location.ts';
 import { nodeId, sysTenantId, type TenantId, tenantId } from '../../base/scalars.ts';
+import { clusterCalls } from '../../cluster/calls.ts';
 import type { ClusterServer } from '../../cluster/cluster-file.ts';
-import { serverDescriptionSchema } from '../../cluster/join/join-plan.ts';
 import { DurableEnds } from '../../logstream/durable-ends.ts';
 import { nodeClock } from '../../platform/clock.ts';
 import { nodeDisk } from '../../platform/disk.ts';
@@ -33,8 +32,8 @@ import {
   type StoppedHost,
   StoppedReplica,
 } from '../../replica/storage/stopped-replica.ts';
+import { toAddress } from '../../rpc/call-table.ts';
 import { clusterNet } from '../../rpc/cluster-tls.ts';
-import { parseBody } from '../../rpc/node-body.ts';
 import { NodeLinks } from '../../rpc/node-links.ts';
 import { SecretBox } from '../../rpc/secret-box.ts';
 import { readCertificates } from '../security/certificates.ts';
@@ -222,9 +221,9 @@ export class Survivor implements Disposable {
       onFatal: catalogued,
     });
     const probes = this.lostServers.map(async ({ address }) => {
-      const isMember = await links
-        .requestAt(netAddress(address), 'join.describe', {}, { timeoutMs: rootCallMs })
-        .then(response => parseBody(serverDescriptionSchema, response).clusterId === siteId)
+      const isMember = await clusterCalls
+        .ask(toAddress(links, address), 'join.describe', {})
+        .then(({ clusterId }) => clusterId === siteId)
         .catch((error: unknown) => !absence.test(catalogued(error).code));
       return isMember ? [address] : [];
     });

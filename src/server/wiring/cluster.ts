@@ -2,13 +2,11 @@
  * Wires the cluster components of a server: the cluster node, the router that forwards each operation to the
  * server that must run it, and the root service, which runs while this server leads the sys tenant.
  */
-import { z } from 'zod';
-import { wakeStages } from '../../api/operation-row.ts';
 import type { LimitWarning } from '../../api/status/limit-warnings.ts';
 import type { AutoFailoverOperations } from '../../api/site/auto-failover-types.ts';
 import { must } from '../../base/assert.ts';
 import { ObError } from '../../base/errors.ts';
-import type { NodeId, TenantId } from '../../base/scalars.ts';
+import type { NodeId } from '../../base/scalars.ts';
 import { ClusterNode, type ClusterNodeOptions } from '../../cluster/cluster-node.ts';
 import { sealedJoinKey } from '../../cluster/join/join-service.ts';
 import { ArbitrationStore } from '../../cluster/root/arbitration-store.ts';
@@ -16,6 +14,7 @@ import { RootService } from '../../cluster/root/root-service.ts';
 import { sysRow } from '../../cluster/root/root-state.ts';
 import { RootStore } from '../../cluster/root/root-store.ts';
 import type { ApiTokens } from '../../ops/api-tokens.ts';
+import { serveTenantCalls } from '../../ops/call-handlers.ts';
 import type { EventLog } from '../../ops/events/event-log.ts';
 import type { FleetService } from '../../ops/fleet/fleet-service.ts';
 import type { GroupControl } from '../../ops/group/group-control.ts';
@@ -27,20 +26,10 @@ import { ServerConditions, type ServerConditionsOptions } from '../../ops/server
 import type { LoadShedder } from '../../platform/load-shedder.ts';
 import type { Random } from '../../platform/random.ts';
 import type { ResourceBudget } from '../../platform/resource-budget.ts';
-import {
-  copyOrderSchema,
-  copyRequestSchema,
-  finishOrderSchema,
-  type Provisioner,
-  protectOrderSchema,
-} from '../../replica/creation/provisioner.ts';
+import type { Provisioner } from '../../replica/creation/provisioner.ts';
 import { SiteOpening } from '../../ops/opening/site-opening.ts';
 import type { WitnessProbes } from '../../ops/opening/witness-probes.ts';
 import type { RootTerm } from '../../replica/sys-tenant.ts';
-import { decryptJson, encryptJson } from '../../rpc/encrypted-json.ts';
-import { parseBody, tenantShape } from '../../rpc/node-body.ts';
-import type { NodeCalls } from '../../rpc/node-calls.ts';
-import type { SecretBox } from '../../rpc/secret-box.ts';
 import { SysSession } from '../../sys/sys-session.ts';
 import { createFleetService } from './fleet.ts';
 import type { Service, StepDown } from './services.ts';
@@ -67,8 +56,6 @@ export interface ClusterComponentsOptions extends ClusterNodeOptions {
   readonly budget?: ResourceBudget | undefined;
   readonly load?: LoadShedder | undefined;
   readonly random: Random;
-  /** Uses the same key on every server of the cluster. */
-  readonly box: SecretBox;
   readonly proxyKey: string;
   /** The cluster key for joining servers, protected by the cluster secret. Null if no server can join. */
   readonly joinKey: { readonly secret: string; readonly key: Uint8Array } | null;
@@ -83,11 +70,6 @@ export interface ClusterComponentsOptions extends ClusterNodeOptions {
   readonly collation: string | undefined;
   readonly reached: (point: string) => void;
 }
-
-const ofTenant = z.object({ tenantId: tenantShape });
-const wakeRequest = ofTenant.extend({ stage: z.enum(wakeStages) });
-const ofUpload = z.object({ id: z.string() });
-const password = z.object({ rootPassword: z.string() });
 
 export class ClusterComponents implements Service {
   readonly node: ClusterNode;
@@ -106,6 +88,7 @@ export class ClusterComponents implements Service {
     const { self, calls, replicas } = options;
     this.#options = options;
     this.node = new ClusterNode(options);
+    serveTenantCalls(options);
     const servers = () => this.node.topology?.servers ?? [];
     const proxies = new ProxyList({ ...options, ...options.proxyFile, servers });
     this.proxies = proxies;
@@ -134,7 +117,6 @@ export class ClusterComponents implements Service {
       wakeAtRoot: (name, stage) => this.node.root().tenants.wake(name, stage),
       tokens: options.tokens,
       events: options.events,
-      box: options.box,
       proxyKey: options.proxyKey,
       clock: options.clock,
       logger: options.logger,
@@ -201,7 +183,6 @@ export class ClusterComponents implements Service {
         if (joinKey === null) throw new ObError('OBS_CLUSTER_OF_ONE');
         return sealedJoinKey(joinKey.secret, clusterId, joinKey.key, random);
       },
-      seal: value => this.#seal(value),
       blockBytes: this.#options.blockBytes,
       reached: this.#options.reached,
       onFatal: this.#options.onFatal,
@@ -232,53 +213,5 @@ export class ClusterComponents implements Service {
       await stopJobs();
       await store.close();
     };
-  }
-
-  /** These are the root service's requests to the server of a tenant. */
-  registerCalls(calls: NodeCalls): void {
-    const { works, self, local } = this.#options;
-    const mustLead = (tenantId: TenantId): void => {
-      this.#options.replicas.want?.(tenantId);
-      const state = this.#options.replicas.find(tenantId)?.state();
-      if (state?.isActive === true) return;
-      const leader = state?.leader ?? null;
-      const node = leader === self ? null : leader;
-      throw new ObError('OBS_CLUSTER_NOT_LEADER', { what: `tenant ${tenantId}`, self, node });
-    };
-    calls.onRequest('tenant.info', async body => {
-      const { tenantId } = parseBody(ofTenant, body);
-      mustLead(tenantId);
-      return local.tenantInfo(tenantId, true);
-    });
-    calls.onRequest('tenant.wake', async body => {
-      const { tenantId, stage } = parseBody(wakeRequest, body);
-      return local.whileAwake(tenantId, stage, async () => ({}));
-    });
-    calls.onRequest('tenant.finish', async body => {
-      const { sealed, ...order } = parseBody(finishOrderSchema, body);
-      mustLead(order.tenantId);
-      await works.finish({ ...order, ...parseBody(password, this.#open(sealed)) });
-    });
-    calls.onRequest('tenant.protect', async body => {
-      const order = parseBody(protectOrderSchema, body);
-      mustLead(order.tenantId);
-      await works.protect(order);
-    });
-    calls.onRequest('upload.take', async body => ({
-      upload: await works.takeSmallUpload(parseBody(ofUpload, body).id),
-    }));
-    calls.onRequest('tenant.copy', (body, _from, progress) => {
-      const { record, replicaId, sealed } = parseBody(copyOrderSchema, body);
-      const request = parseBody(copyRequestSchema, this.#open(sealed));
-      return works.copy(record, replicaId, request, progress);
-    });
-  }
-
-  #seal(value: object): string {
-    return encryptJson(this.#options.box, 'root order', value);
-  }
-
-  #open(sealed: string): unknown {
-    return decryptJson(this.#options.box, 'root order', sealed);
   }
 }

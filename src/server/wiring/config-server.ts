@@ -1,4 +1,5 @@
 /** Connects the config server to the local replicas, the other servers and the listener for remote sites. */
+import { z } from 'zod';
 import { addressText } from '../../base/address.ts';
 import { roleEpoch, sysTenantId, type TenantId } from '../../base/scalars.ts';
 import type { TenantEntry } from '../../cluster/topology.ts';
@@ -11,8 +12,9 @@ import type { LinkSource } from '../../ops/config-server/site-links.ts';
 import { PeerLink } from '../../replica/leader/peer-link.ts';
 import { LoneCalls } from '../../rpc/node-calls.ts';
 import type { NodeLinks } from '../../rpc/node-links.ts';
-import type { PeerDirectory } from '../../standby/network/peer-tenant.ts';
+import type { PeerDirectory, PeerTenant } from '../../standby/network/peer-tenant.ts';
 import { joinAddresses, parseSiteAddress } from '../../standby/site-address.ts';
+import { siteOps } from './paired-site.ts';
 import type { TenantComponents } from './tenants.ts';
 import type { ServerConfig } from '../config/schema.ts';
 import type { DataDirectory } from '../directory/data-directory.ts';
@@ -20,6 +22,12 @@ import { openLinkKey, sealLinkKey } from '../security/link-keys.ts';
 
 /** The control request with which sites exchange their links. */
 const registerOp = 'register-routes';
+/** A cold standby has no connection, so its site sends this among the requests about cold tenants. */
+const coldRegistration = z.object({
+  kind: z.literal('routes'),
+  name: z.string().max(128),
+  message: z.unknown(),
+});
 
 export function createConfigServer(
   parts: TenantComponents,
@@ -57,10 +65,6 @@ export function createConfigServer(
   const touched = (tenant: TenantId): void => server.publisher.touched(tenant);
   parts.registry.onChange(touched);
   parts.registry.onCommit(touched);
-  parts.cold.exchangeRoutes = (id, message) => {
-    server.links.receive(id, message);
-    return server.links.message(id, true);
-  };
   return server;
 }
 
@@ -75,13 +79,25 @@ export const isProxyTokenRequired = ({ site }: TenantComponents, { sql }: Server
  */
 export function withRegistration(
   directory: PeerDirectory,
-  { host, registry }: TenantComponents,
+  { host, registry, site, control }: TenantComponents,
   { links }: ConfigServer,
 ): PeerDirectory {
+  const ofColdTenants = (sys: PeerTenant): PeerTenant => ({
+    ...sys,
+    async control(op, body, peer) {
+      const request = op === siteOps.cold ? coldRegistration.safeParse(body).data : undefined;
+      if (request === undefined || !(await site.isPaired(peer.user))) return sys.control(op, body, peer);
+      const id = await control.node.tenantId(request.name);
+      if (id === sysTenantId) return false;
+      links.receive(id, request.message);
+      return links.message(id, true);
+    },
+  });
   return {
     ...directory,
     find(name) {
       const tenant = directory.find(name);
+      if (tenant !== undefined && name === 'sys') return ofColdTenants(tenant);
       const userTenant = registry.find(name);
       if (tenant === undefined || userTenant === undefined) return tenant;
       return {

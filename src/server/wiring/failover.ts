@@ -1,35 +1,28 @@
 /** Connects automatic failover to the root service, this site's servers, the paired site and the observer. */
-import { z } from 'zod';
 import type { AutoFailoverInfo } from '../../api/site/auto-failover-types.ts';
 import { isSurvivable } from '../../base/errors.ts';
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
 import { notRootLeader } from '../../cluster/not-leader.ts';
+import { serveFailoverCalls } from '../../ops/auto-failover/call-handlers.ts';
+import { opsCalls } from '../../ops/calls.ts';
 import type { NewEvent } from '../../ops/events/event-log.ts';
 import { FailoverControl } from '../../ops/auto-failover/failover-control.ts';
 import { FailoverStore } from '../../ops/auto-failover/failover-store.ts';
-import { controlCallMs } from '../../ops/auto-failover/limits.ts';
 import { cannotEnable } from '../../ops/auto-failover/observer-choice.ts';
 import type { ProcessLink, ProcessRoute } from '../../ops/auto-failover/observer-link.ts';
 import type { FailoverPorts, PeerLink } from '../../ops/auto-failover/ports.ts';
-import { coldRolesPageMax } from '../../ops/site/limits.ts';
 import type { SiteControl } from '../../ops/site/site-control.ts';
 import type { TenantHost } from '../../replica/host.ts';
 import type { ReplicaSet } from '../../replica/lifecycle/replica-set.ts';
 import { openHostStore } from '../../replica/sites/host-store.ts';
-import { siteLeaseOps } from '../../replica/sites/site-lease.ts';
-import { sightingsOp } from '../../replica/sites/site-sightings.ts';
 import type { RootTerm } from '../../replica/sys-tenant.ts';
-import { waiversPerRenewalMax } from '../../role/limits.ts';
-import { heldPromiseSchema } from '../../role/observer/kept-promise.ts';
-import { revokeRequestSchema, waiverSchema } from '../../role/observer/protocol.ts';
-import { parseBody } from '../../rpc/node-body.ts';
+import { toServer } from '../../rpc/call-table.ts';
 import type { NodeCalls } from '../../rpc/node-calls.ts';
 import type { SecretBox } from '../../rpc/secret-box.ts';
 import { SysSession } from '../../sys/sys-session.ts';
 import { connectObserver } from '../observer/client.ts';
 import { pairedSiteClient, siteOps } from './paired-site.ts';
 import type { Service, StepDown } from './services.ts';
-import { failoverRootOp } from './site.ts';
 
 export interface FailoverComponentsOptions {
   readonly host: TenantHost;
@@ -47,13 +40,6 @@ export interface FailoverComponentsOptions {
   readonly record: (event: NewEvent) => void;
 }
 
-const waiversBody = z.object({ waivers: z.array(waiverSchema).max(waiversPerRenewalMax) });
-const revocationBody = z.object({ enrolment: z.string(), generation: z.int() });
-const promisesBody = z.array(heldPromiseSchema).max(coldRolesPageMax);
-const enforceBody = z.object({ reset: z.boolean() });
-const siteBody = z.object({ site: z.string() });
-const relayed = z.object({ user: z.string(), request: z.unknown() });
-
 export class FailoverComponents implements Service {
   /** The simulator replaces this. */
   static connectObserver: (route: ProcessRoute, host: TenantHost) => ProcessLink = connectObserver;
@@ -62,33 +48,7 @@ export class FailoverComponents implements Service {
 
   constructor(options: FailoverComponentsOptions) {
     this.#options = options;
-  }
-
-  registerCalls(calls: NodeCalls): void {
-    const { host } = this.#options;
-    calls.onRequest(siteLeaseOps.renew, async () => ({ grant: await this.control().grantToServer() }));
-    calls.onRequest(siteLeaseOps.waive, async body =>
-      this.control().waive(parseBody(waiversBody, body).waivers),
-    );
-    calls.onRequest(siteLeaseOps.confirm, async body => ({
-      isConfirmed: await this.control().confirms(parseBody(revocationBody, body)),
-    }));
-    calls.onRequest(siteLeaseOps.areKept, async body =>
-      this.control().areKept(parseBody(promisesBody, body)),
-    );
-    calls.onRequest(siteLeaseOps.revoke, async body => ({
-      lease: await this.control().revoke(parseBody(revokeRequestSchema, body)),
-    }));
-    calls.onRequest(siteLeaseOps.enforce, async body => {
-      if (parseBody(enforceBody, body).reset) host.siteLease.reset();
-      // Until 0.10: without this, a root service of 0.8.0 refuses `--manual` and `--observer archive`.
-      return { isThisRelease: true };
-    });
-    calls.onRequest(sightingsOp, async body => host.sightings.report(parseBody(siteBody, body).site));
-    calls.onRequest(failoverRootOp, async body => {
-      const { user, request } = parseBody(relayed, body);
-      return this.control().servePeer(user, request);
-    });
+    serveFailoverCalls(options.calls, options.host, () => this.control());
   }
 
   async lead({ engine, epoch }: RootTerm): Promise<StepDown> {
@@ -165,7 +125,7 @@ export class FailoverComponents implements Service {
     await Promise.all(
       servers.map(async ({ nodeId, address }) => {
         try {
-          await calls.request(nodeId, siteLeaseOps.enforce, { reset }, { timeoutMs: controlCallMs });
+          await opsCalls.ask(toServer(calls, nodeId), 'failover.enforce', { reset });
         } catch (error) {
           if (!isSurvivable(error)) throw error;
           const server = `server ${address} of ${host.clusterName}`;

@@ -1,17 +1,15 @@
 /** Wires `reinstate` and the repair of a site's only replica, and records their results and a drill's. */
-import { z } from 'zod';
 import type { TenantId } from '../../base/scalars.ts';
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
+import { serveRejoinCalls } from '../../ops/call-handlers.ts';
 import type { ColdView } from '../../replica/cold/view.ts';
 import { Repairer } from '../../replica/repair/repairer.ts';
 import type { EventLog } from '../../ops/events/event-log.ts';
 import type { TenantHandlers } from '../../ops/tenant-handlers.ts';
 import type { TenantHost } from '../../replica/host.ts';
-import { Reinstater, reinstateOrderSchema, rewindOrderSchema } from '../../replica/rejoin/reinstater.ts';
+import { Reinstater } from '../../replica/rejoin/reinstater.ts';
 import type { TenantRegistry } from '../../replica/lifecycle/tenant-registry.ts';
-import { decryptJson } from '../../rpc/encrypted-json.ts';
-import { parseBody } from '../../rpc/node-body.ts';
-import type { SecretBox } from '../../rpc/secret-box.ts';
+import type { NodeCalls } from '../../rpc/node-calls.ts';
 import type { Service } from './services.ts';
 
 interface Components {
@@ -19,25 +17,16 @@ interface Components {
   readonly registry: TenantRegistry;
   readonly local: TenantHandlers;
   readonly events: EventLog;
-  readonly box: SecretBox;
   readonly control: { readonly node: ClusterNode };
   readonly cold: { readonly view: ColdView };
 }
 
-const sealedSource = z.object({ source: z.string() });
-
-export function composeRejoin({
-  host,
-  registry,
-  local: { drills, whileAwake },
-  events,
-  box,
-  control,
-  cold,
-}: Components): Service & { removeLeftovers(): Promise<unknown>; start(): void } {
+export function composeRejoin(
+  { host, registry, local: { drills, whileAwake }, events, control, cold }: Components,
+  calls: NodeCalls,
+): Service & { removeLeftovers(): Promise<unknown>; start(): void } {
   const reinstater = new Reinstater(host, registry);
-  const sourceOf = (sealed: string): string =>
-    parseBody(sealedSource, decryptJson(box, 'root order', sealed)).source;
+  serveRejoinCalls(calls, reinstater, whileAwake, events);
   drills.onFinished = (tenant, { firstWriteMs, atRisk, checks }) =>
     events.record({
       module: 'DRILL',
@@ -59,24 +48,6 @@ export function composeRejoin({
   });
   const scratches = [reinstater.scratch, drills.scratch, repairer.scratch];
   return {
-    registerCalls(calls) {
-      calls.onRequest('tenant.reinstate', body => {
-        const order = parseBody(reinstateOrderSchema, body);
-        return whileAwake(order.tenantId, 'following', tenant =>
-          reinstater.begin(tenant, order.planOnly, sourceOf(order.sealed)),
-        );
-      });
-      calls.onRequest('tenant.rewind', async (body, _from, progress) => {
-        const order = parseBody(rewindOrderSchema, body);
-        const response = await whileAwake(order.tenantId, 'leading', tenant =>
-          reinstater.rewind(tenant, order, sourceOf(order.sealed), progress),
-        );
-        const { differences = [], ...saved } = { ...response.outcome.saved };
-        const detail = { ...saved, notRestored: differences.length };
-        events.record({ module: 'ROLE', event: 'DIVERGED_DATA_SAVED', tenant: order.record.name, detail });
-        return response;
-      });
-    },
     removeLeftovers: () => Promise.all(scratches.map(scratch => scratch.removeLeftovers())),
     start: () => repairer.start(),
     stop: () => Promise.all([reinstater.scratch, drills.scratch, repairer].map(each => each.close())),

@@ -4,14 +4,11 @@
  */
 import type { SiteFinding } from '../../api/site/site-types.ts';
 import type { RootTerm } from '../../replica/sys-tenant.ts';
-import type { NodeCalls } from '../../rpc/node-calls.ts';
 
 /** Ends a service's part in a term. The tables of the sys tenant stay open until it resolves. */
 export type StepDown = () => Promise<void>;
 
 export interface Service {
-  /** Registers the requests that it serves for the servers of the cluster, this one included. */
-  registerCalls?(calls: NodeCalls): void;
   /** Starts its part of the root service. If that fails, it must leave nothing running. */
   lead?(term: RootTerm): StepDown | Promise<StepDown>;
   /** Stops its background work at a shutdown, before the replicas close. */
@@ -26,10 +23,6 @@ export class Services implements Required<Service> {
   /** They begin to lead in this order, so each can rely on those before it. */
   constructor(services: readonly Service[]) {
     this.#services = services;
-  }
-
-  registerCalls(calls: NodeCalls): void {
-    for (const service of this.#services) service.registerCalls?.(calls);
   }
 
   async lead(term: RootTerm): Promise<StepDown> {

@@ -4,7 +4,6 @@
  * name gives them nothing else: the sys tenant's log and pages are never served.
  */
 import { createHmac } from 'node:crypto';
-import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
 import type { ServerOperations } from '../../api/operations.ts';
 import type { SiteAccess } from '../../api/proxy/proxy-access.ts';
@@ -12,28 +11,32 @@ import type { SiteFinding } from '../../api/site/site-types.ts';
 import type { TenantInfo } from '../../api/tenant-types.ts';
 import { keyPartText, tenantsPrefix } from '../../archive/layout.ts';
 import { listAll } from '../../archive/store/listing.ts';
-import { addressText, netAddress, splitAddresses } from '../../base/address.ts';
+import { addressText, splitAddresses } from '../../base/address.ts';
 import { failureOf, isSurvivable, ObError } from '../../base/errors.ts';
-import { rootCallMs, storePreflightMs, storePreflightRequestMs } from '../../base/limits.ts';
-import { type NodeId, roleEpoch, sysTenantId } from '../../base/scalars.ts';
+import { storePreflightMs, storePreflightRequestMs } from '../../base/limits.ts';
+import { type NodeId, roleEpoch } from '../../base/scalars.ts';
 import { isSilence, wasReset } from '../../base/silence.ts';
 import { notRootLeader } from '../../cluster/not-leader.ts';
 import { scramIterationsMin, type ScramVerifier } from '../../codec/scram.ts';
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
 import type { ApiTokens } from '../../ops/api-tokens.ts';
+import { opsCalls } from '../../ops/calls.ts';
+import { serveCatalogueCalls } from '../../ops/catalogue/call-handlers.ts';
+import { serveColdSite } from '../../ops/cold/site-requests.ts';
 import { siteRecordOf } from '../../ops/config-server/records-core.ts';
 import type { NewEvent } from '../../ops/events/event-log.ts';
-import { peerCommandMs } from '../../ops/auto-failover/limits.ts';
 import { ArchiveKeeper } from '../../ops/site/archive-keeper.ts';
+import { serveSiteCalls } from '../../ops/site/call-handlers.ts';
 import { isSiteUser, SiteVerifiers, userOf } from '../../ops/site/credential.ts';
 import { isInvitedUser } from '../../ops/site/invitation-text.ts';
-import { invitationCallMs, listingCallMs, movesMs, siteCallMs } from '../../ops/site/limits.ts';
+import { KeyExchange } from '../../ops/site/key-exchange.ts';
+import { invitationCallMs, movesMs, siteCallMs } from '../../ops/site/limits.ts';
 import type { PairedSiteClient } from '../../ops/site/paired-site-client.ts';
-import { demandPoll, PromotionDemand } from '../../ops/role-change/promotion-demand.ts';
+import { PromotionDemand } from '../../ops/role-change/promotion-demand.ts';
 import { PromotionQueue } from '../../ops/role-change/promotion-queue.ts';
 import type { RemoteTenant } from '../../ops/site/reconcile-core.ts';
 import { SiteControl, type SitePorts } from '../../ops/site/site-control.ts';
-import { readNews, SiteNews } from '../../ops/site/site-news.ts';
+import { SiteNews } from '../../ops/site/site-news.ts';
 import { SiteStore } from '../../ops/site/site-store.ts';
 import { Periodic } from '../../platform/periodic.ts';
 import { onTick } from '../../platform/tick.ts';
@@ -43,12 +46,13 @@ import { PeerLink } from '../../replica/leader/peer-link.ts';
 import type { TenantRegistry } from '../../replica/lifecycle/tenant-registry.ts';
 import type { WhileAwake } from '../../ops/while-awake.ts';
 import type { RootTerm } from '../../replica/sys-tenant.ts';
-import { parseBody } from '../../rpc/node-body.ts';
+import { type Route, toRoot, toServer } from '../../rpc/call-table.ts';
 import type { NodeCalls } from '../../rpc/node-calls.ts';
 import type { SecretBox } from '../../rpc/secret-box.ts';
 import type { PeerDirectory, PeerIdentity, PeerTenant } from '../../standby/network/peer-tenant.ts';
 import { SysSession } from '../../sys/sys-session.ts';
 import { certifies } from '../network/advertised.ts';
+import { userRestorer } from '../restored-users.ts';
 import type { Certificates } from '../security/certificates.ts';
 import { memberSettings } from '../config/member-settings.ts';
 import type { ServerConfig } from '../config/schema.ts';
@@ -58,9 +62,7 @@ import { keepNotifyUrl } from '../joining/inherited-url.ts';
 import { callInviter, redeemOp } from '../joining/invitation-call.ts';
 import { readSharedKey, storeSecret } from '../joining/private-file.ts';
 import { leadPromises } from './archive-promises.ts';
-import { leadCatalogue, retentionMsOf, serveCatalogue } from './catalogue.ts';
-import { EncryptedCalls, type Send, toLeader, toServer } from './encrypted-calls.ts';
-import { KeyExchange } from './key-exchange.ts';
+import { leadCatalogue, retentionMsOf } from './catalogue.ts';
 import { pairedSiteClient, requestListing, serveListing, siteOps } from './paired-site.ts';
 import type { Service, StepDown } from './services.ts';
 
@@ -86,18 +88,8 @@ export interface SiteComponentsOptions {
   readonly coldRoles: SitePorts['coldRoles'];
   /** Called once for each leadership. */
   readonly newListing: () => SitePorts['tenants'];
-  readonly serveCold: (request: unknown, peer: PeerIdentity) => Promise<unknown>;
 }
 
-/** A paired site's request about automatic failover, on its way to the root service. */
-export const failoverRootOp = 'failover.peer';
-const ofUser = z.object({ user: z.string(), site: z.string().optional(), request: z.unknown().optional() });
-const addressList = z.array(z.string().transform(netAddress));
-const movesBody = z.object({
-  moves: z.array(z.object({ user: z.string(), current: addressList, former: addressList })),
-});
-const namesBody = z.object({ names: z.record(z.string(), z.string()) });
-const demandBody = z.object({ names: z.array(z.string()) });
 const timing = { requestMs: storePreflightRequestMs, operationMs: storePreflightMs };
 
 export class SiteComponents implements Service {
@@ -109,79 +101,18 @@ export class SiteComponents implements Service {
   readonly #options: SiteComponentsOptions;
   /** Repeats the addresses of moved sites, for servers that have restarted. */
   readonly #moves: Periodic;
-  readonly #encrypted: EncryptedCalls;
   #control: SiteControl | null = null;
   #client: PairedSiteClient | null = null;
   #news: SiteNews | null = null;
 
   constructor(options: SiteComponentsOptions) {
-    const { box, host } = options;
+    const { host } = options;
     this.#options = options;
     this.#moves = new Periodic(onTick(host.clock), movesMs, () => this.#publishMoves());
     this.keys = new KeyExchange({ ...options, stored: () => this.control().keyState });
     this.demand = new PromotionDemand(host.clock);
-    this.#encrypted = new EncryptedCalls(box);
-  }
-
-  registerCalls(calls: NodeCalls): void {
-    const { host, registry } = this.#options;
-    const encrypted = this.#encrypted;
-    calls.onRequest('site.demand', async body => ({
-      names: this.demand.answer(parseBody(demandPoll, body)),
-    }));
-    serveCatalogue(this.#options, () => this.control());
-    encrypted.serve(calls, 'site.pairedSites', async ({ name, hash, known }) =>
-      this.control().proxies.pairedSites(name, hash, known),
-    );
-    encrypted.serve(
-      calls,
-      'site.invitation',
-      async ({ user }) => this.control().findInvitation(user) ?? null,
-    );
-    encrypted.serve(calls, 'site.admit', async ({ op, user, request, from }) => {
-      const control = this.control();
-      return op === redeemOp
-        ? control.redeem(user, request, from)
-        : control.proxies.serve(user, request, from);
-    });
-    encrypted.serve(calls, 'site.secret', async ({ user }) => ({ secret: this.control().secretOf(user) }));
-    calls.onRequest('site.listing', async body => {
-      const { user, site, request } = parseBody(ofUser, body);
-      if (site !== undefined) host.sightings.heard(site, 'pairing');
-      return this.control().serveListing(user, request);
-    });
-    calls.onRequest('site.tell', async body => {
-      this.news().tell(readNews(body));
-      return {};
-    });
-    calls.onRequest('site.news', async body => {
-      const { user, request } = parseBody(ofUser, body);
-      const pairing = this.control().pairings.find(
-        ({ secret }) => secret !== null && userOf(secret) === user,
-      );
-      if (pairing === undefined) throw new ObError('OBS_SITE_NOT_PAIRED', { site: user });
-      await this.news().receive(pairing.site, readNews(request));
-      return {};
-    });
-    calls.onRequest('site.moves', async body => {
-      const { moves } = parseBody(movesBody, body);
-      if (isDeepStrictEqual(moves, host.siteMoves.known)) return {};
-      host.siteMoves.known = moves;
-      for (const { leadership } of registry.userTenants) leadership?.pull.followMove().catch(host.onFatal);
-      return {};
-    });
-    calls.onRequest('site.names', async body => {
-      for (const [id, name] of Object.entries(parseBody(namesBody, body).names))
-        host.siteNames.learn(id, name);
-      return {};
-    });
-    calls.onRequest('site.disconnect', async body => {
-      const { user } = parseBody(ofUser, body);
-      for (const { record } of registry.userTenants)
-        if (host.followers(record.incarnation).some(each => each.user === user))
-          host.forgetFollowers(record.incarnation);
-      return {};
-    });
+    serveSiteCalls({ ...options, redeemOp }, this);
+    serveCatalogueCalls(options, () => this.control().catalogue, userRestorer(host));
   }
 
   async lead(term: RootTerm): Promise<StepDown> {
@@ -284,7 +215,7 @@ export class SiteComponents implements Service {
 
   /** Tells the paired sites who has asked for a role change. `event` is its audit record. */
   tellCommand({ event: operation, tenant, detail }: NewEvent): void {
-    const telling = this.#toRoot()('site.tell', { kind: 'command', operation, tenant, detail });
+    const telling = opsCalls.ask(this.#toRoot, 'site.tell', { kind: 'command', operation, tenant, detail });
     // The record at this site is the one that counts.
     failureOf(telling).catch(this.#options.host.onFatal);
   }
@@ -303,8 +234,7 @@ export class SiteComponents implements Service {
    * a caller who has only an API token cannot read it.
    */
   async pairedSites(name: string, hash: string, known: readonly string[]): Promise<object> {
-    const root = this.#toRoot(invitationCallMs);
-    const sites = await this.#encrypted.ask(root, 'site.pairedSites', { name, hash, known });
+    const sites = await opsCalls.ask(this.#toRoot, 'site.pairedSites', { name, hash, known });
     return { sealed: sealForFleet(this.#options.proxyKey, JSON.stringify(sites)) };
   }
 
@@ -315,7 +245,7 @@ export class SiteComponents implements Service {
 
   /** Whether `user` is a site credential that has not been revoked. */
   async isPaired(user: string): Promise<boolean> {
-    // A paired site's polls call this twice a second, so the leader skips the encrypted request to itself.
+    // A paired site's polls call this twice a second, so the leader skips the request to itself.
     if (this.#control !== null && isSiteUser(user)) return this.#control.secretOf(user) !== null;
     return (await this.#secretOf(user)) !== null;
   }
@@ -342,7 +272,7 @@ export class SiteComponents implements Service {
         : { user: userOf(secret), current: splitAddresses(from), former },
     );
     if (moves.length === 0) return;
-    void this.tellServers(send => send('site.moves', { moves }));
+    void this.tellServers(server => opsCalls.ask(server, 'site.moves', { moves }));
     this.#moves.start();
   }
 
@@ -356,25 +286,23 @@ export class SiteComponents implements Service {
     return new PromotionQueue({
       ...host,
       servers: () => this.#servers(),
-      poll: async (server, poll) =>
-        parseBody(demandBody, await calls.request(server, 'site.demand', poll, { timeoutMs: rootCallMs }))
-          .names,
+      poll: async (server, poll) => (await opsCalls.ask(toServer(calls, server), 'site.demand', poll)).names,
     });
   }
 
   /** Calls every server, and ignores those that fail. */
-  async tellServers(call: (send: Send) => Promise<unknown>): Promise<void> {
+  async tellServers(call: (server: Route<'server'>) => Promise<unknown>): Promise<void> {
     const { calls } = this.#options;
-    await Promise.allSettled(this.#servers().map(server => call(toServer(calls, server, rootCallMs))));
+    await Promise.allSettled(this.#servers().map(server => call(toServer(calls, server))));
   }
 
   async #secretOf(user: string): Promise<string | null> {
     if (!isSiteUser(user)) return null;
-    return (await this.#encrypted.ask(this.#toRoot(), 'site.secret', { user })).secret;
+    return (await opsCalls.ask(this.#toRoot, 'site.secret', { user })).secret;
   }
 
   async #invitationVerifier(user: string): Promise<ScramVerifier | undefined> {
-    const stored = await this.#encrypted.ask(this.#toRoot(), 'site.invitation', { user });
+    const stored = await opsCalls.ask(this.#toRoot, 'site.invitation', { user });
     if (stored === null) return undefined;
     return {
       salt: Buffer.from(stored.id),
@@ -386,24 +314,17 @@ export class SiteComponents implements Service {
 
   #admit(op: string, request: unknown, { user, remoteAddress }: PeerIdentity): Promise<unknown> {
     const from = remoteAddress.slice(0, remoteAddress.lastIndexOf(':'));
-    const root = toLeader(this.#options.node, sysTenantId, {
-      findMs: rootCallMs,
-      timeoutMs: invitationCallMs,
-    });
-    return this.#encrypted.ask(root, 'site.admit', { op, user, from, request });
+    return opsCalls.ask(toRoot(this.#options.node.leaders), 'site.admit', { op, user, from, request });
   }
 
-  #toRoot(timeoutMs: number = siteCallMs): Send {
-    const send = toLeader(this.#options.node, sysTenantId, { findMs: rootCallMs, timeoutMs });
-    return (op, body) =>
-      send(op, body).catch((error: unknown) => {
-        if (!isSurvivable(error) || /^OBS_(PEER|FAILOVER)_/.test(error.code)) throw error;
-        // A paired site is waiting for this response. It gets OBS_PEER_NOT_READY, because the original error
-        // could make it conclude that this site is down or that its credential was revoked.
-        const why = 'the root service is unavailable';
-        throw new ObError('OBS_PEER_NOT_READY', { tenant: 'sys', why }, error);
-      });
-  }
+  readonly #toRoot: Route<'root'> = (...call) =>
+    toRoot(this.#options.node.leaders)(...call).catch((error: unknown) => {
+      if (!isSurvivable(error) || /^OBS_(PEER|FAILOVER)_/.test(error.code)) throw error;
+      // A paired site is waiting for this response. It gets OBS_PEER_NOT_READY, because the original error
+      // could make it conclude that this site is down or that its credential was revoked.
+      const why = 'the root service is unavailable';
+      throw new ObError('OBS_PEER_NOT_READY', { tenant: 'sys', why }, error);
+    });
 
   #listingTenant(): PeerTenant {
     const refusal = (): ObError =>
@@ -429,13 +350,17 @@ export class SiteComponents implements Service {
         const { user, site } = peer;
         if (op === siteOps.list)
           return serveListing(peer.cluster, request, () =>
-            this.#toRoot(listingCallMs)('site.listing', { user, site, request }),
+            opsCalls.ask(this.#toRoot, 'site.listing', { user, site, request }),
           );
-        if (op === siteOps.cold) return this.#options.serveCold(request, peer);
-        if (op === siteOps.catalogue || op === siteOps.stop) return this.#toRoot()(op, { user, request });
-        if (op === siteOps.news) return this.#toRoot()('site.news', { user, request });
+        if (op === siteOps.cold)
+          return this.isPaired(user).then(isPaired =>
+            serveColdSite(this.#options.node, site, isPaired, request),
+          );
+        if (op === siteOps.catalogue || op === siteOps.stop)
+          return opsCalls.ask(this.#toRoot, op, { user, request });
+        if (op === siteOps.news) return opsCalls.ask(this.#toRoot, 'site.news', { user, request });
         if (op === siteOps.failover && isSiteUser(user))
-          return this.#toRoot(peerCommandMs)(failoverRootOp, { user, request });
+          return opsCalls.ask(this.#toRoot, 'failover.peer', { user, request });
         if (op === redeemOp || op === siteOps.proxy) return this.#admit(op, request, peer);
         return Promise.reject(refusal());
       },
@@ -520,14 +445,14 @@ export class SiteComponents implements Service {
       sourceOf: tenant => sourceOf(host, tenant),
       disconnect: user => {
         client.prune();
-        return this.tellServers(send => send('site.disconnect', { user }));
+        return this.tellServers(server => opsCalls.ask(server, 'site.disconnect', { user }));
       },
       publishMoves: () => this.#publishMoves(),
       reports: {
         news,
         // A report needs no conditional write, so the probes of an archiver are skipped.
         openArchive: location => openHostStore(host, location, 'read', timing),
-        publishNames: names => this.tellServers(send => send('site.names', { names })),
+        publishNames: names => this.tellServers(server => opsCalls.ask(server, 'site.names', { names })),
       },
     };
   }

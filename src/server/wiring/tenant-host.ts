@@ -2,9 +2,9 @@
  * Builds the host that a server gives to its replicas. Replicas call the services, and the services are built
  * on the replicas. That cycle is broken here: the host is created first, and finds a service at each call.
  */
-import { type NodeId, sysTenantId } from '../../base/scalars.ts';
+import type { NodeId } from '../../base/scalars.ts';
 import { TaskLimiter } from '../../base/task-limiter.ts';
-import type { ClusterNode } from '../../cluster/cluster-node.ts';
+import { catalogueCalls } from '../../ops/catalogue/call-handlers.ts';
 import { roleEvents } from '../../ops/events/role-events.ts';
 import { DurableEnds } from '../../logstream/durable-ends.ts';
 import type { LeaseCeiling } from '../../logstream/lease-ceiling.ts';
@@ -21,20 +21,16 @@ import { ArchiveIds } from '../../replica/sites/archive-ids.ts';
 import { FailedStores } from '../../replica/sites/failed-stores.ts';
 import { SiteLease } from '../../replica/sites/site-lease.ts';
 import { SiteSightings } from '../../replica/sites/site-sightings.ts';
+import { type Route, toRoot } from '../../rpc/call-table.ts';
 import type { NodeLinks } from '../../rpc/node-links.ts';
 import { LoginLimiter } from '../../standby/network/login-limiter.ts';
 import { SiteMoves } from '../../standby/site-moves.ts';
 import { sysClient } from '../../sys/sys-client.ts';
 import { SpaceLedger } from '../../tenant/space/ledger.ts';
-import { catalogueCalls } from './catalogue.ts';
-import { toLeader } from './encrypted-calls.ts';
 import type { TenantComponents, TenantComponentsOptions } from './tenants.ts';
 
-/** Only `box` exists when the host is created. */
-type Components = Pick<
-  TenantComponents,
-  'box' | 'cold' | 'control' | 'events' | 'groups' | 'registry' | 'replicas'
->;
+/** None exists yet when the host is created. */
+type Components = Pick<TenantComponents, 'cold' | 'control' | 'events' | 'groups' | 'registry' | 'replicas'>;
 
 /** How long one call to the root service looks for its leader before its caller looks again. */
 const sysFindMs = 1_000;
@@ -46,18 +42,17 @@ export function createHost(
 ): TenantHost {
   const { config, directory, settings, cluster } = options;
   const { nodeId: self, siteId } = directory;
-  const askRoot = (op: string, body: object, timeoutMs: number): Promise<unknown> =>
-    toLeader(parts.control.node, sysTenantId, { findMs: Math.min(timeoutMs, sysFindMs), timeoutMs })(
-      op,
-      body,
-    );
+  const askRoot: Route<'root'> = (name, body, limits) =>
+    toRoot(parts.control.node.leaders)(name, body, {
+      ...limits,
+      findMs: Math.min(limits.timeoutMs, sysFindMs),
+    });
   const pressure = new Pressure(options.host.clock, options.host.load);
   const store = sysClient({
     delays: pressure.sysCalls,
     urgencyOf: id => parts.registry.replica(id)?.urgency,
     local: () => parts.replicas.sys?.store ?? null,
-    remote: (body, timeoutMs) => askSysStore(parts.control.node, body, timeoutMs),
-    box: parts.box,
+    remote: askRoot,
     clock: options.host.clock,
     onRoleRow: (before, after) => {
       for (const event of roleEvents(before, after)) parts.events.record(event);
@@ -66,7 +61,7 @@ export function createHost(
   return {
     ...options.host,
     siteLease: new SiteLease({ ...options.host, askRoot }),
-    catalogue: catalogueCalls(parts.box, askRoot),
+    catalogue: catalogueCalls(askRoot),
     sightings: new SiteSightings(options.host.clock, askRoot),
     groups: () => parts.groups,
     cold: () => parts.cold.local,
@@ -122,10 +117,4 @@ function clusterPorts(
     endpointsOf: node => parts.control.node.endpointsOf(node),
     replicasOf: name => parts.control.node.replicasOf(name),
   };
-}
-
-function askSysStore({ leaders }: ClusterNode, body: object, timeoutMs: number): Promise<unknown> {
-  const findMs = Math.min(timeoutMs, sysFindMs);
-  const options = { findMs, timeoutMs, repeatable: false, isRepeatedByCaller: true };
-  return leaders.ask(sysTenantId, 'the root service', 'sys.store', body, options);
 }

@@ -14,6 +14,7 @@ import type { LogState } from '../../base/log-access.ts';
 import { type MonoMs, sysTenantId, wallMicros } from '../../base/scalars.ts';
 import { type ArbitrationSettings, noArbitration } from '../../cluster/arbitration.ts';
 import type { ClusterServer } from '../../cluster/cluster-file.ts';
+import { notRootLeader } from '../../cluster/not-leader.ts';
 import { forgetLostServers } from '../../cluster/root/lost-servers.ts';
 import type { ServerDescription } from '../../cluster/topology.ts';
 import { Columnstores } from '../../columnstore/columnstores.ts';
@@ -21,6 +22,9 @@ import { proxyKeyOf } from '../../mysql/proxy-login.ts';
 import { ApiTokens } from '../../ops/api-tokens.ts';
 import { EventLog, type NewEvent } from '../../ops/events/event-log.ts';
 import { watchLeaderChanges } from '../../ops/events/leader-changes.ts';
+import { StopService } from '../../ops/role-change/stop-service.ts';
+import { serveReplicaCalls } from '../../replica/call-handlers.ts';
+import { sealedCalls } from '../../rpc/sealed-calls.ts';
 import type { WorkerLoss } from '../../tenant/main/worker-pool.ts';
 import type { GroupRequest } from '../../ops/group/group-control.ts';
 import { TenantHandlers } from '../../ops/tenant-handlers.ts';
@@ -51,19 +55,18 @@ import { FailoverComponents } from './failover.ts';
 import { createSysUsers, createUsers } from './first-users.ts';
 import { GroupComponents } from './groups.ts';
 import type { ProcessHost } from './process-host.ts';
-import { ReplicaCalls } from './replica-calls.ts';
 import { Services, type StepDown } from './services.ts';
-import { planNewestUsers } from './live-users.ts';
 import { createHost } from './tenant-host.ts';
 import { createTransfers } from './transfers.ts';
 import { SiteComponents } from './site.ts';
-import { StopComponents } from './stop-handover.ts';
+import { pairedSiteClient } from './paired-site.ts';
 import { composeRejoin } from './rejoin.ts';
 import type { ServerConfig } from '../config/schema.ts';
 import { firstSysPassword } from '../config/server-config.ts';
 import { ServerSettings } from '../config/shared-settings.ts';
 import type { DataDirectory } from '../directory/data-directory.ts';
 import { BindingRecorder } from '../inherited-binding.ts';
+import { planNewestUsers } from '../live-users.ts';
 import { watchForReplacement } from '../survivor/replacement-watch.ts';
 import { setSysPassword } from '../security/sys-password.ts';
 import { templateStager } from '../sqlite/template-copy.ts';
@@ -93,7 +96,7 @@ export class TenantComponents {
   readonly site: SiteComponents;
   readonly settings: ServerSettings;
   readonly failover: FailoverComponents;
-  readonly handover: StopComponents;
+  readonly handover: StopService;
   readonly groups: GroupComponents;
   readonly cold: ColdComponents;
   /** The operations and reports of this server's own replicas. */
@@ -105,8 +108,6 @@ export class TenantComponents {
   readonly events: EventLog;
   readonly #bindings = new BindingRecorder(() => this.registry.userTenants);
   readonly #options: TenantComponentsOptions;
-  /** Uses the same key on every server of the cluster. */
-  readonly box: SecretBox;
   readonly proxyKey: string;
   readonly #services: Services;
   readonly #ceiling: LeaseCeiling;
@@ -121,9 +122,10 @@ export class TenantComponents {
     this.#options = options;
     this.settings = new ServerSettings(config);
     const sysPassword = firstSysPassword(config);
-    this.box = new SecretBox(directory.secretKey, nodeRandom);
+    // Its key is the same on every server of the cluster.
+    const box = new SecretBox(directory.secretKey, nodeRandom);
     this.proxyKey = proxyKeyOf(cluster?.identity.secret ?? directory.httpToken);
-    const calls: NodeCalls = cluster?.links ?? new LoneCalls(self);
+    const calls: NodeCalls = cluster === null ? new LoneCalls(self) : sealedCalls(cluster.links, self, box);
     this.#ceiling = new LeaseCeiling({ ...options.host, directory: config.dataDirectory });
     this.host = createHost(this, options, this.#ceiling);
     this.registry = new TenantRegistry(this.host);
@@ -136,7 +138,7 @@ export class TenantComponents {
           host: this.host,
           tenant,
           birth,
-          box: this.box,
+          box,
           createUsers: engine => createSysUsers(engine, sysPassword),
           replicasOpened: this.#opened.promise,
           continuesUptimePeriod: () => this.cold.view.head !== null,
@@ -178,14 +180,16 @@ export class TenantComponents {
     });
     this.control = this.#makeControl(calls, address);
     const { node, operations } = this.control;
-    const replicaCalls = new ReplicaCalls(this, cluster?.links ?? null);
+    const notLeading = (): never => {
+      throw notRootLeader(self, node.leaders);
+    };
     const shared = {
       host,
       registry,
       node,
       operations,
       calls,
-      box: this.box,
+      box,
       record: (event: NewEvent): void => this.events.record(event),
       changeGroup: (request: GroupRequest): Promise<GroupOutcome> => this.groups.control().change(request),
       coldRoles: (): ColdComponents['roles'] => this.cold.roles,
@@ -207,7 +211,6 @@ export class TenantComponents {
       setSchedule: (...change) => this.control.jobs.scheduler().setSchedule(...change),
       newListing: () =>
         comparedTenants(this.cold.view, ids => operations.tenantsExcept(ids), new StandbyArchives(host)),
-      serveCold: (request, peer) => this.cold.serveSite(request, peer),
       autoFailover: () => this.failover.control(),
     });
     this.failover = new FailoverComponents({
@@ -221,10 +224,21 @@ export class TenantComponents {
       ...shared,
       site: this.site,
       policy: config.tenant,
-      table: () => replicaCalls.sysTables().cold,
+      table: () => (this.replicas.sys?.store ?? notLeading()).cold,
     });
-    this.handover = new StopComponents({ ...shared, site: this.site });
-    this.#rejoin = composeRejoin(this);
+    this.handover = new StopService({
+      ...shared,
+      site: this.site,
+      newClient: () => pairedSiteClient(host, () => true),
+    });
+    this.#rejoin = composeRejoin(this, calls);
+    const stopReplicaCalls = serveReplicaCalls({
+      ...shared,
+      replicas: this.replicas,
+      links: cluster?.links ?? null,
+      verifier: this.local.verifier,
+      notLeading,
+    });
     this.#services = new Services([
       this.groups,
       // `failover` leads before `site`, which waits until this server has opened its replicas. That can take
@@ -235,11 +249,9 @@ export class TenantComponents {
       this.cold,
       // `control` leads after the services above, because operations can reach them as soon as it does.
       this.control,
-      this.handover,
       this.#rejoin,
-      replicaCalls,
+      { stop: stopReplicaCalls },
     ]);
-    this.#services.registerCalls(calls);
     if (cluster !== null) {
       watchForReplacement(cluster.links, directory, host.onFatal);
       checkpointInMinority(cluster.links, registry, host.onFatal);
@@ -379,7 +391,6 @@ export class TenantComponents {
         planEdit: planNewestUsers({
           host: this.host,
           calls,
-          box: this.box,
           control: () => this.control,
           whileAwake: this.local.whileAwake,
         }),
@@ -402,7 +413,6 @@ export class TenantComponents {
       clock: host.clock,
       random: host.random,
       logger: host.logger,
-      box: this.box,
       proxyKey: this.proxyKey,
       joinKey: cluster === null ? null : { secret: cluster.identity.secret, key: directory.secretKey },
       description: () => ({

@@ -295,9 +295,8 @@ export class Server {
       this.#surroundings.hasRoutes === true
         ? createConfigServer(parts, directory, cluster?.links ?? null, config)
         : null;
-    const peers = parts.site.withPairedSites(
-      routes === null ? peerDirectory(parts) : withRegistration(peerDirectory(parts), parts, routes),
-    );
+    const paired = parts.site.withPairedSites(peerDirectory(parts));
+    const peers = routes === null ? paired : withRegistration(paired, parts, routes);
     const logServer: LogServer = new LogServer({
       ...platform,
       address: { host: name, port: config.peer.port },

@@ -11,7 +11,7 @@ import { controlCallMs, rowsValidMs } from '../../../src/ops/auto-failover/limit
 import type { FailoverPorts } from '../../../src/ops/auto-failover/ports.ts';
 import type { SharedArchive } from '../../../src/ops/site/promise-keeper.ts';
 import type { Logger } from '../../../src/platform/logger.ts';
-import { SiteLease, siteLeaseOps } from '../../../src/replica/sites/site-lease.ts';
+import { SiteLease } from '../../../src/replica/sites/site-lease.ts';
 import type { Answer, Renewal, RevokeRequest, Waiver } from '../../../src/role/observer/protocol.ts';
 import type { HeldPromise } from '../../../src/role/observer/kept-promise.ts';
 import type { Revocation } from '../../../src/role/observer/site-core.ts';
@@ -125,16 +125,15 @@ export class Site {
   #newServer(machine: Machine): Server {
     const { sim } = this.#world;
     const process = new Process(sim, machine);
-    const askRoot = (op: string, body: object, timeoutMs: number): Promise<unknown> =>
+    const askRoot = (op: string, body: unknown, { timeoutMs }: { timeoutMs: number }): Promise<unknown> =>
       this.ask<unknown>(process, timeoutMs, control => {
-        if (op === siteLeaseOps.renew) {
+        if (op === 'failover.lease') {
           this.onLeaseRequest();
           return control.grantToServer().then(grant => ({ grant }));
         }
-        if (op === siteLeaseOps.revoke)
-          return control.revoke(body as RevokeRequest).then(lease => ({ lease }));
-        if (op === siteLeaseOps.areKept) return control.areKept(body as HeldPromise[]);
-        if (op === siteLeaseOps.confirm)
+        if (op === 'failover.revoke') return control.revoke(body as RevokeRequest).then(lease => ({ lease }));
+        if (op === 'failover.kept') return control.areKept(body as HeldPromise[]);
+        if (op === 'failover.confirm')
           return control.confirms(body as Revocation).then(isConfirmed => {
             if (!isConfirmed) sim.count('promotions that were not confirmed');
             return { isConfirmed };

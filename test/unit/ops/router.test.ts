@@ -10,12 +10,10 @@ import { nodeRandom } from '../../../src/platform/random.ts';
 import type { LocalReplicas } from '../../../src/replica/lifecycle/local-replicas.ts';
 import { LeaderCalls } from '../../../src/rpc/leader-calls.ts';
 import type { NodeCalls, RequestHandler } from '../../../src/rpc/node-calls.ts';
-import { SecretBox } from '../../../src/rpc/secret-box.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 
 const tenant = tenantId(1002);
 const [a, b] = ['a', 'b'].map(nodeId) as [NodeId, NodeId];
-const box = new SecretBox(new Uint8Array(32), nodeRandom);
 const lost = new ObError('OBS_TENANT_NOT_LEADER', { tenant: 'sys', leader: 'b', node: b });
 const silent = (): void => {};
 
@@ -57,7 +55,6 @@ function servers(
         throw new ObError('OBS_CLUSTER_NOT_LEADER', { what: 'the root service', self, node: null });
       },
       wakeAtRoot,
-      box,
       clock: new ManualClock(),
       random: nodeRandom,
       clusterId: 'c',
@@ -195,7 +192,6 @@ test('a server with more tenants than one answer holds tells of them all', async
     root: () => {
       throw new Error('nobody asks it');
     },
-    box,
     clusterId: 'c',
     clusterName: 'c',
   });

@@ -2,10 +2,11 @@ import { expect, test } from 'vitest';
 import { ObError } from '../../../src/base/errors.ts';
 import { lackOfRoom } from '../../../src/replica/disk-room.ts';
 
+const condition = { wall: 0, step: null, shortage: null };
 const responses = {
-  room: async () => ({ freeBytes: 1e12 }),
-  full: async () => ({ freeBytes: 0 }),
-  old: async () => ({}),
+  room: async () => ({ ...condition, freeBytes: 1e12 }),
+  full: async () => ({ ...condition, freeBytes: 0 }),
+  old: async () => condition,
   down: () => Promise.reject(new ObError('OBS_ROLE_STOPPED', { tenant: 'orders' })),
   hung: () => new Promise(() => {}),
 };

@@ -6,12 +6,13 @@ import { setImmediate as turn } from 'node:timers/promises';
 import { afterEach, expect, test } from 'vitest';
 import { ObError } from '../../../src/base/errors.ts';
 import { sysCallMs } from '../../../src/base/limits.ts';
-import { lsn, roleEpoch, scn, type TenantId, wallMicros } from '../../../src/base/scalars.ts';
+import { lsn, nodeId, roleEpoch, scn, type TenantId, wallMicros } from '../../../src/base/scalars.ts';
 import { nodeClock } from '../../../src/platform/clock.ts';
 import { nodeRandom } from '../../../src/platform/random.ts';
 import { newPrimaryRow, type RoleRow } from '../../../src/role/row.ts';
+import { LoneCalls } from '../../../src/rpc/node-calls.ts';
 import { SecretBox } from '../../../src/rpc/secret-box.ts';
-import { serveSysCall } from '../../../src/sys/sys-calls.ts';
+import { runSysCall, sysCalls } from '../../../src/sys/calls.ts';
 import { sysClient } from '../../../src/sys/sys-client.ts';
 import type { SysStore } from '../../../src/sys/sys-store.ts';
 import { SysTables } from '../../../src/sys/sys-tables.ts';
@@ -37,7 +38,13 @@ interface Rig {
   local: SysStore | null;
 }
 
-async function startRig(remoteKey = key): Promise<Rig> {
+function serveSysCall(tables: SysTables, body: unknown): Promise<unknown> {
+  const calls = new LoneCalls(nodeId('a'));
+  sysCalls.serve(calls, { 'sys.store': ({ method, parameters }) => runSysCall(tables, method, parameters) });
+  return calls.request(nodeId('a'), 'sys.store', body);
+}
+
+async function startRig(): Promise<Rig> {
   const engine = new DirectEngine();
   opened.push(engine);
   const box = new SecretBox(key, nodeRandom);
@@ -49,15 +56,14 @@ async function startRig(remoteKey = key): Promise<Rig> {
     local: null,
     store: sysClient({
       local: () => rig.local,
-      remote: async body => {
+      remote: async (_name, body) => {
         rig.bodies.push(JSON.stringify(body));
         const fate = rig.fates.shift() ?? 'arrives';
         if (fate === 'no leader') throw new ObError('OBS_PEER_NOT_LEADER', {});
-        const answer = await serveSysCall(tables, new SecretBox(remoteKey, nodeRandom), body);
+        const answer = await serveSysCall(tables, body);
         if (fate === 'answer lost') throw new ObError('OBS_NODE_LOST', { node: 'b', op: 'sys-store' });
         return JSON.parse(JSON.stringify(answer)) as unknown;
       },
-      box,
       clock: nodeClock,
     }),
   };
@@ -102,22 +108,6 @@ test('what is stored through another node is what its tables have, and comes bac
   expect(await store.forgetFollower(id, 'B')).toBe(true);
   await store.removeTenant(id);
   expect(await tables.tenants()).toEqual([]);
-});
-
-test('credentials cross sealed, and a node with another key learns and changes nothing', async () => {
-  const rig = await startRig();
-  const { id } = await withTenant(rig.store);
-  await rig.store.setArchiveDest(id, {
-    location: 's3://bucket?secret=hush',
-    binding: 'Optional',
-    pieceSwitchIntervalMs: 1,
-    lagTargetMs: null,
-    enabled: true,
-    deferred: false,
-  });
-  expect(rig.bodies.join()).not.toMatch(/hush|setArchiveDest/);
-  const stranger = await startRig(new Uint8Array(32).fill(8));
-  await expect(stranger.store.tenants()).rejects.toMatchObject({ code: 'OBS_SERVER_SECRET_KEY' });
 });
 
 test('a compare-and-set whose answer was lost is known to be done, with its step announced once', async () => {
@@ -179,21 +169,20 @@ test('what is refused is refused at once: a role that is not there, a call that 
   const rig = await startRig();
   const { id } = await withTenant(rig.store);
   await rig.store.removeTenant(id);
-  const box = new SecretBox(key, nodeRandom);
-  const odd = Buffer.from(box.seal('{"method":"close","parameters":[]}', 'sys request')).toString('base64');
-  await expect(serveSysCall(rig.tables, box, { sealed: odd })).rejects.toMatchObject({
-    code: 'OBS_NODE_BAD_REQUEST',
-  });
-  await expect(serveSysCall(rig.tables, box, { sealed: 'AA' })).rejects.toMatchObject({ kind: 'invalid' });
-  await expect(serveSysCall(rig.tables, box, null)).rejects.toMatchObject({ code: 'OBS_NODE_BAD_REQUEST' });
+  for (const body of [
+    '{"method":"close","parameters":[]}',
+    '{"method":"toString","parameters":[]}',
+    '{',
+    null,
+  ])
+    await expect(serveSysCall(rig.tables, body)).rejects.toMatchObject({ code: 'OBS_NODE_BAD_REQUEST' });
   await expect(rig.tables.role(id)).rejects.toMatchObject({ code: 'OBS_SERVER_TENANT_NO_ROLE' });
 });
 
 test('a server does not send all its calls at once', async () => {
   let sent = 0;
   const remote = () => new Promise<never>(() => (sent += 1));
-  const box = new SecretBox(key, nodeRandom);
-  const store = sysClient({ local: () => null, remote, box, clock: new ManualClock() });
+  const store = sysClient({ local: () => null, remote, clock: new ManualClock() });
   for (let call = 0; call < 400; call++) void store.apiTokens();
   await turn();
   expect(sent).toBeGreaterThan(1);
@@ -202,14 +191,14 @@ test('a server does not send all its calls at once', async () => {
 
 test('a call that has queued for long still has the time to finish', async () => {
   const { tables } = await startRig();
-  const [box, clock, timeouts] = [new SecretBox(key, nodeRandom), new ManualClock(), []];
-  const remote = async (body: object, timeoutMs: number) => {
+  const [clock, timeouts] = [new ManualClock(), []];
+  const remote = async (_name: string, body: unknown, { timeoutMs }: { timeoutMs: number }) => {
     timeouts.push(timeoutMs);
-    const answer = await serveSysCall(tables, box, body);
+    const answer = await serveSysCall(tables, body);
     clock.advance(100);
     return answer;
   };
-  const store = sysClient({ local: () => null, remote, box, clock });
+  const store = sysClient({ local: () => null, remote, clock });
   await Promise.all(Array.from({ length: 400 }, () => store.apiTokens()));
   expect(Math.min(...timeouts.slice(200))).toBeGreaterThan(sysCallMs / 2);
 });

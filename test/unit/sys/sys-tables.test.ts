@@ -12,7 +12,7 @@ import type { JournalEntry } from '../../../src/role/steps.ts';
 import { SecretBox } from '../../../src/rpc/secret-box.ts';
 import { GroupTable } from '../../../src/sys/group-table.ts';
 import { SysRoleStore } from '../../../src/sys/role-store.ts';
-import { runSysCall } from '../../../src/sys/sys-calls.ts';
+import { runSysCall } from '../../../src/sys/calls.ts';
 import { sysMigrations } from '../../../src/sys/sys-schema.ts';
 import { SysSession } from '../../../src/sys/sys-session.ts';
 import type { SysStore } from '../../../src/sys/sys-store.ts';

@@ -7,7 +7,7 @@ import { newSiteState } from '../../../../src/role/observer/site-core.ts';
 import { wholeEpoch } from '../../../../src/role/observer/waivers.ts';
 import { newStandbyRow } from '../../../../src/role/row.ts';
 import { SecretBox } from '../../../../src/rpc/secret-box.ts';
-import { runSysCall } from '../../../../src/sys/sys-calls.ts';
+import { runSysCall } from '../../../../src/sys/calls.ts';
 import { sysMigrations } from '../../../../src/sys/sys-schema.ts';
 import { SysSession } from '../../../../src/sys/sys-session.ts';
 import { SysTables } from '../../../../src/sys/sys-tables.ts';

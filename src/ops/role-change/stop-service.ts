@@ -1,60 +1,57 @@
 /** Connects the handover of a stopping server to the paired site, the root service and the tenants. */
-import { z } from 'zod';
 import { sourceSiteOf } from '../../api/status/source-site.ts';
 import { type RoleChangeOutcome, siteInputs } from '../../api/site/site-types.ts';
 import type { TenantInfo } from '../../api/tenant-types.ts';
 import { ObError } from '../../base/errors.ts';
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
-import type { NewEvent } from '../../ops/events/event-log.ts';
-import type { BatchCommand } from '../../ops/role-change/cold-batch.ts';
-import { handoverPoll, StopHandover } from '../../ops/role-change/stop-handover.ts';
-import { userOf } from '../../ops/site/credential.ts';
-import type { SiteRoute } from '../../ops/site/paired-site-client.ts';
-import type { Pairing } from '../../ops/site/site-store.ts';
+import { opsCalls } from '../calls.ts';
+import type { NewEvent } from '../events/event-log.ts';
+import type { SiteControl } from '../site/site-control.ts';
+import type { BatchCommand } from './cold-batch.ts';
+import { StopHandover } from './stop-handover.ts';
+import { userOf } from '../site/credential.ts';
+import type { PairedSiteClient, SiteRoute } from '../site/paired-site-client.ts';
+import type { Pairing } from '../site/site-store.ts';
 import type { TenantHost } from '../../replica/host.ts';
 import type { TenantRegistry } from '../../replica/lifecycle/tenant-registry.ts';
-import { parseBody } from '../../rpc/node-body.ts';
 import type { NodeCalls } from '../../rpc/node-calls.ts';
-import { pairedSiteClient, siteOps } from './paired-site.ts';
-import type { Service } from './services.ts';
-import type { SiteComponents } from './site.ts';
 
-export interface StopComponentsOptions {
+export interface StopServiceOptions {
   readonly host: TenantHost;
   readonly registry: TenantRegistry;
   readonly node: ClusterNode;
-  readonly site: SiteComponents;
+  readonly calls: NodeCalls;
+  /** `started` is null, and `control` throws, unless this server leads the root service. */
+  readonly site: { readonly started: SiteControl | null; control(): SiteControl };
+  readonly newClient: () => PairedSiteClient;
   readonly record: (event: NewEvent) => void;
 }
 
 /** The most switchovers at a time. A distant site or archive needs that many to finish in time. */
 const parallel = 16;
-const relayed = z.object({ user: z.string(), request: handoverPoll });
 
-export class StopComponents implements Service {
-  readonly #options: StopComponentsOptions;
+export class StopService {
+  readonly #options: StopServiceOptions;
   readonly #handover: StopHandover;
 
-  constructor(options: StopComponentsOptions) {
+  constructor(options: StopServiceOptions) {
     this.#options = options;
     this.#handover = new StopHandover({ ...options.host, switchOver: isOver => this.#switchOver(isOver) });
+    opsCalls.serve(options.calls, { 'site.stopping': ({ user, request }) => this.#take(user, request) });
   }
 
-  registerCalls(calls: NodeCalls): void {
-    calls.onRequest(siteOps.stop, async body => {
-      const { user, request } = parseBody(relayed, body);
-      // While the root service is starting, this makes the other site ask again.
-      this.#options.node.root();
-      await this.#options.host.siteLease.requireIfEnrolled();
-      if (this.#options.host.siteLease.terms === 'unknown')
-        throw new ObError('OBS_PEER_NOT_READY', { tenant: 'sys', why: 'its server is starting' });
-      const pairing = this.#pairing;
-      if (!this.#isAutomatic || pairing === undefined || userOf(pairing.secret) !== user)
-        throw new ObError('OBS_PEER_BAD_REQUEST', {
-          what: 'automatic failover is not enabled with that site',
-        });
-      return this.#handover.take(request);
-    });
+  async #take(user: string, request: Parameters<StopHandover['take']>[0]): Promise<unknown> {
+    // While the root service is starting, this makes the other site ask again.
+    this.#options.node.root();
+    await this.#options.host.siteLease.requireIfEnrolled();
+    if (this.#options.host.siteLease.terms === 'unknown')
+      throw new ObError('OBS_PEER_NOT_READY', { tenant: 'sys', why: 'its server is starting' });
+    const pairing = this.#pairing;
+    if (!this.#isAutomatic || pairing === undefined || userOf(pairing.secret) !== user)
+      throw new ObError('OBS_PEER_BAD_REQUEST', {
+        what: 'automatic failover is not enabled with that site',
+      });
+    return this.#handover.take(request);
   }
 
   /**
@@ -91,10 +88,10 @@ export class StopComponents implements Service {
   async #give(pairing: Pairing & SiteRoute, isHurried: () => boolean): Promise<boolean> {
     const { host } = this.#options;
     // The connection is its own, so that it waits behind no listing and delays no renewal.
-    const client = pairedSiteClient(host, () => true);
+    const client = this.#options.newClient();
     host.logger.info({ site: pairing.site }, 'handing the primaries over');
     const { state, detail } = await this.#handover
-      .give((body, timeoutMs) => client.ask(pairing, { op: siteOps.stop, body, timeoutMs }), isHurried)
+      .give((body, timeoutMs) => client.ask(pairing, { op: 'site.stopping', body, timeoutMs }), isHurried)
       .finally(() => client.stop());
     host.logger[state === 'ended' ? 'info' : 'warn'](
       { site: pairing.site, detail },

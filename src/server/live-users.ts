@@ -1,19 +1,18 @@
 /** Gives a restore the newest users of its origin, whose leader is asked if this site has that tenant. */
-import type { ServerOperations } from '../../api/operations.ts';
-import { isSurvivable } from '../../base/errors.ts';
-import { rootOrderMs, routedFindMs } from '../../base/limits.ts';
-import { momentText } from '../../base/moment.ts';
-import { type Scn, scn, type TenantId } from '../../base/scalars.ts';
-import type { ClusterNode } from '../../cluster/cluster-node.ts';
-import type { WhileAwake } from '../../ops/while-awake.ts';
-import { sleep } from '../../platform/clock.ts';
-import type { PlanEdit, RestoreCourse, RestoredOrigin } from '../../replica/creation/restored-state.ts';
-import type { TenantHost } from '../../replica/host.ts';
-import type { NodeCalls } from '../../rpc/node-calls.ts';
-import type { SecretBox } from '../../rpc/secret-box.ts';
-import { readUserRows } from '../../sql/users.ts';
-import { type LiveUsers, NewestUsers } from '../newest-users.ts';
-import { EncryptedCalls, toLeader } from './encrypted-calls.ts';
+import type { ServerOperations } from '../api/operations.ts';
+import { isSurvivable } from '../base/errors.ts';
+import { momentText } from '../base/moment.ts';
+import { type Scn, scn, type TenantId } from '../base/scalars.ts';
+import type { ClusterNode } from '../cluster/cluster-node.ts';
+import { opsCalls } from '../ops/calls.ts';
+import type { WhileAwake } from '../ops/while-awake.ts';
+import { sleep } from '../platform/clock.ts';
+import type { PlanEdit, RestoreCourse, RestoredOrigin } from '../replica/creation/restored-state.ts';
+import type { TenantHost } from '../replica/host.ts';
+import { toLeader } from '../rpc/call-table.ts';
+import type { NodeCalls } from '../rpc/node-calls.ts';
+import { readUserRows } from '../sql/users.ts';
+import { type LiveUsers, NewestUsers } from './newest-users.ts';
 
 /** Long enough for an election, or for the restart of a server. */
 const originWaitMs = 20_000;
@@ -22,7 +21,6 @@ const originRetryMs = 500;
 interface LiveUsersOptions {
   readonly host: TenantHost;
   readonly calls: NodeCalls;
-  readonly box: SecretBox;
   readonly control: () => { readonly node: ClusterNode; readonly operations: ServerOperations };
   readonly whileAwake: WhileAwake;
 }
@@ -36,36 +34,34 @@ export function planNewestUsers(options: LiveUsersOptions): PlanEdit {
 function connectLiveUsers({
   host: { clock },
   calls,
-  box,
   control,
   whileAwake,
 }: LiveUsersOptions): (origin: RestoredOrigin, course: RestoreCourse) => Promise<LiveUsers | null> {
-  const encrypted = new EncryptedCalls(box);
-  encrypted.serve(calls, 'tenant.users', id =>
-    whileAwake(
-      id,
-      'serving',
-      async ({ engine, role, replica }) => {
-        if (role.view().row.role === 'PRIMARY') await replica.admit();
-        const { readableScn } = engine.state();
-        const users = (await readUserRows(engine)).map(row =>
-          row.map(cell => {
-            if (cell instanceof Uint8Array) return { hex: Buffer.from(cell).toString('hex') };
-            return typeof cell === 'string' ? cell : Number(cell);
-          }),
-        );
-        return { scn: readableScn, users };
-      },
-      'guest',
-    ),
-  );
+  opsCalls.serve(calls, {
+    'tenant.users': id =>
+      whileAwake(
+        id,
+        'serving',
+        async ({ engine, role, replica }) => {
+          if (role.view().row.role === 'PRIMARY') await replica.admit();
+          const { readableScn } = engine.state();
+          const users = (await readUserRows(engine)).map(row =>
+            row.map(cell => {
+              if (cell instanceof Uint8Array) return { hex: Buffer.from(cell).toString('hex') };
+              return typeof cell === 'string' ? cell : Number(cell);
+            }),
+          );
+          return { scn: readableScn, users };
+        },
+        'guest',
+      ),
+  });
   const ask = async (tenantId: TenantId, name: string, endScn: Scn): Promise<LiveUsers | null> => {
     const { node, operations } = control();
     // A cold tenant stays cold if the archive has all its log.
     const { cold, log } = await operations.tenant(name);
     if (cold && log.endScn <= endScn) return null;
-    const send = toLeader(node, tenantId, { findMs: routedFindMs, timeoutMs: rootOrderMs }, name);
-    const live = await encrypted.ask(send, 'tenant.users', tenantId);
+    const live = await opsCalls.ask(toLeader(node.leaders, tenantId, name), 'tenant.users', tenantId);
     const users = live.users.map(row =>
       row.map(cell => (typeof cell === 'object' ? Buffer.from(cell.hex, 'hex') : cell)),
     );

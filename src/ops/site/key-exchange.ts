@@ -1,17 +1,16 @@
 /** Syncs the site's TLS keys to all servers. The root service pushes a new key; servers poll for the rest. */
 import { isFatal, ObError } from '../../base/errors.ts';
-import { rootCallMs } from '../../base/limits.ts';
-import { sysTenantId } from '../../base/scalars.ts';
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
 import type { ServerEntry } from '../../cluster/topology.ts';
-import { keyPollMs, siteCallMs } from '../../ops/site/limits.ts';
-import { type KeyState, SiteKeys } from '../../ops/site/site-keys.ts';
+import { toRoot, toServer } from '../../rpc/call-table.ts';
+import { opsCalls } from '../calls.ts';
+import { keyPollMs } from './limits.ts';
+import { type KeyState, SiteKeys } from './site-keys.ts';
 import { Periodic } from '../../platform/periodic.ts';
 import { onTick } from '../../platform/tick.ts';
 import type { TenantHost } from '../../replica/host.ts';
 import type { NodeCalls } from '../../rpc/node-calls.ts';
 import type { SecretBox } from '../../rpc/secret-box.ts';
-import { EncryptedCalls, toLeader, toServer } from './encrypted-calls.ts';
 
 interface KeyExchangeOptions {
   readonly host: TenantHost;
@@ -25,16 +24,16 @@ interface KeyExchangeOptions {
 
 export class KeyExchange extends SiteKeys {
   readonly #options: KeyExchangeOptions;
-  readonly #encrypted: EncryptedCalls;
   #isStopped = false;
 
   constructor(options: KeyExchangeOptions) {
     const { host, calls, stored } = options;
     super({ ...options, directory: host.dataDirectory, disk: host.disk, logger: host.logger });
     this.#options = options;
-    this.#encrypted = new EncryptedCalls(options.box);
-    this.#encrypted.serve(calls, 'site.keys', async () => stored());
-    this.#encrypted.serve(calls, 'site.storeKeys', async state => ({ isSaved: await this.#receive(state) }));
+    opsCalls.serve(calls, {
+      'site.keys': stored,
+      'site.storeKeys': async state => ({ isSaved: await this.#receive(state) }),
+    });
   }
 
   /** Polls until the returned function is called. */
@@ -49,9 +48,8 @@ export class KeyExchange extends SiteKeys {
   /** Keeps the copy while the root service is unavailable. */
   async refresh(): Promise<void> {
     const { node, host } = this.#options;
-    const root = toLeader(node, sysTenantId, { findMs: rootCallMs, timeoutMs: siteCallMs });
     try {
-      await this.#receive(await this.#encrypted.ask(root, 'site.keys', {}));
+      await this.#receive(await opsCalls.ask(toRoot(node.leaders), 'site.keys', {}));
     } catch (error) {
       if (isFatal(error) && !this.#isStopped) host.onFatal(error);
     }
@@ -63,7 +61,7 @@ export class KeyExchange extends SiteKeys {
     const topology = await node.freshTopology();
     if (topology === null) throw new ObError('OBS_SERVER_STARTING');
     const send = async ({ nodeId, address }: ServerEntry): Promise<void> => {
-      const request = this.#encrypted.ask(toServer(calls, nodeId, siteCallMs), 'site.storeKeys', state);
+      const request = opsCalls.ask(toServer(calls, nodeId), 'site.storeKeys', state);
       const problem = await request.then(
         ({ isSaved }) => (isSaved ? null : 'it cannot write to its data directory'),
         (error: Error) => error.message,
