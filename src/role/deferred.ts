@@ -8,6 +8,7 @@
 import { ObError } from '../base/errors.ts';
 import type { LogPosition } from '../base/log-access.ts';
 import { type RoleEpoch, roleEpoch, scnUnlimited, type WallMicros } from '../base/scalars.ts';
+import { withPromiseOn } from './switchover/seal-promise.ts';
 import { possibleTargets } from './switchover/target-notice.ts';
 import { unwrittenEpochsMax } from './limits.ts';
 import type { AutomaticOrder } from './observer/eligibility.ts';
@@ -39,6 +40,8 @@ export interface Handover {
   readonly run: number;
   /** Until 0.10: the giver has said that it keeps its promise, which a site of 0.8.0 drops. */
   readonly keepsPromise?: true;
+  /** The enrolment in which the taker opens with a promise to the giver (`switchover/seal-promise.ts`). */
+  readonly promisedIn?: string | undefined;
 }
 
 /** A cold standby's part in its site's failover. It also serves as the request to a returning primary. */
@@ -109,29 +112,46 @@ export function decided(order: FailoverOrder, isPromiseKept: boolean): FailoverO
   };
 }
 
-/** Only the taker can hold the lease or the promise. The site poll makes those of the new epoch. */
-const withoutOldPromise = (row: RoleRow): Pick<RoleRow, 'protection'> =>
-  row.protection === undefined ? {} : { protection: { ...withoutPromise(protectionOf(row)), lease: null } };
+/**
+ * Only the taker can hold the old lease or promise. The site poll makes those of the new epoch, except for a
+ * promise that came with the request.
+ */
+function withNewPromise(
+  row: RoleRow,
+  giver: string,
+  { epoch, promisedIn }: Pick<Handover, 'epoch' | 'promisedIn'>,
+): Pick<RoleRow, 'protection'> {
+  if (row.protection === undefined) return {};
+  const protection = { ...withoutPromise(protectionOf(row)), lease: null };
+  const ending = { site: giver, epoch: roleEpoch(epoch - 1), promisedIn };
+  return { protection, ...withPromiseOn(ending, { ...row, protection }) };
+}
 
 /** The row of a primary that hands the tenant to the site at `address`. Null if it cannot while cold. */
-export function given(row: RoleRow, oldEpoch: RoleEpoch, start: EpochStart, address: string): RoleRow | null {
+export function given(
+  row: RoleRow,
+  oldEpoch: RoleEpoch,
+  start: EpochStart,
+  address: string,
+  promisedIn?: string,
+): RoleRow | null {
   const { epoch, site } = start;
   // The other site has given the tenant for this order, and asks for it back before this site has heard so.
   if (row.order?.isLevel === true && row.order.epoch === oldEpoch)
-    return given(taken(row, row.order), oldEpoch, start, address);
+    return given(taken(row, row.order), oldEpoch, start, address, promisedIn);
   if (row.role !== 'PRIMARY' || row.epoch !== oldEpoch || epoch <= oldEpoch) return null;
   if (!isPlain(row)) return null;
   return {
     ...row,
-    ...withoutOldPromise(row),
+    ...withNewPromise(row, row.site, { epoch, promisedIn }),
     role: 'STANDBY',
     epoch,
     openings: withOpening(row.openings, start),
     primary: { epoch, site, address },
     unopened: undefined,
     unfollowed: address,
-    // The taker may not learn of this, and may then fail over on the old promise.
-    ...(row.protection?.promise && { promisedEpoch: epoch }),
+    // The taker may not learn of this, and may then fail over on the old promise or waive its own.
+    ...((row.protection?.promise ?? promisedIn) && { promisedEpoch: epoch }),
   };
 }
 
@@ -170,7 +190,7 @@ export function taken(row: RoleRow, request: Handover | FailoverOrder): RoleRow 
   const kind = 'isDecided' in request ? 'activate' : 'switchover';
   const primary: RoleRow = {
     ...row,
-    ...withoutOldPromise(row),
+    ...withNewPromise(row, from.site, request),
     role: 'PRIMARY',
     epoch,
     opening: { event: 'opened', epoch, operationId: id, kind, cut, time },

@@ -4,19 +4,23 @@
  * serving. A primary that was sealed for a target that has given up reopens.
  *
  * Only chooses between `resume` and `rollback`, whose own guards keep W1. Must never continue an undecided
- * failover or manual half, or act while the other site is unreachable, which would delay a failover.
+ * failover or manual half. While the other site is unreachable, it acts only on a seal in the archive, and
+ * only under the site lease. Anything else would delay a failover, or could open beside a forced one.
  */
 import { isObError } from '../base/errors.ts';
-import { type CommandResult, runCommand } from './commands.ts';
+import { isSilence } from '../base/silence.ts';
+import { type CommandResult, type RoleCommand, runCommand } from './commands.ts';
 import type { SiteDescription } from './protocol/control-ops.ts';
 import { onBehalfOf } from './group/membership.ts';
 import { call, type Procedure, type RoleContext } from './procedure.ts';
-import type { RoleRow } from './row.ts';
+import type { RoleRow, SealRecord } from './row.ts';
+import { findArchivedSeal, takeArchivedSeal } from './switchover/archived-seal.ts';
 import { refuseOtherTenant } from './switchover/seal-search.ts';
 import { askLeader } from './protocol/site-request.ts';
 import { load, rowChanged } from './transition.ts';
 
-type Remedy = 'resume' | 'rollback';
+/** With a seal, the switchover is resumed from the archive. */
+type Remedy = 'resume' | 'rollback' | SealRecord;
 
 /** The target of a full switchover, before its decision. */
 export const isUndecidedSwitchover = ({ operation, switchoverStatus }: RoleRow): boolean =>
@@ -95,17 +99,27 @@ export class Recovery {
       refuseOtherTenant(this.#context, address, reply.description);
       return this.choose(row, reply.description);
     } catch (error) {
-      if (isObError(error)) return null;
-      throw error;
+      if (!isObError(error)) throw error;
+      return isSilence(error) ? yield* this.#archivedSeal(row) : null;
     }
   }
 
-  *#apply(kind: Remedy, examined: RoleRow): Procedure<CommandResult> {
+  *#archivedSeal(row: RoleRow): Procedure<SealRecord | null> {
+    const context = this.#context;
+    const peer = context.settings.heldLease?.peer;
+    if (!isUndecidedSwitchover(row) || row.group !== undefined || context.owesRestartCheck()) return null;
+    const isPair = peer !== undefined && peer === row.operation?.peer?.site;
+    return isPair ? yield* findArchivedSeal(context, row) : null;
+  }
+
+  *#apply(remedy: Remedy, examined: RoleRow): Procedure<CommandResult> {
     const row = yield* load(this.#context);
     if (!this.isNeeded() || operationIdOf(row) !== operationIdOf(examined) || row.step !== examined.step)
       throw rowChanged(row);
     this.#resumedId = operationIdOf(row);
-    const command = kind === 'rollback' ? ({ kind, isRecovery: true } as const) : { kind };
+    if (typeof remedy === 'object') yield* takeArchivedSeal(this.#context, row, remedy);
+    const command: RoleCommand =
+      remedy === 'rollback' ? { kind: remedy, isRecovery: true } : { kind: 'resume' };
     return yield* runCommand(this.#context, { ...command, ...onBehalfOf(row) });
   }
 }

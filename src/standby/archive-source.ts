@@ -25,6 +25,8 @@ export interface StandbyArchiveSourceOptions {
   /** Without a watcher the source must be polled. */
   readonly watcher?: WatermarkWatcher;
   readonly clock: Clock;
+  /** The epoch to report with the log, where that may be below the head's. */
+  readonly epochOf?: (head: ArchiveHead) => RoleEpoch;
 }
 
 type MarkedEnd = ClosedEnd & { readonly epoch: RoleEpoch };
@@ -70,7 +72,8 @@ export class StandbyArchiveSource implements ArchiveSource {
     if (this.#head === null || clock.now() - this.#head.at > headAgeMsMax) {
       this.#head = { is: await reader.head(), at: clock.now() };
     }
-    const { end, epoch, checkpointScn } = this.#head.is;
+    const { end, checkpointScn } = this.#head.is;
+    const epoch = this.#options.epochOf?.(this.#head.is) ?? this.#head.is.epoch;
     this.#noteSign({ scn: laterScn(checkpointScn, chunk.end.scn), renewMs: this.#sign?.renewMs ?? 0 });
     return { chunk, archivedEnd: end !== null && end.lsn > chunk.end.lsn ? end : chunk.end, epoch };
   }

@@ -43,6 +43,7 @@ import type { SiteLeasePort } from '../../role/ports.ts';
 import { type Inheritance, inherited } from '../../role/protection/policy.ts';
 import { isPrimaryAtRest, protectionOf, withChange } from '../../role/protection/record.ts';
 import { decidedOrder, type RoleRow } from '../../role/row.ts';
+import { synchronousEnrolmentOf } from '../../role/switchover/seal-promise.ts';
 import type { ColdRecord } from '../../sys/cold-record.ts';
 import type { ColdTable } from '../../sys/cold-table.ts';
 import type { SysTables } from '../../sys/sys-tables.ts';
@@ -55,7 +56,7 @@ import { coldRolesPageMax, handoverRetryMs } from '../site/limits.ts';
 const token = z.string().max(64);
 const epoch = z.int().min(1).transform(roleEpoch);
 const wanted = z
-  .object({ token, oldEpoch: epoch, epoch })
+  .object({ token, oldEpoch: epoch, epoch, promisedIn: token.optional() })
   .refine(each => each.epoch - each.oldEpoch <= handoverEpochsMax);
 
 /**
@@ -352,7 +353,10 @@ export class ColdRoles {
         if (isOver()) break;
         await this.#rewrite(page, (row, { request, row: judged }) =>
           row.revision === judged.revision
-            ? { ...row, handover: row.handover ?? { ...request, ...terms } }
+            ? {
+                ...row,
+                handover: row.handover ?? { ...request, ...terms, promisedIn: synchronousEnrolmentOf(row) },
+              }
             : null,
         );
         const take = () => this.#failures.attempt('take tenants over', this.#take(peer, idsOf(page)));
@@ -406,7 +410,7 @@ export class ColdRoles {
       const request = asked.get(record.token);
       if (request === undefined || record.peer !== site || record.owes !== undefined) return null;
       const start = { epoch: request.epoch, site, cut: record.end };
-      const next = given(row, request.oldEpoch, start, address);
+      const next = given(row, request.oldEpoch, start, address, request.promisedIn);
       if (hasGiven(row, start)) tokens.add(record.token);
       else if (next !== null && hasGiven(next, start)) offered.set(row.tenant, record.token);
       return next;
@@ -478,6 +482,7 @@ export class ColdRoles {
         token: record.token,
         oldEpoch: request.oldEpoch,
         epoch: request.epoch,
+        promisedIn: request.promisedIn,
       }));
     const tokens = new Set(await this.ask(peer, tenants));
     const { granted = [], refused = [] } = Object.groupBy(asking, ({ record }) =>

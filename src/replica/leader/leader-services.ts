@@ -7,6 +7,7 @@ import { RoleDriver } from '../../role/driver.ts';
 import type { GroupMember } from '../../role/group/membership.ts';
 import { isMidFailover } from '../../role/observer/eligibility.ts';
 import { epochWaiver } from '../../role/observer/waivers.ts';
+import { epochShownBy } from '../../role/switchover/archived-seal.ts';
 import type { Members, RoleStore, SiteLeasePort } from '../../role/ports.ts';
 import type { RoleSettings } from '../../role/procedure.ts';
 import { protectionOf } from '../../role/protection/record.ts';
@@ -36,7 +37,7 @@ import { SharedProbe } from './shared-probe.ts';
 import { StandbyCall } from './standby-call.ts';
 import { StandbyProtection } from './standby-protection.ts';
 import { StandbyPull } from './standby-pull.ts';
-import { openingsOf } from './archive-epochs.ts';
+import { chainHeadOf, openingsOf } from './archive-epochs.ts';
 import type { TenantArchive } from './tenant-archive.ts';
 
 export interface TenantLeaderOptions {
@@ -243,6 +244,7 @@ export abstract class LeaderServices {
       sourceEnd: this.#stored.sourceEnd,
       recoveryUntil: () => (this.#row ?? this.#stored).recoveryUntilScn,
       knownEpoch: () => (this.#row ?? this.#stored).epoch,
+      archivedEpoch: head => (this.#row === null ? head.epoch : epochShownBy(chainHeadOf(head), this.#row)),
       storeSource: async source => {
         await term.race(host.store.setRestoreSource(record.id, source));
         replica.policyMayChange();

@@ -61,6 +61,8 @@ export interface StandbyPullOptions {
   readonly sourceEnd: StoredSourceEnd | null;
   readonly recoveryUntil: () => Scn;
   readonly knownEpoch: () => RoleEpoch;
+  /** The epoch that log from an archive with this head shows. */
+  readonly archivedEpoch: (head: ArchiveHead) => RoleEpoch;
   /** Makes the source durable before it is used. */
   readonly storeSource: (source: StoredRestoreSource | null) => Promise<void>;
   readonly storeSourceEnd: (end: StoredSourceEnd) => Promise<void>;
@@ -500,6 +502,7 @@ export class StandbyPull implements TenantPull {
       store: shared,
       watcher,
       clock: host.clock,
+      epochOf: this.#options.archivedEpoch,
     });
   }
 

@@ -60,6 +60,7 @@ import {
   type SourceContact,
   withCancelled,
 } from '../row.ts';
+import { lastPromisedEpoch } from '../switchover/seal-promise.ts';
 import { describeSite, describeSource } from '../switchover/seal-search.ts';
 import { begin, change, current, load, refuseFenced, rowChanged } from '../transition.ts';
 import { needsPrimaryDown } from '../../base/catalogue/failover.ts';
@@ -442,7 +443,7 @@ const mayHaveSuccessor = ({ sealed, fenced }: RoleRow): boolean =>
  * target's own failover skips that epoch, because the sealed site would take it to have a promise.
  */
 const cededByFailover = (row: RoleRow): RoleEpoch =>
-  roleEpoch(Math.max(row.ceded, mayHaveSuccessor(row) ? row.epoch + 1 : 0, row.promisedEpoch ?? 0));
+  roleEpoch(Math.max(row.ceded, mayHaveSuccessor(row) ? row.epoch + 1 : 0, lastPromisedEpoch(row)));
 
 function cancelledBy(row: RoleRow): readonly string[] {
   const first = row.operation === null ? row.cancelled : withCancelled(row, row.operation.id);

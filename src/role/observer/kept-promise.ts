@@ -21,7 +21,8 @@ export type HeldPromise = z.output<typeof heldPromiseSchema>;
 /** The promise by which this standby has every acknowledged commit, unless it is waived. */
 export function heldPromiseOf(row: RoleRow): HeldPromise | undefined {
   const { promise } = protectionOf(row);
-  if (promise === undefined || row.group !== undefined) return undefined;
+  // The target of an unfinished switchover waives its promise under another name (`waivers.ts`).
+  if (promise === undefined || row.group !== undefined || row.promisedEpoch === row.epoch) return undefined;
   const { enrolment, epoch, version } = promise;
   const terms = { enrolment: { id: enrolment, others: 'leave', observeOnly: false }, peer: '' } as const;
   const found = eligibilityOf(row, terms, null);

@@ -240,11 +240,16 @@ export function copyOfReply(
   const stored = protectionOf(row);
   const promise = offered === undefined ? undefined : accepted(row, offered, endLsn);
   const isCurrent =
-    (stored.synchronizedIn ?? null) === synchronizedIn && isSamePromise(stored.promise, promise);
+    (stored.synchronizedIn ?? null) === synchronizedIn &&
+    isSamePromise(stored.promise, promise) &&
+    !endsPromisedEpoch(row, promise);
   return isSameSetting(stored, setting) && stored.lease === null && isCurrent
     ? null
     : { kind: 'copy', setting, synchronizedIn, ...(promise && { promise }) };
 }
+
+const endsPromisedEpoch = ({ promisedEpoch }: RoleRow, offered?: FailoverPromise): boolean =>
+  offered !== undefined && promisedEpoch !== undefined && offered.epoch >= promisedEpoch;
 
 function accepted(
   row: RoleRow,
@@ -289,11 +294,10 @@ export function withChange(row: RoleRow, asked: ProtectionChange, now: WallMicro
     synchronizedIn,
     ...(promise && { promise }),
   };
-  const hasMovedOn = (promise?.epoch ?? 0) >= (row.promisedEpoch ?? Number.POSITIVE_INFINITY);
   return {
     ...row,
     protection: { ...withoutPromise(record), ...copy },
-    ...(hasMovedOn && { promisedEpoch: undefined }),
+    ...(endsPromisedEpoch(row, promise) && { promisedEpoch: undefined }),
   };
 }
 

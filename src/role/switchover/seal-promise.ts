@@ -4,12 +4,13 @@
  *
  * The target makes its first promise with the request for the seal, and opens with it. The sealed site has
  * the whole log, and is then a standby like any other that holds a promise (W44). The primary grants such a
- * seal as it makes it. No third site can then open, so its own promise stands without a waiver (W45).
+ * seal as it makes it. No third site can then open, so its own promise stands without a waiver (W45). The
+ * request for a cold tenant carries the same promise.
  *
  * Must never let a site open in another way before those promises are waived or the other site's lease is
  * revoked, or open on such a seal without the promise (X2).
  */
-import { roleEpoch } from '../../base/scalars.ts';
+import { type RoleEpoch, roleEpoch } from '../../base/scalars.ts';
 import type { EpochClaim } from '../ports.ts';
 import { call, type Procedure, type RoleContext, type RoleSettings } from '../procedure.ts';
 import { type FailoverPromise, protectionOf, type StandbyId, withoutPromise } from '../protection/record.ts';
@@ -27,10 +28,17 @@ export function enrolmentToPromiseIn(
   primary: string,
   { heldLease }: RoleSettings,
 ): string | undefined {
-  const { promise } = protectionOf(row);
-  const isPair = row.group === undefined && heldLease?.peer === primary;
-  return isPair && promise?.maxLagMs === 0 ? promise.enrolment : undefined;
+  return row.group === undefined && heldLease?.peer === primary ? synchronousEnrolmentOf(row) : undefined;
 }
+
+export function synchronousEnrolmentOf(row: RoleRow): string | undefined {
+  const { promise } = protectionOf(row);
+  return promise?.maxLagMs === 0 ? promise.enrolment : undefined;
+}
+
+/** `promisedEpoch`, or the epoch of an unanswered request for the cold tenant that came with a promise. */
+export const lastPromisedEpoch = ({ promisedEpoch, handover }: RoleRow): RoleEpoch =>
+  roleEpoch(Math.max(promisedEpoch ?? 0, handover?.promisedIn === undefined ? 0 : handover.epoch));
 
 /**
  * Whether the primary's own promise is to the copy that asks for the seal. That copy may hold an outdated
@@ -52,23 +60,27 @@ export function hasPromisedTo(
  */
 export function* waivePromisedEpoch(context: RoleContext): Procedure<void> {
   if (context.settings.isEnrolled !== true) return;
-  const { promisedEpoch, epoch, opening } = context.row();
+  const row = context.row();
+  const { promisedEpoch, epoch, opening } = row;
   // The giver of a cold tenant is already in the taker's epoch.
-  if (promisedEpoch === epoch)
-    yield* call('lease', 'waiveEpoch', opening?.epoch === epoch ? epoch : roleEpoch(epoch - 1));
-  else if (promisedEpoch !== undefined && promisedEpoch > epoch)
-    yield* call('lease', 'waiveEpoch', promisedEpoch, true);
+  if (promisedEpoch === epoch && opening?.epoch !== epoch)
+    yield* call('lease', 'waiveEpoch', roleEpoch(epoch - 1));
+  const last = lastPromisedEpoch(row);
+  if (last >= epoch) yield* call('lease', 'waiveEpoch', last, last !== opening?.epoch);
 }
 
+/** What a seal and the handover of a cold tenant have in common. */
+type Ending = Pick<SealRecord, 'site' | 'epoch'> & { readonly promisedIn?: string | undefined };
+
 /** Both sites derive the same promise. Its version is below that of every later one. */
-export function promiseOn(seal: SealRecord, { site, tenant }: StandbyId): FailoverPromise | undefined {
+export function promiseOn(seal: Ending, { site, tenant }: StandbyId): FailoverPromise | undefined {
   const { promisedIn: enrolment, epoch } = seal;
   if (enrolment === undefined) return undefined;
   return { enrolment, standby: { site, tenant }, maxLagMs: 0, epoch: roleEpoch(epoch + 1), version: 0 };
 }
 
 /** The change to either site's row as it enters the epoch that the target has opened on `seal`. */
-export function withPromiseOn(seal: SealRecord, row: RoleRow): Pick<RoleRow, 'protection'> {
+export function withPromiseOn(seal: Ending, row: RoleRow): Pick<RoleRow, 'protection'> {
   const record = withoutPromise(protectionOf(row));
   const named = record.standby?.site === seal.site ? record.standby : null;
   const promise = promiseOn(seal, row.site === seal.site ? row : (named ?? { ...row, site: seal.site }));

@@ -5,6 +5,7 @@ import { ColdRoles } from '../../../src/ops/role-change/cold-roles.ts';
 import { PrimaryCore } from '../../../src/role/protection/primary-core.ts';
 import type { Mutant } from '../mutation.ts';
 import { wrap } from '../patch.ts';
+import { giverIgnoresPromise } from './stop-mutants.ts';
 import { promptMutants } from './prompt-runs.ts';
 
 export const protectedMutants: readonly Mutant[] = [
@@ -48,13 +49,14 @@ export const protectedMutants: readonly Mutant[] = [
     seedsMax: 1,
   },
   {
-    mistake: 'a handover ends before the giver has the new promises',
+    mistake: 'a handover ends before a giver of release 0.8 has the new promises',
     patches: [
       wrap(
         ColdRoles.prototype,
         it => it.rearm,
         async () => true,
       ),
+      giverIgnoresPromise,
     ],
     caughtBy: /^X7/,
     seed: 4,

@@ -2,9 +2,28 @@
 import { ColdRoles } from '../../../src/ops/role-change/cold-roles.ts';
 import { StopHandover } from '../../../src/ops/role-change/stop-handover.ts';
 import { PrimaryCore } from '../../../src/role/protection/primary-core.ts';
+import { Recovery } from '../../../src/role/recovery.ts';
 import type { Mutant } from '../mutation.ts';
 import { wrap } from '../patch.ts';
 import { alterEffects, ignoresPromise } from '../role/altered-core.ts';
+
+const dropsFirstPromise = wrap(
+  PrimaryCore.prototype,
+  it => it.dueWaiver,
+  function (real) {
+    const due = real();
+    if (due?.version !== 0) return due;
+    this.waived(due);
+    return null;
+  },
+);
+
+export const giverIgnoresPromise = wrap(
+  ColdRoles.prototype,
+  it => it.give,
+  (real, site, request) =>
+    real(site, { ...request, tenants: request.tenants.map(each => ({ ...each, promisedIn: undefined })) }),
+);
 
 export const stopMutants: readonly Mutant[] = [
   {
@@ -45,18 +64,7 @@ export const stopMutants: readonly Mutant[] = [
   },
   {
     mistake: 'a target drops the promise of its opening without a waiver',
-    patches: [
-      wrap(
-        PrimaryCore.prototype,
-        it => it.dueWaiver,
-        function (real) {
-          const due = real();
-          if (due?.version !== 0) return due;
-          this.waived(due);
-          return null;
-        },
-      ),
-    ],
+    patches: [dropsFirstPromise],
     caughtBy: /^X2/,
     seed: 7,
     seedsMax: 1,
@@ -85,6 +93,33 @@ export const stopMutants: readonly Mutant[] = [
     ],
     caughtBy: /W45/,
     seed: 10,
+    seedsMax: 1,
+  },
+  {
+    mistake: 'the giver of cold tenants waits for their dead taker',
+    patches: [giverIgnoresPromise],
+    caughtBy: /W44/,
+    seed: 11,
+    seedsMax: 1,
+  },
+  {
+    mistake: 'the taker of a cold tenant drops the promise of its request without a waiver',
+    patches: [dropsFirstPromise],
+    caughtBy: /^X2/,
+    seed: 12,
+    seedsMax: 1,
+  },
+  {
+    mistake: 'a target does not look for its seal in the archive',
+    patches: [
+      wrap(
+        Recovery.prototype,
+        it => it.isNeeded,
+        () => false,
+      ),
+    ],
+    caughtBy: /W46/,
+    seed: 13,
     seedsMax: 1,
   },
 ];

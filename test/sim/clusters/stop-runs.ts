@@ -1,12 +1,13 @@
 /**
- * Clean stops of two single servers with automatic failover, and switchovers that lose a site. Two tenants
- * are busy and two are cold. A seed chooses one script and the moments of its events.
+ * Clean stops of two single servers with automatic failover, and switchovers that lose a site or their link.
+ * Two tenants are busy and two are cold. A seed chooses one script and the moments of its events.
  */
 import type { TenantInfo } from '../../../src/api/tenant-types.ts';
 import { ColdRoles } from '../../../src/ops/role-change/cold-roles.ts';
+import type { ProtectionMode } from '../../../src/role/protection/record.ts';
 import type { RoleRow } from '../../../src/role/row.ts';
 import { SimRandom } from '../../support/sim/random.ts';
-import { applyPatches, wrap } from '../patch.ts';
+import { applyPatches, type Patch, wrap } from '../patch.ts';
 import { Violation } from './history.ts';
 import { SimObserver } from './observer.ts';
 import { enable, protect, untilArmed } from './protected-runs.ts';
@@ -222,21 +223,89 @@ const lostPrimary =
 const lostGiver: Script = async pair => {
   const { world } = pair;
   const { a, b } = world;
-  const die = wrap(
-    ColdRoles.prototype,
-    it => it.give,
-    async (real, site, request) => {
-      const tokens = await real(site, request);
-      if (request.tenants.length > 0) world.kill(a);
-      return tokens;
-    },
-  );
-  await unlessRefused(world.changeRoles(b, { kind: 'switchover' })).finally(applyPatches([die]));
+  const undo = applyPatches([afterGiving(false, () => world.kill(a))]);
+  await unlessRefused(world.changeRoles(b, { kind: 'switchover' })).finally(undo);
   check(a.isDown, 'no cold tenant was handed over');
   await pair.mustServeAll(b, 'W45');
   await world.start(a);
   await untilArmed(world, a);
 };
+
+/** The taker dies when its cold tenants have been given up, before or after it has stored that. */
+const lostTaker =
+  (hasTaken: boolean): Script =>
+  async pair => {
+    const { world } = pair;
+    const { a, b } = world;
+    const undo = applyPatches([afterGiving(hasTaken, () => world.kill(b))]);
+    await unlessRefused(world.changeRoles(b, { kind: 'switchover' })).finally(undo);
+    check(b.isDown, 'no cold tenant was handed over');
+    await pair.mustServeAll(a, 'W44');
+    await world.start(b);
+    await untilArmed(world, b);
+  };
+
+/** Acts when the giver has stored a handover, or when the taker has too. */
+const afterGiving = (isTaken: boolean, act: () => void): Patch =>
+  isTaken
+    ? wrap(
+        ColdRoles.prototype,
+        it => it.rearm,
+        (real, peer) => {
+          act();
+          return real(peer);
+        },
+      )
+    : wrap(
+        ColdRoles.prototype,
+        it => it.give,
+        async (real, site, request) => {
+          const tokens = await real(site, request);
+          if (request.tenants.length > 0) act();
+          return tokens;
+        },
+      );
+
+/** The taker of cold tenants acknowledges a commit without their giver, and then dies. */
+const degradedTaker: Script = async pair => {
+  const { world } = pair;
+  const { a, b, network, scheduler } = world;
+  const undo = applyPatches([afterGiving(true, () => network.partition(a.hosts, b.hosts))]);
+  await unlessRefused(world.changeRoles(b, { kind: 'switchover' })).finally(undo);
+  await world.mustWrite(b, 't2');
+  world.kill(b);
+  await world.eventually('W44: the giver serves t3', () => world.write(a, 't3'));
+  await scheduler.sleep(5_000);
+  check(!(await world.write(a, 't2')), 'X2: a giver has taken a tenant back without commits of its taker');
+};
+
+/** The link is cut for good when one site's row has reached a step. Both sites keep their lease. */
+const cutLink =
+  (watched: 'a' | 'b', step: string, mode?: ProtectionMode): Script =>
+  async pair => {
+    const { world } = pair;
+    const { a, b, network } = world;
+    if (mode !== undefined) await protect(world, mode);
+    const { role } = world[watched].servers[0].serving.parts.registry.find('t0').leadership;
+    void unlessRefused(world.call(b, 'switchover', { name: 't0' }));
+    while (role.view().row.step !== step) await world.scheduler.sleep(0.25);
+    network.partition(a.hosts, b.hosts);
+    await pair.pauseMs('W46');
+    await world.mustWrite(b, 't0');
+    const missing = await world.missing(b, 't0');
+    check(missing.length === 0, `W46: t0 lacks row ${missing.join()}`);
+    await pair.mustNotHaveFailedOver(b);
+    network.heal();
+    await world.eventually('W46: the sealed site follows', async () => {
+      const rows = await Promise.all([a, b].map(site => pair.tenants(site)));
+      return rows.flat().every(({ switchoverStatus }) => switchoverStatus === 'NORMAL') && isFollowing(a);
+    });
+  };
+
+function isFollowing({ servers }: Site): boolean {
+  const { sealed, epoch, opening } = servers[0].serving.parts.registry.find('t0').leadership.role.view().row;
+  return sealed === null && epoch > opening.epoch;
+}
 
 const scripts = [
   reboots,
@@ -249,6 +318,12 @@ const scripts = [
   lostPrimary(({ step }) => step === 'S4'),
   lostPrimary(({ sealed, step }) => sealed !== null && step === null),
   lostGiver,
+  lostTaker(false),
+  degradedTaker,
+  cutLink('a', 'S3'),
+  cutLink('a', 'S3', 'maximum-performance'),
+  lostTaker(true),
+  cutLink('b', 'O3'),
   lostTarget('b', 'O4'),
   lostTarget('b', 'O7'),
 ];

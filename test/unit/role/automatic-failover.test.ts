@@ -1,10 +1,17 @@
 /** Rare cases of automatic failover at one tenant. `test/sim/observer` has the rest. */
 import { expect, test } from 'vitest';
 import { ObError } from '../../../src/base/errors.ts';
-import { given } from '../../../src/role/deferred.ts';
+import { given, taken } from '../../../src/role/deferred.ts';
 import { eligibilityOf } from '../../../src/role/observer/eligibility.ts';
 import { PrimaryCore } from '../../../src/role/protection/primary-core.ts';
-import { initialProtection, protectionOf, withChange } from '../../../src/role/protection/record.ts';
+import { heldPromiseOf } from '../../../src/role/observer/kept-promise.ts';
+import { epochWaiver, Waivers } from '../../../src/role/observer/waivers.ts';
+import {
+  copyOfReply,
+  initialProtection,
+  protectionOf,
+  withChange,
+} from '../../../src/role/protection/record.ts';
 import { enrolmentToPromiseIn } from '../../../src/role/switchover/seal-promise.ts';
 import { freshCommand } from '../../sim/role/scenario.ts';
 import { World } from '../../sim/role/world.ts';
@@ -160,21 +167,21 @@ test.for([
 test.for([
   [{ keepsPromise: true }, 'promote'],
   [{}, 'stays'],
-])('a standby with the unanswered request %j for its cold tenant: %s', ([handover, kind]) => {
+])('a standby with the unanswered request %j for its cold tenant: %s', ([request, kind]) => {
   const { row } = new World({ sites: 2, transport: 'network' }).site('B');
   const terms = { enrolment: { id: 'one', others: 'promote', observeOnly: false }, peer: 'A' };
-  expect(eligibilityOf({ ...row, protection, handover }, terms, null)).toMatchObject({ kind });
+  expect(eligibilityOf({ ...row, protection, handover: request }, terms, null)).toMatchObject({ kind });
 });
 
 test.for([
-  { isAnswered: false, waived: [1] },
+  { isAnswered: false, waived: [[1], [2, true]] },
   { isAnswered: true, waived: [] },
 ])("an operator's failover at a cold tenant's giver waives its old promise: %j", ({ isAnswered, waived }) => {
   const epochs = [];
   const world = new World({
     sites: 2,
     transport: 'network',
-    mutant: (_site, { kind, parameters }) => void (kind === 'lease.waiveEpoch' && epochs.push(...parameters)),
+    mutant: (_site, { kind, parameters }) => void (kind === 'lease.waiveEpoch' && epochs.push(parameters)),
   });
   const a = world.site('A');
   for (const name of ['A', 'B']) world.crash(name);
@@ -188,4 +195,54 @@ test.for([
   world.settle();
   expect(a.row).toMatchObject({ role: 'PRIMARY', epoch: 3 });
   expect(epochs).toEqual(waived);
+});
+
+const handover = {
+  id: 'op',
+  oldEpoch: 1,
+  epoch: 2,
+  from: { site: 'A', address: 'A:2882' },
+  promisedIn: 'one',
+};
+
+test("both sites of a cold tenant's handover store the taker's promise, and the giver heeds its waiver", () => {
+  const [a, b] = new World({ sites: 2, transport: 'network' }).sites;
+  const giver = given({ ...a.row, protection }, 1, { epoch: 2, site: 'B', cut: a.end }, 'B:2882', 'one');
+  const taker = taken({ ...b.row, protection }, { ...handover, cut: b.end });
+  const made = {
+    enrolment: 'one',
+    standby: { site: 'A', tenant: 'shop' },
+    maxLagMs: 0,
+    epoch: 2,
+    version: 0,
+  };
+  expect([giver, taker].map(row => row.protection.promise)).toEqual([made, made]);
+
+  const terms = { enrolment: { id: 'one', others: 'leave', observeOnly: false }, peer: 'B' };
+  const waivers = new Waivers([epochWaiver(giver.incarnation, 2, true)]);
+  const judge = row => eligibilityOf(row, terms, waivers.against(row)).kind;
+  expect(judge(giver)).toBe('stays');
+  expect(heldPromiseOf(giver)).toBeUndefined();
+  // The taker has offered the promise as primary, so the failover that waived it was rolled back.
+  const offer = copyOfReply(giver, protectionOf(giver), null, a.end.lsn, { ...made, floorLsn: a.end.lsn });
+  expect(judge(withChange(giver, offer, 0))).toBe('promote');
+});
+
+test("an operator's failover at a cold tenant's taker waives the promise of its request, and skips that epoch", () => {
+  const waived = [];
+  const world = new World({
+    sites: 2,
+    transport: 'network',
+    mutant: (_site, { kind, parameters }) => void (kind === 'lease.waiveEpoch' && waived.push(parameters)),
+  });
+  const b = world.site('B');
+  for (const name of ['A', 'B']) world.crash(name);
+  b.row = { ...b.row, protection, handover: { ...handover, cut: b.end } };
+  world.start('B');
+  world.settle();
+  world.command('B', freshCommand(world, 'activate', true));
+  world.wake();
+  world.settle();
+  expect(b.row).toMatchObject({ role: 'PRIMARY', epoch: 3 });
+  expect(waived).toEqual([[2, true]]);
 });

@@ -4,6 +4,7 @@
  */
 import { expect, test } from 'vitest';
 import { ObError } from '../../../src/base/errors.ts';
+import { epochShownBy } from '../../../src/role/switchover/archived-seal.ts';
 import { checkAll } from '../../sim/role/invariants/all.ts';
 import { command, freshCommand, primaries, refusalOf, restart, runUntil } from '../../sim/role/scenario.ts';
 import { World, type WorldOptions } from '../../sim/role/world.ts';
@@ -36,6 +37,48 @@ test.for([
   const world = cutAt(step);
   expect(heal(world)).toEqual([primary]);
   expect(world.sites.map(({ row }) => row.operation ?? row.sealed)).toEqual([null, null]);
+});
+
+test.for([
+  { heldLease: { enrolment: 'one', peer: 'A' }, written: ['B'] },
+  { heldLease: null, written: [] },
+])(
+  'a target that is cut off opens on the archived seal only under the site lease: %j',
+  ({ heldLease, written }) => {
+    const world = newWorld({ transport: 'both' });
+    Object.assign(world.site('B').settings, { heldLease });
+    world.write();
+    cutAt('S3', world);
+    restart(world);
+    expect(primaries(world)).toEqual(written);
+  },
+);
+
+test('a target takes no claim for its grant unless the archived log ends with its seal', () => {
+  const world = newWorld({ transport: 'both' });
+  const b = world.site('B');
+  Object.assign(b.settings, { heldLease: { enrolment: 'one', peer: 'A' } });
+  world.command('B', freshCommand(world, 'switchover'));
+  runUntil(world, () => b.row.step === 'T1');
+  world.crash('A');
+  world.chain.claim({ epoch: 2, site: 'B', operationId: b.row.operation.id }, b.end);
+  world.settle();
+  restart(world);
+  expect(b.row).toMatchObject({ step: 'T1', epoch: 1 });
+  expect(b.pulling).toBe(true);
+});
+
+test.for([
+  ['its own switchover', { site: 'B', operationId: 'own' }, 0, 1],
+  ['a switchover that it has cancelled', { site: 'B', operationId: 'cancelled' }, 0, 1],
+  ['its own switchover, with log', { site: 'B', operationId: 'own' }, 1, 2],
+  ['another copy', { site: 'B', operationId: 'other' }, 0, 2],
+  ['another site', { site: 'C', operationId: 'own' }, 0, 2],
+])('the epoch that a standby learns from the claim for %s', ([_what, claim, written, epoch]) => {
+  const { row, end: cut } = newWorld().site('B');
+  const log = { begin: 0, end: { ...cut, lsn: cut.lsn + written } };
+  const head = { ...claim, epoch: 2, openings: [{ epoch: 2, site: claim.site, cut }], log };
+  expect(epochShownBy(head, { ...row, operation: { id: 'own' }, cancelled: ['cancelled'] })).toBe(epoch);
 });
 
 test('a switchover waits for a command if recovery is off', () => {
