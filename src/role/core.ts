@@ -24,6 +24,7 @@ import {
   isReplacedMember,
 } from './group/left-member.ts';
 import { archiveToFence, fenceArchive } from './fencing/late-fence.ts';
+import { type Entrant, isAutomatic, ownOpening, ownRecovery, type Running, runsSwitchover } from './lane.ts';
 import { deferredPausesMax, roleEffectsMax, roleProceduresMax } from './limits.ts';
 import { lacksLineage, recoverLineage } from './fencing/lineage.ts';
 import { isUnconfirmed } from './observer/eligibility.ts';
@@ -39,7 +40,7 @@ import {
   type RoleEffect,
   type RoleSettings,
 } from './procedure.ts';
-import { isUndecidedSwitchover, Recovery } from './recovery.ts';
+import { Recovery } from './recovery.ts';
 import { confirmEpoch, unconfirmed } from './fencing/restart-check.ts';
 import { noWaiver, type Waiver } from './fencing/restart-verdict.ts';
 import {
@@ -100,35 +101,6 @@ export interface RoleView {
   /** A restarted primary has neither passed its restart check nor stored a newer epoch. */
   readonly isChecking: boolean;
 }
-
-interface Running {
-  readonly name: string;
-  readonly lane: boolean;
-  readonly tokens: number[];
-  /** The row when it started. */
-  readonly row: RoleRow;
-  readonly procedure: Procedure<CommandResult | ControlReply | undefined>;
-  effects: number;
-  /** The id of its pending effect, if that waits for another site. */
-  remoteWait: number | null;
-}
-
-/** A role change that wants the lane. */
-interface Entrant {
-  readonly name: string;
-  readonly token: number;
-  readonly procedure: Procedure<CommandResult | ControlReply>;
-  /** Absent for a remote site's request and for this site's own work. */
-  readonly command?: RoleCommand;
-}
-
-const isAutomatic = ({ command }: Entrant): boolean =>
-  command?.kind === 'activate' && command.automatic !== undefined;
-
-/** The lane's name while a restarted site finishes an opening whose decision was durable. */
-const ownOpening = 'own opening';
-/** The lane's name while the site ends a role change that no command drives any more. */
-const ownRecovery = 'own recovery';
 
 export class RoleCore {
   #row: RoleRow;
@@ -379,7 +351,7 @@ export class RoleCore {
   #enterLane(entrant: Entrant): void {
     const { name, token, procedure, command } = entrant;
     const awaitsRecovery = this.#lane?.name === ownRecovery && command !== undefined;
-    const switchover = isAutomatic(entrant) ? this.#switchover : null;
+    const switchover = isAutomatic(entrant) && runsSwitchover(this.#lane, this.#row) ? this.#lane : null;
     if (awaitsRecovery || switchover !== null || (this.#isSettling && name !== ownOpening)) {
       if (this.#queue.length < roleProceduresMax) this.#queue.push(entrant);
       else this.#refuseLane(entrant);
@@ -392,14 +364,6 @@ export class RoleCore {
     } else {
       this.#refuseLane(entrant);
     }
-  }
-
-  /** The lane, if it runs a switchover to this site or the rollback of one. */
-  get #switchover(): Running | null {
-    const name = this.#lane?.name ?? '';
-    const isRecorded = isUndecidedSwitchover(this.#row) || this.#row.operation?.kind === 'undo';
-    const continues = isRecorded && [ownRecovery, 'resume', 'rollback'].includes(name);
-    return continues || name.startsWith('switchover ') ? this.#lane : null;
   }
 
   /** A switchover that waits for a lost primary would keep the automatic failover out until a timeout. */
@@ -646,7 +610,12 @@ export class RoleCore {
       assert(!running.lane || running.effects <= roleEffectsMax, 'a role change ends');
       const isRemote = ['peers.control', 'local.caughtUpTo'].includes(next.value.kind);
       // The switchover may have been busy when the failover arrived, or may have ignored the interruption.
-      if (isRemote && running === this.#switchover && this.#queue.some(isAutomatic))
+      if (
+        isRemote &&
+        running === this.#lane &&
+        runsSwitchover(running, this.#row) &&
+        this.#queue.some(isAutomatic)
+      )
         return this.#failWait(running);
       const effectId = this.#nextEffectId;
       this.#nextEffectId += 1;

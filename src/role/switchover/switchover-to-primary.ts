@@ -225,7 +225,7 @@ export function* sealPrimary(context: RoleContext, row: RoleRow): Procedure<Role
     const promise = promisedIn && { promisedIn, promisedBy: row.tenant };
     reply = yield* askLeader(context, address, { ...request, ...promise });
   } catch (error) {
-    // Until 0.10: a primary of 0.8.0 refuses these fields. This site then opens with a promise that it ignores.
+    // Until 0.10: a primary of 0.8.0 refuses the promise. This site then opens with one that it ignores.
     if (promisedIn === undefined || !isObError(error, 'OBS_ROLE_REQUEST_INVALID')) throw error;
     reply = yield* askLeader(context, address, request);
   }
