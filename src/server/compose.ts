@@ -263,6 +263,8 @@ async function openContext(
   });
   shutdown.add('clock', () => clock.close());
   const onFatal = fatalExit(logger, directory.path, 'fatal error; the server is exiting');
+  // Node's own exit would end the sys tenant's thread first (`tenant/worker/process-end.ts`).
+  process.on('uncaughtException', onFatal);
   shutdown.watchSignals();
   // No tenant opens unless redo capture and replay work with this file system and this SQLite.
   provePages(config.dataDirectory);

@@ -7,6 +7,9 @@ export type WorkerStart =
   /** `work` is the memory of the process's `WorkCounter`. */
   | { readonly kind: 'process'; readonly work: SharedArrayBuffer; readonly lockPath: string | undefined };
 
+/** At its heap's limit a thread would end, which it must not (`worker/process-end.ts`). */
+export const unlimitedHeap = { maxOldGenerationSizeMb: 2 ** 20 };
+
 /** The descriptors that a worker process inherits. */
 export const workerDescriptors = { requests: 3, replies: 4, signals: 5 } as const;
 

@@ -1,4 +1,4 @@
-/** A server as a host runs it: on a fresh volume, reloaded by SIGHUP and stopped by SIGTERM. */
+/** A server as a host runs it: on a fresh volume, reloaded by SIGHUP, stopped by SIGTERM, or failing. */
 import { mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -6,6 +6,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { verifyLocation } from '../../src/server/entry.ts';
 import { LocalSite } from '../../src/lab/local-site.ts';
 import { infoOf, password, query, tenant } from '../support/two-sites.ts';
+import { until } from '../support/wait.ts';
 
 test('it starts beside lost+found, survives SIGHUP, and archives its last commit on SIGTERM', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'obstandby-host-'));
@@ -30,4 +31,20 @@ test('it starts beside lost+found, survives SIGHUP, and archives its last commit
 
   const { head } = await verifyLocation(archive, () => {});
   expect(head.end.scn).toBeGreaterThanOrEqual(endScn);
+});
+
+test('an uncaught error is logged, and ends it before any thread can close a database', async () => {
+  const directory = mkdtempSync(join(tmpdir(), 'obstandby-host-'));
+  const fault = "process.on('SIGUSR2', () => { throw new Error('a planted fault'); })";
+  const options = `${process.env.NODE_OPTIONS ?? ''} --import=data:text/javascript,${encodeURIComponent(fault)}`;
+  const site = new LocalSite('site', directory, { ...process.env, NODE_OPTIONS: options });
+  onTestFinished(async () => {
+    await site.kill();
+    rmSync(directory, { recursive: true });
+  });
+  await site.start();
+  process.kill(site.pid, 'SIGUSR2');
+  await until(() => !site.isRunning);
+  expect(site.endSignal).toBe('SIGKILL');
+  expect(readFileSync(join(site.directory, 'server.log'), 'utf8')).toMatch(/OBS_BUG.*a planted fault/);
 });

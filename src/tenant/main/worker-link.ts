@@ -13,7 +13,13 @@ import { startThread } from '../../platform/thread.ts';
 import { encodeFrame, FrameReader } from '../frames.ts';
 import { failedStartMs } from '../isolation/limits.ts';
 import { WorkerSignals } from '../isolation/worker-signals.ts';
-import { type ProcessLoss, workerDescriptors, type WorkerEnd, type WorkerStart } from '../worker-start.ts';
+import {
+  type ProcessLoss,
+  unlimitedHeap,
+  workerDescriptors,
+  type WorkerEnd,
+  type WorkerStart,
+} from '../worker-start.ts';
 import { lossBySignal } from './worker-loss.ts';
 
 export interface WorkerLink {
@@ -26,7 +32,7 @@ export interface WorkerLink {
 
 interface LinkEvents {
   readonly onMessage: (message: unknown) => void;
-  /** Called once, when the worker is gone and all its complete messages have been delivered. */
+  /** Called once, when the worker has ended and all its complete messages have been delivered. */
   readonly onEnd: (end: WorkerEnd) => void;
 }
 
@@ -37,14 +43,25 @@ export const startWorkerThread: StartWorker = ({ onMessage, onEnd }) => {
   // A separate port, because the thread's built-in one looks up the environment for each message.
   const { port1: port, port2: its } = new MessageChannel();
   const workerData: WorkerStart = { kind: 'thread', port: its, signals: signals.descriptor };
-  const thread = startThread('../worker/thread', import.meta.url, { workerData, transferList: [its] });
+  const thread = startThread('../worker/thread', import.meta.url, {
+    workerData,
+    transferList: [its],
+    resourceLimits: unlimitedHeap,
+  });
   const reader = new FrameReader();
   let failure: string | undefined;
   port.on('message', (frame: ArrayBuffer) => onMessage(reader.read(Buffer.from(frame))[0]));
   thread.on('error', error => {
     failure = error instanceof Error ? error.message : String(error);
   });
-  thread.on('exit', code => onEnd({ cause: 'fatal', why: failure ?? `exit code ${code}` }));
+  const onExit = (code: number): void => onEnd({ cause: 'fatal', why: failure ?? `exit code ${code}` });
+  thread.on('exit', onExit);
+  // The thread has failed, and stands still until the process ends (`worker/process-end.ts`).
+  thread.on('message', (why: string) => {
+    port.close();
+    thread.off('exit', onExit).unref();
+    onEnd({ cause: 'fatal', why });
+  });
   return {
     signals,
     pid: undefined,

@@ -1,13 +1,11 @@
 /**
- * How a worker process ends. Its thread must never end first: that would close its connections in any order,
- * and SQLite copies the WAL into the file when a writer closes last. The WAL may have commits that the log
- * lacks, and a copy that is interrupted looks like damage.
+ * How a worker ends. Its thread must never end before its process: that would close its connections in any
+ * order, and SQLite copies the WAL into the file when a writer closes last. The WAL may have commits that the
+ * log lacks, and a copy that is interrupted looks like damage.
  */
 import { writeSync } from 'node:fs';
+import { parentPort } from 'node:worker_threads';
 import { endOfError, type WorkerEnd } from '../worker-start.ts';
-
-/** At its heap's limit a thread would end. The memory cap or the kernel ends the process instead. */
-export const unlimitedHeap = { maxOldGenerationSizeMb: 2 ** 20 };
 
 /** Writes the reason to standard output, for `main/worker-link.ts`. */
 export function endProcess(reason?: WorkerEnd): void {
@@ -22,4 +20,12 @@ export function endProcess(reason?: WorkerEnd): void {
 export function endProcessWithThread(): void {
   process.on('uncaughtException', error => endProcess(endOfError(error)));
   process.on('exit', () => endProcess());
+}
+
+/** The same for a thread of the server. It reports its error, and waits until the server has logged it. */
+export function endServerWithThread(): void {
+  process.on('uncaughtException', error => {
+    parentPort?.postMessage(error instanceof Error ? error.message : String(error));
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT)), 0, 0);
+  });
 }

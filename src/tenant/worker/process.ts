@@ -6,8 +6,8 @@
 import { flushCompileCache } from 'node:module';
 import { watchMemory, WorkCounter, yieldMemoryFirst } from '../../platform/memory-cap.ts';
 import { startOnlyThread } from '../../platform/thread.ts';
-import { endOfError, type WorkerStart } from '../worker-start.ts';
-import { endProcess, unlimitedHeap } from './process-end.ts';
+import { endOfError, unlimitedHeap, type WorkerStart } from '../worker-start.ts';
+import { endProcess } from './process-end.ts';
 
 // A terminal or a service manager signals all of a server's processes. It needs this one to stop in order.
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT'] as const) process.on(signal, () => {});

@@ -8,7 +8,7 @@ import { WorkerSignals } from '../isolation/worker-signals.ts';
 import { excuseParent } from '../pages/recovery-guard.ts';
 import { holdWorkerLock } from '../worker-lock.ts';
 import { workerDescriptors, type WorkerStart } from '../worker-start.ts';
-import { endProcessWithThread } from './process-end.ts';
+import { endProcessWithThread, endServerWithThread } from './process-end.ts';
 
 export interface ServerLink {
   readonly signals: WorkerSignals;
@@ -20,7 +20,10 @@ export interface ServerLink {
 type Listener = (message: unknown) => void;
 
 export function linkToServer(start: WorkerStart, listener: Listener): ServerLink {
-  if (start.kind === 'thread') return linkByPort(start.port, new WorkerSignals(start.signals), listener);
+  if (start.kind === 'thread') {
+    endServerWithThread();
+    return linkByPort(start.port, new WorkerSignals(start.signals), listener);
+  }
   endProcessWithThread();
   if (start.lockPath !== undefined) holdWorkerLock(start.lockPath);
   excuseParent();

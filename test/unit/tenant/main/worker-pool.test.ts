@@ -1,9 +1,10 @@
 /** A broken invariant in a worker ends the server; a database that cannot be opened leaves nothing behind. */
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, test, vi } from 'vitest';
 import { lsn, scn } from '../../../../src/base/scalars.ts';
+import { databasePath } from '../../../../src/tenant/database-path.ts';
 import { CheckpointMeta } from '../../../../src/tenant/pages/checkpoint-meta.ts';
 import { WorkerPool } from '../../../../src/tenant/main/worker-pool.ts';
 import { incarnation, outcomeOf, TenantSite } from '../../../support/tenant-site.ts';
@@ -65,4 +66,29 @@ test("a chain of long compound queries does not overflow the worker's stack", as
   const result = await site.engine.openSession().execute({ sql, parameters: [], rowsMax: 1 });
   expect(result).toMatchObject({ rows: [[9_801]] });
   await site.close();
+});
+
+test("a broken invariant in the sys tenant's thread copies no WAL into a database file", async () => {
+  const fatal = Promise.withResolvers<Error>();
+  const pool = new WorkerPool({ workers: 1, onFatal: fatal.resolve });
+  const root = mkdtempSync(join(tmpdir(), 'obs-pool-'));
+  // The order in which an ending thread closes connections is arbitrary, so it gets several databases.
+  const directories = Array.from({ length: 8 }, (_, index) => join(root, String(index)));
+  const channels = directories.map(() =>
+    pool.attach(vi.fn(), vi.fn(), { tenant: 'sys', isVital: true, move: vi.fn() }),
+  );
+  const statement = { sql: 'CREATE TABLE t (n)', parameters: [], rowsMax: 0, internal: true };
+  for (const [index, channel] of channels.entries()) {
+    await channel.ask('recover', { directory: directories[index], tenantName: 'sys', incarnation });
+    await channel.ask('start', { mode: 'leader', pageBytes: 4096, stagedFromBytes: 2 ** 30 });
+    await channel.ask('write', { statement, foreignKeys: true });
+  }
+  const sizes = () =>
+    directories.flatMap(each => ['', '-wal'].map(end => statSync(databasePath(each) + end).size));
+  const before = sizes();
+  channels[0].send('promote', {}, { settle: () => undefined });
+  expect((await fatal.promise).message).toContain('a follower is promoted');
+  await pool.close();
+  expect(sizes()).toEqual(before);
+  rmSync(root, { recursive: true });
 });
