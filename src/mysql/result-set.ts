@@ -48,20 +48,17 @@ export function encodeResultSet(
 }
 
 /**
- * Encodes the columns and the first rows of a streamed result. Returns the encoder of later rows, which
- * throws OBS_SQL_STREAMED_TYPE instead of sending a value that the client would misread.
+ * Encodes the columns of a streamed result, whose types fit the `known` rows. Returns the encoder of its
+ * rows, which throws OBS_SQL_STREAMED_TYPE instead of sending a value that the client would misread.
  */
 export function beginResultSet(
   writer: PacketWriter,
-  { columns, rows: first }: ResultSet,
-  samples: ResultSet['rows'],
+  { columns, rows: known }: ResultSet,
   protocol: 'text' | 'binary',
   frame: ResultFrame,
 ): (rows: ResultSet['rows']) => void {
-  const known = [...first, ...samples];
   const types = columns.map((column, position) => streamedColumnType(column, known, position));
   encodeHead(writer, columns, types, frame);
-  encodeRows(writer, first, types, protocol, frame);
   return rows => {
     const misfit = types.findIndex((each, position) => !stillFits(each, rows, position, protocol));
     if (misfit >= 0) throw new ObError('OBS_SQL_STREAMED_TYPE', { column: columns[misfit]?.name });

@@ -13,7 +13,6 @@ import { encodeLibsqlFailure, libsqlCommand } from '../mysql/libsql-command.ts';
 import type { Packet } from '../mysql/packet-reader.ts';
 import type { PacketWriter } from '../mysql/packet-writer.ts';
 import {
-  beginResultSet,
   encodeDeclaredColumns,
   encodeParameters,
   encodeResultSet,
@@ -245,35 +244,31 @@ export class ConnectionCommands {
     sequence: number,
     moreResults = false,
   ): Promise<number> {
-    const writer = this.#writer;
+    const { columns, rest } = answer;
+    const { characterSet, localTime: _, ...frame } = this.#frame(moreResults);
+    const { timeZone } = this.#session.settings;
+    const format = { columns, protocol, frame, timeZone, characterSetName: characterSet?.name };
     let next = sequence;
     try {
-      const encodeRows = beginResultSet(
-        writer.start(next),
-        answer,
-        answer.rest.samples,
-        protocol,
-        this.#frame(moreResults),
-      );
       for (let isLast = false; !isLast;) {
-        next = writer.sequence;
-        await this.#channel.send(writer.take(), true);
+        const batch = await rest.nextPackets({ ...format, sequence: next });
+        ({ isLast, sequence: next } = batch);
+        // A proxy's frame takes its packet number from the writer.
+        this.#writer.start(next);
+        const { buffer, byteOffset, length } = batch.bytes;
+        await this.#channel.send(Buffer.from(buffer, byteOffset, length), true);
         if (this.#channel.closed) return next;
-        const batch = await answer.rest.next();
-        writer.start(next);
-        encodeRows(batch.rows);
-        ({ isLast } = batch);
       }
-      encodeEnd(writer, this.#capabilities, this.#frame(moreResults));
-      next = writer.sequence;
     } catch (error) {
-      // The client has part of the result, so a proxy must not run the statement again.
+      // The client may have part of the result, so a proxy must not run the statement again.
       this.#session.progress = 'unknown';
       throw new NumberedError(error, next, [], false);
     } finally {
-      answer.rest.close();
+      rest.close();
     }
-    await this.#channel.send(writer.take(), moreResults);
+    encodeEnd(this.#writer.start(next), this.#capabilities, this.#frame(moreResults));
+    next = this.#writer.sequence;
+    await this.#channel.send(this.#writer.take(), moreResults);
     return next;
   }
 

@@ -193,7 +193,7 @@ export interface RowsAnswer {
   readonly kind: 'rows';
   readonly columns: readonly Column[];
   readonly rows: readonly (readonly Cell[])[];
-  /** Present if `rows` holds only the first rows. The reader must close this stream. */
+  /** Present for a large result, whose `rows` is empty. The reader must close this stream. */
   readonly rest?: RowStream;
   /** Present for a write with RETURNING. */
   readonly written?: { readonly changes: number };

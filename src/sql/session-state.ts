@@ -10,7 +10,7 @@ import type { WallMicros } from '../base/scalars.ts';
 import { errorFields } from '../mysql/answers.ts';
 import type { SessionPurpose } from '../mysql/proxy-login.ts';
 import type { Clock } from '../platform/clock.ts';
-import type { DoneResult, RowStream } from '../tenant/engine.ts';
+import type { DoneResult, PacketBatch, RowBatch, RowStream } from '../tenant/engine.ts';
 import { DatabaseNames, databaseNameVariable, isSystemDatabase } from './database-names.ts';
 import type { TenantAccess } from './directory.ts';
 import { type CommandRunner, plainRunner } from './identified-command.ts';
@@ -293,10 +293,10 @@ export class SessionState implements DialectContext {
 
   /** The same stream, which notes its rows, warnings and failure here as it is read. */
   noting(stream: RowStream, countsRows: boolean): RowStream {
-    const next = async () => {
+    const noted = async <Batch extends RowBatch | PacketBatch>(reading: Promise<Batch>): Promise<Batch> => {
       try {
-        const batch = await stream.next();
-        if (countsRows) this.foundRows += batch.rows.length;
+        const batch = await reading;
+        if (countsRows) this.foundRows += 'rows' in batch ? batch.rows.length : batch.count;
         this.addWarnings(batch.warnings.map(reviveError));
         return batch;
       } catch (error) {
@@ -304,7 +304,11 @@ export class SessionState implements DialectContext {
         throw error;
       }
     };
-    return { ...stream, next };
+    return {
+      ...stream,
+      next: () => noted(stream.next()),
+      nextPackets: format => noted(stream.nextPackets(format)),
+    };
   }
 
   /**

@@ -424,8 +424,12 @@ export class Session {
   async #firstRow(plan: EnginePlan, parameters: readonly Cell[]): Promise<readonly Cell[]> {
     const answer = await this.#runEngine(plan, parameters);
     if (answer.kind !== 'rows') return [];
-    answer.rest?.close();
-    return answer.rows[0] ?? [];
+    try {
+      const { rows } = answer.rest === undefined ? answer : await answer.rest.next();
+      return rows[0] ?? [];
+    } finally {
+      answer.rest?.close();
+    }
   }
 
   /** Columns of a plan's result, without running it. Empty where they are only known by running it. */

@@ -12,6 +12,7 @@ import type { ErrorDetails, ObError } from '../base/errors.ts';
 import type { LogChunk } from '../base/log-access.ts';
 import type { Lsn, Scn } from '../base/scalars.ts';
 import type { TenantUsage } from '../base/tenant-usage.ts';
+import type { ResultFrame } from '../mysql/result-set.ts';
 
 /** Identifies a write, so that it commits at most once (`request-slots.ts`). */
 export interface RequestId {
@@ -109,11 +110,29 @@ export interface RowBatch {
   readonly warnings: readonly StatementWarning[];
 }
 
-/** The remaining rows of a large result, from the same snapshot. The session is busy until `close`. */
+/** How the MySQL port sends a result. It crosses to the worker, so it has names in place of conversions. */
+export interface PacketFormat {
+  readonly columns: readonly Column[];
+  readonly protocol: 'text' | 'binary';
+  readonly frame: Omit<ResultFrame, 'characterSet' | 'localTime'>;
+  readonly characterSetName: string | undefined;
+  readonly timeZone: string | undefined;
+  /** The number of the batch's first packet. */
+  readonly sequence: number;
+}
+
+/** The packets of `count` rows. The first batch begins with the columns, and the last has no terminator. */
+export interface PacketBatch extends Omit<RowBatch, 'rows'> {
+  readonly bytes: Uint8Array;
+  readonly count: number;
+  /** The number of the next packet. */
+  readonly sequence: number;
+}
+
+/** The rows of a large result, from one snapshot, in either form. The session is busy until `close`. */
 export interface RowStream {
-  /** Synthetic rows with the extreme values of the result's numeric columns, for choosing their types. */
-  readonly samples: readonly (readonly Cell[])[];
   next(): Promise<RowBatch>;
+  nextPackets(format: PacketFormat): Promise<PacketBatch>;
   close(): void;
 }
 
@@ -139,19 +158,24 @@ export interface DoneResult {
   readonly warnings?: readonly StatementWarning[];
 }
 
-export type StatementResult =
-  | {
-      readonly kind: 'rows';
-      readonly columns: readonly Column[];
-      readonly rows: readonly (readonly Cell[])[];
-      /** The columns with no declared type that hold a whole REAL, which looks like an INTEGER in `rows`. */
-      readonly realColumns?: readonly number[];
-      /** The changes made by a statement with RETURNING. */
-      readonly written?: DoneResult;
-      readonly rest?: RowStream;
-      readonly warnings?: readonly StatementWarning[];
-    }
-  | DoneResult;
+export interface RowsResult {
+  readonly kind: 'rows';
+  readonly columns: readonly Column[];
+  readonly rows: readonly (readonly Cell[])[];
+  /** The columns with no declared type that hold a whole REAL, which looks like an INTEGER in `rows`. */
+  readonly realColumns?: readonly number[];
+  /** The changes made by a statement with RETURNING. */
+  readonly written?: DoneResult;
+  /** With this, `rows` is empty. */
+  readonly rest?: RowStream;
+  readonly warnings?: readonly StatementWarning[];
+  /** Only inside a worker: the result must be streamed. */
+  readonly isLarge?: true;
+  /** Only between a worker and its session: the id of the rows (`worker/held-results.ts`). */
+  readonly heldAs?: string;
+}
+
+export type StatementResult = RowsResult | DoneResult;
 
 /** The result shows only that rows changed. LAST_INSERT_ID(value) and warnings may reveal stored values. */
 export const isProvisional = (result: StatementResult): boolean =>

@@ -158,6 +158,7 @@ function isSmallResult(value: unknown): value is Rows {
     result.warnings === undefined &&
     result.realColumns === undefined &&
     result.written === undefined &&
+    result.heldAs === undefined &&
     result.rows.length <= fastRowsMax
   );
 }

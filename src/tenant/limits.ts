@@ -57,11 +57,15 @@ export const fastBytesMax = 33_554_432;
 /** Column lists of results that the main thread keeps decoded, and the longest one as JSON. */
 export const columnListsKeptMax = 512;
 export const columnListTextMax = 8_192;
-/** A larger result is streamed, if the caller can take it so. The first batch has this size. */
+/** A larger result is streamed, if the caller can take it so. This much of it decides its column types. */
 export const streamFromBytes = 2_097_152;
+/** A worker reads a streamed result up to this size at once. A larger one runs again, as a cursor. */
+export const heldResultBytesMax = 8_388_608;
+/** While a worker's unsent results have this size, it reads no further one at once. */
+export const heldResultsBytesMax = 33_554_432;
 /** Rows of a streamed result that SQLite searches, in one call, for values that need a wider column type. */
 export const sampledRowsMax = 1_000_000;
-/** The size of later batches. Minor GCs free small ones, which keep the worker free for other tenants. */
+/** The size of its batches. Minor GCs free small ones, which keep the worker free for other tenants. */
 export const streamBatchBytes = 131_072;
 /** Memory that a result may use in a worker if it is not streamed. */
 export const engineResultBytesMax = 536_870_912;

@@ -7,7 +7,6 @@
  * sequence is committed (K4).
  */
 import type { ErrorCode } from '../base/catalogue.ts';
-import type { Column } from '../base/cell.ts';
 import type { ErrorDetails, ObError } from '../base/errors.ts';
 import type { LogChunk, LogPosition } from '../base/log-access.ts';
 import type { Lsn, Scn } from '../base/scalars.ts';
@@ -16,11 +15,13 @@ import type {
   AppliedLog,
   CommitOutcome,
   OutcomeId,
+  PacketBatch,
+  PacketFormat,
   Parameter,
   PlannedSchema,
   RequestId,
   RowBatch,
-  RowStream,
+  RowsResult,
   StatementDescription,
   StatementResult,
   WholeStatement,
@@ -217,10 +218,12 @@ export interface WorkerOperations {
   /** Starts a query that is read in batches. Outside transactions it gets a snapshot of its own. */
   openCursor: {
     request: { session: SessionHandle; statement: Statement; inTransaction: boolean };
-    answer: RowBatch & Pick<RowStream, 'samples'> & { readonly columns: readonly Column[] };
+    answer: RowsResult;
   };
-  fetch: { request: { session: SessionHandle }; answer: RowBatch };
-  closeCursor: { request: { session: SessionHandle }; answer: null };
+  /** The next batch of a held result: packets if there is a `format`, and otherwise rows. */
+  fetch: { request: { heldAs: string; format?: PacketFormat | undefined }; answer: RowBatch | PacketBatch };
+  /** Ends a session's cursor, and releases a held result. */
+  closeCursor: { request: { session?: SessionHandle; heldAs?: string | undefined }; answer: null };
   /** `isFinal`: the writer has been passed on, so a COMMIT that is refused rolls back. */
   commit: {
     request: { session: SessionHandle; isFinal: boolean; outcome?: CommitOutcome | undefined };

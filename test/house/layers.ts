@@ -40,7 +40,7 @@ export const layers: Readonly<Record<string, Layer>> = {
   mysql: { imports: core },
   libsql: { imports: [...core, 'mysql'] },
   builtins: { imports: ['base'] },
-  tenant: { imports: [...core, 'builtins'] },
+  tenant: { imports: [...core, 'mysql', 'builtins'] },
   archive: { imports: core },
   standby: { imports: [...core, 'archive'] },
   logstream: { imports: [...core, 'palf', 'rpc'] },

@@ -13,6 +13,9 @@ import type {
   ChainOutcome,
   CommitOutcome,
   EngineSession,
+  PacketBatch,
+  PacketFormat,
+  RowBatch,
   RowStream,
   SessionOptions,
   StatementDescription,
@@ -21,13 +24,13 @@ import type {
   WholeTransaction,
 } from '../engine.ts';
 import { EngineTransaction, type TransactionHost } from './engine-transaction.ts';
-import { ask, askAgain, ignored } from './gated-requests.ts';
+import { ask, askAgain } from './gated-requests.ts';
 import { sharedWorkerMsMax } from '../isolation/interrupt-check.ts';
 import { textBytesPerMs } from '../isolation/limits.ts';
 import { StatementLimit } from '../isolation/statement-limit.ts';
-import { streamFromBytes } from '../limits.ts';
+import { heldResultBytesMax, streamFromBytes } from '../limits.ts';
 import type { LongRead, LongReadOrder, LongReadResult, SeenWal } from './long-reads.ts';
-import { type AnswerTaker, PendingAnswer, UndoneAnswer } from './pending-answer.ts';
+import { type AnswerTaker, ignored, PendingAnswer, UndoneAnswer } from './pending-answer.ts';
 import { startsAsRead } from '../statement-guard.ts';
 import type { SessionHandle, Statement } from '../worker-messages.ts';
 
@@ -54,6 +57,13 @@ export interface UndoCount {
   readonly ended: number;
 }
 
+/** A result that is being streamed, with the reason to stop it. */
+interface OpenStream {
+  /** Undefined while its cursor opens. */
+  readonly heldAs: string | undefined;
+  interruption?: Error;
+}
+
 type Order = Omit<LongReadOrder, 'path'>;
 type Run = () => Promise<StatementResult>;
 
@@ -70,8 +80,7 @@ export class TenantSession implements EngineSession {
   readonly #waiting: (() => void)[] = [];
   #cancelWait: ((error: ObError) => void) | undefined;
   #longRead: LongRead | undefined;
-  /** The result that is being streamed, with the reason to stop it. */
-  #stream: { interruption?: Error } | undefined;
+  #stream: OpenStream | undefined;
   #lockWaitMs: number | undefined;
   #closed = false;
 
@@ -112,13 +121,16 @@ export class TenantSession implements EngineSession {
       const { inTransaction } = this;
       this.#limit.begin(sql, request.timeoutMs);
       try {
-        return await (isLarge ? this.#runIsolated(run) : run());
+        return this.#streamed(await (isLarge ? this.#runIsolated(run) : run()));
       } catch (failure) {
-        return this.#afterFailure(failure, inTransaction, run).catch((error: unknown) => {
-          if (streamedRowsMax === undefined || !isWorthStreaming(error)) throw error;
-          this.#transaction.throwNotice();
-          return this.#openStream({ ...statement, rowsMax: streamedRowsMax }, weak, inTransaction);
-        });
+        return this.#afterFailure(failure, inTransaction, run).then(
+          result => this.#streamed(result),
+          (error: unknown) => {
+            if (streamedRowsMax === undefined || !needsCursor(error)) throw error;
+            this.#transaction.throwNotice();
+            return this.#openCursor({ ...statement, rowsMax: streamedRowsMax }, weak, inTransaction);
+          },
+        );
       }
     });
   }
@@ -157,7 +169,7 @@ export class TenantSession implements EngineSession {
         }
         return { results };
       } catch (failure) {
-        return isWorthStreaming(failure) && this.inTransaction ? { results } : { results, failure };
+        return needsCursor(failure) && this.inTransaction ? { results } : { results, failure };
       } finally {
         await ended;
       }
@@ -377,38 +389,49 @@ export class TenantSession implements EngineSession {
     return undefined;
   }
 
-  /**
-   * Runs a query again whose result was too large to return whole. The first batch passes the commit pipeline
-   * like any response. That proves the snapshot committed, so later batches wait for nothing.
-   */
-  async #openStream(statement: Statement, weak: boolean, inTransaction: boolean): Promise<StatementResult> {
-    const session = this.#handle;
-    const stream: { interruption?: Error } = {};
-    this.#stream = stream;
-    const rest: Omit<RowStream, 'samples'> = {
-      next: () =>
-        this.#inOrder(() => {
-          if (stream.interruption !== undefined) throw stream.interruption;
-          return this.#host.channel.ask('fetch', { session });
-        }),
-      close: () => this.#closeStream(),
-    };
+  /** Runs a query again whose result was too large for its worker to hold. */
+  async #openCursor(statement: Statement, weak: boolean, inTransaction: boolean): Promise<StatementResult> {
+    this.#closeStream();
+    const stream = (this.#stream = { heldAs: undefined });
     try {
-      const request = { session, statement, inTransaction };
-      const { isLast, samples, ...first } = await ask(this.#host, 'openCursor', request, this.#claimOf(weak));
-      if (!isLast) return { kind: 'rows', ...first, rest: { ...rest, samples } };
-      rest.close();
-      return { kind: 'rows', ...first };
+      const request = { session: this.#handle, statement, inTransaction };
+      const result = await ask(this.#host, 'openCursor', request, this.#claimOf(weak));
+      if (result.heldAs === undefined) this.#closeStream();
+      return this.#streamed(result, stream);
     } catch (error) {
-      rest.close();
+      this.#closeStream();
       throw error instanceof UndoneAnswer ? error.reason : error;
     }
   }
 
+  /**
+   * Gives a held result its stream. Its answer has passed the commit pipeline. That proves the snapshot
+   * committed, so the batches wait for nothing.
+   */
+  #streamed(answer: StatementResult, opened?: OpenStream): StatementResult {
+    if (answer.kind !== 'rows' || answer.heldAs === undefined) return answer;
+    const { heldAs, ...result } = answer;
+    // The caller of a read that was killed never gets its stream.
+    if (opened === undefined) this.#closeStream();
+    const stream: OpenStream = (this.#stream = { ...opened, heldAs });
+    const fetch = (format?: PacketFormat): Promise<RowBatch | PacketBatch> =>
+      this.#inOrder(() => {
+        if (stream.interruption !== undefined) throw stream.interruption;
+        return this.#host.channel.ask('fetch', { heldAs, format });
+      });
+    const rest: RowStream = {
+      next: () => fetch() as Promise<RowBatch>,
+      nextPackets: format => fetch(format) as Promise<PacketBatch>,
+      close: () => this.#closeStream(),
+    };
+    return { ...result, rest };
+  }
+
   #closeStream(): void {
     if (this.#stream === undefined) return;
+    const { heldAs } = this.#stream;
     this.#stream = undefined;
-    this.#host.channel.send('closeCursor', { session: this.#handle }, ignored);
+    this.#host.channel.send('closeCursor', { session: this.#handle, heldAs }, ignored);
   }
 
   /**
@@ -538,7 +561,8 @@ const needsWorker: ReadonlySet<string> = new Set([
 const mayBeRewound = (error: unknown): boolean =>
   isObError(error, 'OBS_SQL_IO') || isObError(error, 'OBS_SQL_CORRUPT');
 
-const isWorthStreaming = (error: unknown): boolean =>
+const needsCursor = (error: unknown): boolean =>
   isObError(error, 'OBS_SQL_RESULT_TOO_LARGE') &&
   error.details['unit'] === 'bytes' &&
-  error.details['max'] === streamFromBytes;
+  Number(error.details['max']) >= streamFromBytes &&
+  Number(error.details['max']) <= heldResultBytesMax;

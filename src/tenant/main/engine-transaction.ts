@@ -20,9 +20,9 @@ import {
   type WholeTransaction,
 } from '../engine.ts';
 import type { EngineLimits } from '../engine-limits.ts';
-import { ask, askAgain, ignored, type RequestHost } from './gated-requests.ts';
+import { ask, askAgain, type RequestHost } from './gated-requests.ts';
 import type { StatementLimit } from '../isolation/statement-limit.ts';
-import { EndedTransaction, PendingAnswer, UndoneAnswer, UntoldStep } from './pending-answer.ts';
+import { EndedTransaction, ignored, PendingAnswer, UndoneAnswer, UntoldStep } from './pending-answer.ts';
 import { firstWord } from '../statement-guard.ts';
 import type { SessionHandle, Statement, TransactionStart, WorkerOperations } from '../worker-messages.ts';
 import { deferForeignKeysBit } from '../write-pragmas.ts';

@@ -2,15 +2,10 @@
 import type { StatementLimit } from '../isolation/statement-limit.ts';
 import { type AnswerHost, PendingAnswer, UndoneAnswer } from './pending-answer.ts';
 import type { OperationName, WorkerOperations } from '../worker-messages.ts';
-import type { Settler, WorkerChannel } from './worker-pool.ts';
 
 export interface RequestHost extends AnswerHost {
-  readonly channel: WorkerChannel;
   refuseAll(): void;
 }
-
-/** For a request whose outcome does not matter. */
-export const ignored: Settler<unknown> = { settle: () => undefined };
 
 /** `claim`: the term that must still be current when the response leaves. */
 export function ask<Name extends OperationName>(

@@ -7,15 +7,20 @@
 import { must } from '../../base/assert.ts';
 import type { ObError } from '../../base/errors.ts';
 import type { CommitPipeline, ReplyWaiter } from './commit-pipeline.ts';
+import type { RowsResult } from '../engine.ts';
 import type { StatementLimit } from '../isolation/statement-limit.ts';
 import type { OperationName, WorkerOperations } from '../worker-messages.ts';
-import type { Settled, Settler } from './worker-pool.ts';
+import type { Settled, Settler, WorkerChannel } from './worker-pool.ts';
 
 export interface AnswerHost {
   readonly pipeline: CommitPipeline;
+  readonly channel: WorkerChannel;
   /** Returns an error if data read in term `claim` may no longer be presented as current. */
   outdated(claim: number): ObError | undefined;
 }
+
+/** For a request whose outcome does not matter. */
+export const ignored: Settler<unknown> = { settle: () => undefined };
 
 export interface AnswerTaker<Value> {
   readonly resolve: (value: Value) => void;
@@ -70,7 +75,7 @@ export class PendingAnswer<Name extends OperationName>
       (this.#claim === undefined || isKept ? undefined : this.#host.outdated(this.#claim)) ?? refusal;
     if (settled.kind === 'answer') {
       if (outdated === undefined) this.#taker.resolve(settled.value);
-      else this.#taker.reject(this.#kind === 'step' ? new UntoldStep(outdated) : outdated);
+      else this.#withhold(this.#kind === 'step' ? new UntoldStep(outdated) : outdated);
       return;
     }
     const error = outdated ?? settled.error;
@@ -80,7 +85,15 @@ export class PendingAnswer<Name extends OperationName>
 
   undone(error: ObError): void {
     const changes = this.#kind === 'write' || this.#kind === 'step';
-    this.#taker.reject(changes ? error : new UndoneAnswer(error));
+    this.#withhold(changes ? error : new UndoneAnswer(error));
+  }
+
+  /** The session never learns of rows that the worker holds for this answer. */
+  #withhold(error: Error): void {
+    const value = this.#settled?.kind === 'answer' ? this.#settled.value : null;
+    const heldAs = (value as Partial<RowsResult> | null)?.heldAs;
+    if (heldAs !== undefined) this.#host.channel.send('closeCursor', { heldAs }, ignored);
+    this.#taker.reject(error);
   }
 }
 

@@ -16,7 +16,7 @@ import type { SpaceClaim, SpaceLedger } from '../space/ledger.ts';
 import { giveBackMsMax, spaceReviewMs } from '../space/limits.ts';
 import { errorMessage } from '../worker-messages.ts';
 import type { SessionHost } from './engine-session.ts';
-import { ignored } from './gated-requests.ts';
+import { ignored } from './pending-answer.ts';
 import type { WriterTurn } from './writer-queue.ts';
 
 interface StagingSpace {

@@ -7,7 +7,7 @@
  */
 import { assert, must, unreachable } from '../../base/assert.ts';
 import { isObError, ObError, reviveError } from '../../base/errors.ts';
-import type { StatementResult } from '../engine.ts';
+import type { RowsResult, StatementResult } from '../engine.ts';
 import { isPlainDone } from '../flat-messages.ts';
 import { beginStatement, hasRunLong, showRequest } from '../isolation/interrupt-check.ts';
 import {
@@ -20,6 +20,7 @@ import {
 import { isSqliteError, statementError } from '../sqlite-errors.ts';
 import { resultBytes } from './cells.ts';
 import { beginsWrite, HeldRequests } from './held-requests.ts';
+import { HeldResults } from './held-results.ts';
 import { asStatement, markFault } from './statement-faults.ts';
 import { type NumberedCommit, TenantCore } from './tenant-core.ts';
 import {
@@ -56,6 +57,7 @@ export class TenantRequestHandler {
   /** The owners of a staged commit that has not taken effect yet, and the newest commit before it. */
   #unanswered: (Committers & { readonly sequence: number }) | undefined;
   readonly #held = new HeldRequests();
+  readonly #results = new HeldResults();
   /** The room left for the results of the writer's chain of steps. It has ended unless this is positive. */
   #chainBytes = 0;
 
@@ -96,7 +98,7 @@ export class TenantRequestHandler {
     if (core.hasUncapturedCommit) return false;
     try {
       if (!statement.internal) core.refuseIfDamaged();
-      this.#answer(id, core.read(statement, mayLeave, true));
+      this.#answer(id, this.#holdIfLarge(core.read(statement, mayLeave, true)));
     } catch (error) {
       this.#fail(id, error);
     }
@@ -289,7 +291,7 @@ export class TenantRequestHandler {
         return core.start(request.mode, request.pageBytes, request.sizeBytesMax);
       case 'read':
         if (!request.statement.internal) core.refuseIfDamaged();
-        return core.read(request.statement, request.mayLeave);
+        return this.#holdIfLarge(core.read(request.statement, request.mayLeave));
       case 'describe':
         return asStatement(() => core.runner.describe(request));
       case 'begin':
@@ -299,18 +301,16 @@ export class TenantRequestHandler {
         return null;
       case 'step':
         return request.chain === undefined
-          ? step(core, request)
+          ? this.#holdIfLarge(step(core, request))
           : this.#stepInChain(core, request, request.chain);
       case 'openCursor':
-        if (!request.inTransaction) core.beginRead(request.session);
-        return asStatement(() =>
-          core.runner.openCursor(request.session, request.statement, !request.inTransaction),
-        );
+        return this.#openCursor(core, request);
       case 'fetch':
         core.refuseIfDamaged();
-        return asStatement(() => core.runner.fetch(request.session));
+        return asStatement(() => this.#results.next(request.heldAs, request.format));
       case 'closeCursor':
-        core.runner.closeCursor(request.session);
+        if (request.session !== undefined) core.runner.closeCursor(request.session);
+        if (request.heldAs !== undefined) this.#results.release(request.heldAs);
         return null;
       case 'commit':
         if (!core.runner.commit(request.session, request.isFinal, request.outcome)) return null;
@@ -374,14 +374,30 @@ export class TenantRequestHandler {
         core.rest();
         return null;
       case 'suspend':
-        return core.suspend();
+        return this.#results.isEmpty ? core.suspend() : 'in-use';
       case 'close':
         this.#abandonStaged(core, errorMessage(new ObError('OBS_SQL_SERVER_SHUTDOWN')));
+        this.#results.clear();
         this.#core = undefined;
         return core.close().then(() => null);
       default:
         return unreachable(request);
     }
+  }
+
+  #holdIfLarge(answer: WorkerOperations['read' | 'step']['answer']): Answer {
+    return answer?.kind === 'rows' && answer.isLarge === true ? this.#results.hold(answer) : answer;
+  }
+
+  #openCursor(core: TenantCore, request: WorkerOperations['openCursor']['request']): RowsResult {
+    const { session, statement, inTransaction } = request;
+    if (!inTransaction) core.beginRead(session);
+    const { runner } = core;
+    const { isLast, samples, ...first } = asStatement(() =>
+      runner.openCursor(session, statement, !inTransaction),
+    );
+    if (isLast) return { kind: 'rows', ...first };
+    return this.#results.hold(first, { samples, next: () => runner.fetch(session) });
   }
 
   /** A step that fails, runs long or uses up the room ends its chain. */

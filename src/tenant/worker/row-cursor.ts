@@ -1,6 +1,6 @@
 /** A query that the worker reads in batches. It occupies its connection until the last batch or `close`. */
 import type Database from 'better-sqlite3';
-import type { Cell } from '../../base/cell.ts';
+import type { Cell, Column } from '../../base/cell.ts';
 import { ObError } from '../../base/errors.ts';
 import { rowBytes, shrinkIntegers } from './cells.ts';
 import { exactMark, type RowBatch } from '../engine.ts';
@@ -9,6 +9,13 @@ import { sampledRowsMax } from '../limits.ts';
 import { errorMessage } from '../worker-messages.ts';
 import type { Connection } from '../pages/connection.ts';
 import { isSqliteError } from '../sqlite-errors.ts';
+
+/** The first batch of a cursor. */
+export interface FirstRows extends RowBatch {
+  readonly columns: readonly Column[];
+  /** See `sampleValues`. */
+  readonly samples: RowBatch['rows'];
+}
 
 export class RowCursor {
   /** The text that SQLite runs. */
@@ -51,6 +58,9 @@ export class RowCursor {
   }
 }
 
+const hasText = (rows: RowBatch['rows'], index: number): boolean =>
+  rows.some(row => typeof row[index] === 'string' || row[index] instanceof Uint8Array);
+
 /**
  * SQLite lets a column mix types, and a client is sent one type before any row. Returns three rows with the
  * least, the greatest and a floating-point value of each column that may be numeric. Text and blobs sort
@@ -63,9 +73,8 @@ export function sampleValues(
   first: RowBatch['rows'],
 ): Cell[][] {
   const names = first[0]?.map((_, index) => `c${index}`) ?? [];
-  const isText = (value: Cell | undefined) => typeof value === 'string' || value instanceof Uint8Array;
   const items = names.flatMap((name, index) =>
-    first.some(row => isText(row[index]))
+    hasText(first, index)
       ? ['NULL', 'NULL', 'NULL']
       : [`min(${name})`, `max(${name})`, `max(iif(typeof(${name}) = 'real', ${name}, NULL))`],
   );
@@ -83,3 +92,33 @@ export function sampleValues(
     throw error;
   }
 }
+
+/** What `sampleValues` finds, for a result whose rows are all at hand. */
+export function numericSamples(rows: RowBatch['rows'], first: RowBatch['rows']): Cell[][] {
+  const found = (first[0] ?? []).map((_, index) =>
+    hasText(first, index) ? undefined : extremes(rows, index),
+  );
+  if (found.every(values => values === undefined)) return [];
+  return [0, 1, 2].map(kind => found.map(values => values?.[kind] ?? null));
+}
+
+function extremes(rows: RowBatch['rows'], index: number): Cell[] {
+  let least: Cell = null;
+  let greatest: Cell = null;
+  let real: Cell = null;
+  for (const row of rows) {
+    const value = row[index] ?? null;
+    if (value === null) continue;
+    if (least === null || sortsBelow(value, least)) least = value;
+    if (greatest === null || sortsBelow(greatest, value)) greatest = value;
+    if (typeof value === 'number' && !Number.isSafeInteger(value)) real = value;
+  }
+  return [least, greatest, real];
+}
+
+const classOf = (value: Cell): number =>
+  value instanceof Uint8Array ? 2 : Number(typeof value === 'string');
+
+/** The order among blobs decides no type. */
+const sortsBelow = (one: Exclude<Cell, null>, other: Exclude<Cell, null>): boolean =>
+  classOf(one) === classOf(other) ? classOf(one) < 2 && one < other : classOf(one) < classOf(other);

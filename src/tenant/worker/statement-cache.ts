@@ -28,6 +28,7 @@ import {
   schemaQueryTextCachedMax,
   statementsCachedMax,
   statementTextCachedMax,
+  streamFromBytes,
 } from '../limits.ts';
 import type { Connection } from '../pages/connection.ts';
 import { RememberedId, rememberingFunction } from '../remembered-id.ts';
@@ -85,6 +86,8 @@ export class PreparedStatement {
   #bigIntegers = false;
   /** The size limit of the result that is being read. */
   #bytesMax = engineResultBytesMax;
+  /** Its size, if it was counted. */
+  #bytes = 0;
 
   constructor(
     connection: Connection,
@@ -198,9 +201,12 @@ export class PreparedStatement {
     // Discard the warnings of an earlier statement that failed.
     takeWarnings();
     this.#bytesMax = this.readOnly ? bytesMax : engineResultBytesMax;
+    this.#bytes = 0;
     const context = this.#triggerContext;
-    const result =
+    const ran =
       context === undefined ? this.#runCounting(bound, rowsMax) : this.#runFiring(context, bound, rowsMax);
+    const isLarge = this.#bytes > streamFromBytes && this.#bytesMax < engineResultBytesMax;
+    const result = isLarge && ran.kind === 'rows' ? { ...ran, isLarge } : ran;
     const warnings = takeWarnings()?.map(errorMessage);
     return warnings === undefined ? result : { ...result, warnings };
   }
@@ -331,6 +337,7 @@ export class PreparedStatement {
       }
       rows.push(row);
     }
+    this.#bytes = bytes;
     assert(rows[0] === undefined || rows[0].length === this.columns().length, 'a row has its columns');
     return rows;
   }

@@ -27,9 +27,10 @@ import {
   streamFromBytes,
   upgradableTransactionsMax,
 } from '../limits.ts';
+import { resultRoom } from './held-results.ts';
 import { keepingIds, RolledBackIds } from './id-counters.ts';
 import { ReadSet } from './read-set.ts';
-import { type RowCursor, sampleValues } from './row-cursor.ts';
+import { type FirstRows, type RowCursor, sampleValues } from './row-cursor.ts';
 import { translated, undoneTransaction, unknownStatement } from './runner-errors.ts';
 import { SchemaTraits } from './schema-traits.ts';
 import { conflict, runWhole, ShortTransaction } from './short-transaction.ts';
@@ -130,7 +131,7 @@ export class StatementRunner {
           const bound = bindable(statement.parameters);
           if (mayLeave && prepared.mayRunLong(bound))
             return (isNested ? undefined : attemptRead(prepared, bound, statement)) ?? { kind: 'runs-long' };
-          return prepared.run(bound, statement.rowsMax, statement.bytesMax);
+          return prepared.run(bound, statement.rowsMax, resultRoom(statement));
         }),
       isNested,
     );
@@ -383,7 +384,7 @@ export class StatementRunner {
     session: SessionHandle,
     { sql, parameters, rowsMax, internal, plannedFor }: Statement,
     ownsTransaction: boolean,
-  ): WorkerOperations['openCursor']['answer'] {
+  ): FirstRows {
     const connection = this.#reads.get(session)?.reader ?? this.#writerOf(session);
     this.#reads.get(session)?.readSet?.giveUp();
     try {
@@ -536,7 +537,8 @@ export class StatementRunner {
       if (kind === 'unknown') throw unknownStatement();
       // A savepoint changes nothing. Dumps set one for each table, and frameworks for a nested transaction.
       if (!prepared.readOnly && kind !== 'savepoint') throw new ObError('OBS_TENANT_READ_TRANSACTION');
-      const run = () => prepared.run(bindable(statement.parameters), statement.rowsMax, statement.bytesMax);
+      const run = () =>
+        prepared.run(bindable(statement.parameters), statement.rowsMax, resultRoom(statement));
       return readSet === undefined ? run() : readSet.record(statement, kind, run);
     } finally {
       // An I/O error has ended the snapshot.

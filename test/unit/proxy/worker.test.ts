@@ -546,9 +546,11 @@ test('a streamed result passes, and is never repeated after part of it was sent'
     session.execute = async request => {
       const result = await execute(request);
       if (result.kind !== 'rows' || result.rest === undefined) return result;
-      const next = () =>
-        Promise.reject(new ObError('OBS_TENANT_TRANSACTION_ENDED', { why: 'a leader change' }));
-      return { ...result, rest: { ...result.rest, next } };
+      const nextPackets = vi
+        .fn()
+        .mockImplementationOnce(result.rest.nextPackets)
+        .mockRejectedValue(new ObError('OBS_TENANT_TRANSACTION_ENDED', { why: 'a leader change' }));
+      return { ...result, rest: { ...result.rest, nextPackets } };
     };
     return session;
   });

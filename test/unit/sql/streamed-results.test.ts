@@ -1,7 +1,8 @@
 /** Results that are larger than one batch. */
-import { beforeAll, expect, test } from 'vitest';
+import { beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { PacketWriter } from '../../../src/mysql/packet-writer.ts';
 import { beginResultSet } from '../../../src/mysql/result-set.ts';
+import { heldResultBytesMax, heldResultsBytesMax } from '../../../src/tenant/limits.ts';
 import { rowsOf, useSqlClients } from '../../support/sql-clients.ts';
 
 const { connect, site } = useSqlClients();
@@ -28,6 +29,63 @@ test.each(['SELECT 1', 'BEGIN', 'START TRANSACTION READ ONLY'])(
   },
 );
 
+/** Returns a count of the queries that the engine runs a second time from now on. */
+function countCursors(): () => number {
+  const send = vi.spyOn(site().engine.channel, 'send');
+  onTestFinished(() => send.mockRestore());
+  return () => send.mock.calls.filter(([kind]) => kind === 'openCursor').length;
+}
+
+test.each(['SELECT 1', 'START TRANSACTION READ ONLY'])(
+  'after %s, a result runs again only if it is too large to hold',
+  async first => {
+    const [client, cursors] = [await connect(), countCursors()];
+    await client.query(first);
+    expect([(await rowsOf(client, large)).length, cursors()]).toEqual([count, 0]);
+    const body = 'y'.repeat(Math.ceil(heldResultBytesMax / count));
+    const rows = await rowsOf(client, `SELECT id, '${body}' FROM t ORDER BY id`);
+    expect([rows.map(([id]) => id), rows.at(-1)?.[1], cursors()]).toEqual([ids, body, 1]);
+  },
+);
+
+test.each(['query', 'execute'] as const)(
+  'a held result and a cursor give the same answer to %s',
+  async call => {
+    const [client, cursors] = [await connect({ charset: 'latin1', dateStrings: true }), countCursors()];
+    await client.query(`CREATE TABLE ${call}_mixed (id INT PRIMARY KEY, at TIMESTAMP, price DECIMAL(8, 2) NOT NULL,
+    small TINYINT NOT NULL, word VARCHAR(9))`);
+    await client.query(
+      `INSERT INTO ${call}_mixed SELECT id, '2026-01-01 23:00:00', id + 0.5, 1, 'Zürich' FROM t`,
+    );
+    await client.query("SET time_zone = '+02:00'");
+    const late = ['NULL', '-1', '0.5e0', '9007199254740993', "'text'", "x'00ff'"].flatMap(value =>
+      ['id', 'NULL'].map(early => `iif(id < ${count}, ${early}, ${value})`),
+    );
+    const sql = `SELECT m.*, body, ${late.join()} FROM ${call}_mixed m JOIN t USING (id) ORDER BY id`;
+    await client.query('START TRANSACTION READ ONLY');
+    const answer = async () => {
+      const [rows, fields] = await client[call](sql);
+      return {
+        rows,
+        types: fields.map(each => [each.columnType, each.flags, each.columnLength, each.characterSet]),
+      };
+    };
+    const held = await answer();
+    await client.query('BEGIN');
+    // A transaction that has the writer holds no result.
+    await client.query('SELECT id FROM t WHERE id = 1 FOR UPDATE');
+    expect([await answer(), cursors()]).toEqual([held, 1]);
+    expect(held.rows[0].slice(0, 5)).toEqual([1, '2026-01-02 01:00:00', '1.50', 1, 'Zürich']);
+    await client.query('ROLLBACK');
+  },
+);
+
+test('a variable takes a value that is streamed', async () => {
+  const client = await connect();
+  await client.query('SET @unused = 0, @n = (SELECT 7), @large = (SELECT REPEAT(body, 500) FROM t LIMIT 1)');
+  expect(await rowsOf(client, 'SELECT @n, length(@large)')).toEqual([[7, 2_500_000]]);
+});
+
 test('a streamed result may be one of several', async () => {
   const results = await rowsOf(await connect({ multipleStatements: true }), `SELECT 1; ${large}; SELECT 2`);
   expect(results.map(rows => rows.length)).toEqual([1, count, 1]);
@@ -47,13 +105,7 @@ test.each(['text', 'binary'] as const)(
   protocol => {
     const columns = [{ name: 'n', declaredType: 'INT', table: 't', originColumn: 'n' }];
     const frame = { capabilities: 0, schema: '', status: 0, warnings: 0 };
-    const encodeRows = beginResultSet(
-      new PacketWriter().start(1),
-      { columns, rows: [[1]] },
-      [],
-      protocol,
-      frame,
-    );
+    const encodeRows = beginResultSet(new PacketWriter().start(1), { columns, rows: [[1]] }, protocol, frame);
     expect(() => encodeRows([['one']])).toThrow('does not fit');
   },
 );
@@ -73,6 +125,17 @@ test('a stalled stream blocks no write, and keeps its snapshot', async () => {
   while (rows.length < count) rows.push(...(await rest.next()).rows);
   expect(new Set(rows.map(([n]) => n))).toEqual(new Set([0]));
   await session.close();
+});
+
+test('stalled streams take a bounded memory, which is free again when their sessions end', async () => {
+  const cursors = countCursors();
+  const fitting = Math.floor(heldResultsBytesMax / (count * 5_032));
+  const streams = [];
+  while (streams.length <= fitting) streams.push(await openStream());
+  expect(cursors()).toBe(1);
+  for (const { session } of streams) await session.close();
+  await (await openStream()).session.close();
+  expect(cursors()).toBe(1);
 });
 
 test('a stalled stream can be interrupted', async () => {

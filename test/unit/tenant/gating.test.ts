@@ -51,6 +51,36 @@ test('no write and no read that saw it is answered before the log has committed'
   expect(outcomes.toSorted()).toEqual(['closed', 'duplicate', 'read', 'write']);
 });
 
+const readLarge = (session: EngineSession) =>
+  session.execute({
+    sql: 'SELECT id, zeroblob(3e6) FROM t WHERE id = 2',
+    parameters: [],
+    rowsMax: 9,
+    streamedRowsMax: 9,
+  });
+
+test('a large result waits for the commit that it saw', async () => {
+  site.log.hold();
+  const before = site.log.appended.length;
+  const write = run(one, 'INSERT INTO t VALUES (2, 2)');
+  await appended(before + 1);
+  let isAnswered = false;
+  const read = readLarge(two).finally(() => (isAnswered = true));
+  await site.drained();
+  expect(isAnswered).toBe(false);
+  await Promise.all([site.log.release(), write]);
+  expect(await (await read).rest.next()).toMatchObject({ rows: [[2, { length: 3e6 }]], isLast: true });
+});
+
+test('the worker drops a large result whose answer is withheld', async () => {
+  await run(one, 'INSERT INTO t VALUES (2, 2)');
+  site.log.leased = false;
+  expect(await outcomeOf(readLarge(two))).toBe('OBS_TENANT_NOT_LEADER');
+  site.log.leased = true;
+  await site.engine.checkpoint();
+  expect(await site.engine.channel.suspend()).toBe('suspended');
+});
+
 test('the next batch runs while the one before waits for its commit', async () => {
   site.log.hold();
   const before = site.log.appended.length;
