@@ -114,6 +114,7 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
   modeChanges = 0;
   damage: ObError | null = null;
   readonly busy = new BusyTime();
+  readonly verification = (): Promise<void> | undefined => this.channel.verification();
   readonly #options: TenantEngineOptions;
   readonly #log: LogAppender & LogReader;
   readonly #sessions = new Set<TenantSession>();
@@ -173,6 +174,7 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
         else this.#ticker.busy();
         this.#scrub.waitAnew();
       },
+      onlyFollows: () => this.#mode === 'follower' && !log.isAppending(),
       onUnverified: error => this.#backgroundFailure(error, 'page check'),
       onLost: () => this.#lost(),
       recover: async attach => {
@@ -285,7 +287,7 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
       this.channel.release();
       throw error;
     }
-    this.channel.verifyFirst();
+    this.channel.opened();
     this.#ticker.start();
     this.#scrub.awaitTurn();
     this.#noteOutcomes();
