@@ -106,8 +106,7 @@ class SysCaller {
       return reply;
     };
     const urgency = sysMethods[method] === 'ranked' ? urgencyOf?.(parameters[0] as TenantId) : undefined;
-    // A method without a result is answered with null.
-    return (await this.#remoteCalls.run(send, urgency)) ?? undefined;
+    return this.#remoteCalls.run(send, urgency);
   }
 }
 

@@ -163,7 +163,7 @@ export class ArchiveIds {
   /** Null if the site knows no id. */
   async #row(place: string): Promise<StoredArchiveId | null> {
     try {
-      const row = (await this.#options.store.archiveId(place)) ?? null;
+      const row = await this.#options.store.archiveId(place);
       if (row !== null) this.#last.set(place, row);
       return row;
     } catch (error) {

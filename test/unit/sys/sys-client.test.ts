@@ -106,6 +106,7 @@ test('what is stored through another node is what its tables have, and comes bac
   expect(await store.followers(id)).toEqual([{ site: 'B', address: '127.0.0.1:1', route, former: null }]);
   expect(await store.events(id)).toEqual([event]);
   expect(await store.forgetFollower(id, 'B')).toBe(true);
+  expect([await store.storeFailure('s3://none'), await store.archiveId('s3://none')]).toEqual([null, null]);
   await store.removeTenant(id);
   expect(await tables.tenants()).toEqual([]);
 });
