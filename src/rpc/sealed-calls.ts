@@ -1,12 +1,12 @@
 /**
- * Encrypts the bodies that 0.8.0 expects to be encrypted with the site's key, on their way to another server.
- * It reads both forms. A server's calls to itself stay plain.
+ * Encrypts the bodies that hold credentials or change the site with `secret.key`, on their way to another
+ * server. A server's calls to itself stay plain.
  *
- * Until 0.10: only 0.8.0 needs `seal`. The release that drops it must still `open` what 0.9 sends, and the
- * one after that deletes this file. Before `seal` goes, `clusterNet` must pin the derived key for every
- * secret: where certificate files replace that key, the holder of any trusted certificate can relay the
- * handshake and read the frames.
+ * TLS does not make this redundant. A link proves only the cluster secret, which an arbiter has too. And
+ * where certificate files replace the derived key, the holder of any trusted certificate can relay the
+ * handshake and read the frames. So it must never accept such a body unencrypted.
  */
+import { ObError } from '../base/errors.ts';
 import type { NodeId } from '../base/scalars.ts';
 import type { NodeCalls } from './node-calls.ts';
 import type { SecretBox } from './secret-box.ts';
@@ -74,7 +74,6 @@ const forms = new Map<string, { readonly request?: Form; readonly response?: For
   ['tenant.copy', { request: valueOf('root order', 'request') }],
   ['tenant.reinstate', { request: fields('root order', 'source') }],
   ['tenant.rewind', { request: fields('root order', 'source') }],
-  // 0.8.0 lacks this call, but its password hashes get the same protection on links with certificate files.
   ['tenant.users', both(wrapped('users'))],
   ['node.operate', { request: fields('operation', 'verb', 'parameters') }],
   ['sys.store', { request: text('sys request'), response: text('sys reply') }],
@@ -87,11 +86,12 @@ export function sealedCalls(links: Required<NodeCalls>, self: NodeId, box: Secre
     const [secret, rest] = form.split(body);
     return { ...rest, sealed: Buffer.from(box.seal(secret, form.context)).toString('base64') };
   };
-  /** Throws OBS_SERVER_SECRET_KEY. */
+  /** Throws OBS_NODE_BAD_REQUEST or OBS_SERVER_SECRET_KEY. */
   const open = (form: Form | undefined, body: unknown): unknown => {
-    if (form === undefined || typeof body !== 'object' || body === null) return body;
-    const { sealed, ...rest } = body as Fields;
-    if (typeof sealed !== 'string') return body;
+    if (form === undefined) return body;
+    const { sealed, ...rest } = (body ?? {}) as Fields;
+    if (typeof sealed !== 'string')
+      throw new ObError('OBS_NODE_BAD_REQUEST', { what: `the ${form.context} is not encrypted` });
     return form.join(box.open(Buffer.from(sealed, 'base64'), form.context), rest);
   };
   return {

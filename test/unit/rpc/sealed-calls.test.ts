@@ -91,10 +91,13 @@ test.for(released)(
   },
 );
 
-test('plain bodies are accepted from another server', async () => {
-  for (const [name, , request, , response] of released) {
-    expect((await ask(other, name, request, response)).response, name).toEqual(response);
-    expect((await serve(other, name, request, response)).request, name).toEqual(request);
+test('a holder of the cluster secret alone can neither send these bodies nor answer with them', async () => {
+  const refusal = { code: 'OBS_NODE_BAD_REQUEST' };
+  for (const [name, , request, sent, response, returned] of released) {
+    if (isSealed(sent))
+      await expect(serve(other, name, request, response), name).rejects.toMatchObject(refusal);
+    if (isSealed(returned))
+      await expect(ask(other, name, request, response), name).rejects.toMatchObject(refusal);
   }
 });
 
