@@ -4,7 +4,6 @@
  * SQLite's own heap limit has no effect in this build, which keeps no memory statistics.
  */
 import { writeFileSync } from 'node:fs';
-import { setTimeout } from 'node:timers/promises';
 import { memoryShares } from '../base/limits.ts';
 import { bytesText } from '../base/quantities.ts';
 import type { Usage } from '../base/resource-plan.ts';
@@ -62,25 +61,29 @@ export class WorkCounter {
 }
 
 /** Resolves with the reason when the process must end. While there is no work, it sets no timer. */
-export async function watchMemory(work: WorkCounter): Promise<string> {
+export function watchMemory(work: WorkCounter): Promise<string> {
+  const { promise, resolve } = Promise.withResolvers<string>();
   let [seen, looks, baseline] = [0, 0, 0];
-  for (;;) {
+  const look = (): void => {
     const { count } = work;
     if (count !== seen) {
       seen = count;
       if (looks++ % looksPerBaseline === 0) baseline = residentBytes() ?? baseline;
-      await setTimeout(lookMs);
+      timer.refresh();
     } else if (count % 2 === 0) {
-      await work.whenChanged(count);
       looks = 0;
+      void work.whenChanged(count).then(look);
     } else {
       const excess = memoryExcess((residentBytes() ?? baseline) - baseline, memoryUsage);
-      if (excess !== null && work.count === count) return excess;
+      if (excess !== null && work.count === count) return resolve(excess);
       // What this work keeps must not count for the next.
       looks = 0;
-      await setTimeout(measureMs);
+      setTimeout(look, measureMs);
     }
-  }
+  };
+  // A new timer and promise for each look would double what the watch costs a lightly loaded worker.
+  const timer = setTimeout(look, lookMs);
+  return promise;
 }
 
 /** It ends a process at once, as SIGKILL does, and tells the parent why. */
