@@ -5,7 +5,7 @@
  *
  * Only chooses between `resume` and `rollback`, whose own guards keep W1. Must never continue an undecided
  * failover or manual half. While the other site is unreachable, it acts only on a seal in the archive, and
- * only under the site lease. Anything else would delay a failover, or could open beside a forced one.
+ * only under the site lease. Anything else would delay a failover.
  */
 import { isObError } from '../base/errors.ts';
 import { isSilence } from '../base/silence.ts';
@@ -13,6 +13,7 @@ import { type CommandResult, type RoleCommand, runCommand } from './commands.ts'
 import type { SiteDescription } from './protocol/control-ops.ts';
 import { onBehalfOf } from './group/membership.ts';
 import { call, type Procedure, type RoleContext } from './procedure.ts';
+import { protectionOf } from './protection/record.ts';
 import type { RoleRow, SealRecord } from './row.ts';
 import { findArchivedSeal, takeArchivedSeal } from './switchover/archived-seal.ts';
 import { refuseOtherTenant } from './switchover/seal-search.ts';
@@ -108,6 +109,8 @@ export class Recovery {
     const context = this.#context;
     const peer = context.settings.heldLease?.peer;
     if (!isUndecidedSwitchover(row) || row.group !== undefined || context.owesRestartCheck()) return null;
+    // Such a primary acknowledges nothing without its standby, and could no longer fail over.
+    if (protectionOf(row).mode === 'maximum-protection') return null;
     const isPair = peer !== undefined && peer === row.operation?.peer?.site;
     return isPair ? yield* findArchivedSeal(context, row) : null;
   }

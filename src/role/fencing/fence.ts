@@ -45,7 +45,12 @@ export const wroteHistory = (row: RoleRow): boolean =>
 
 /** True if the sign obliges this site to stop at once. The core checks this before any effect. */
 export const mustStop = (row: RoleRow, sign: EpochSign): boolean =>
-  supersedes(sign, row) && (holdsWrites(row) || (wroteHistory(row) && sign.certainty === 'opened'));
+  supersedes(sign, row) &&
+  (holdsWrites(row) || (wroteHistory(row) && sign.certainty === 'opened' && !mayEchoGrant(row, sign)));
+
+/** Any standby may have read the claim that this site has stored for its target, which may never open. */
+const mayEchoGrant = ({ sealed }: RoleRow, { epoch, isReport }: EpochSign): boolean =>
+  isReport === true && sealed?.promisedIn !== undefined && epoch === sealed.epoch + 1;
 
 /** Handles a newer epoch: a primary stops, and a standby records the epoch. Returns the resulting row. */
 export function* heedEpoch(context: RoleContext, seen: EpochSign): Procedure<RoleRow> {
@@ -359,6 +364,7 @@ export function* releaseSeal(
       passedOver: passedOverBy(row, sign),
       ...(archivedSeal && { archivedSeal }),
       ...(row.sealed && isOpenedByTarget(row.sealed, sign) && withPromiseOn(row.sealed, row)),
+      ...(mayEchoGrant(row, sign) && { promisedEpoch: sign.epoch }),
       sealed: null,
       operation: null,
       step: null,

@@ -4,6 +4,8 @@
  */
 import { expect, test } from 'vitest';
 import { ObError } from '../../../src/base/errors.ts';
+import { epochWaiver, Waivers } from '../../../src/role/observer/waivers.ts';
+import { initialProtection } from '../../../src/role/protection/record.ts';
 import { epochShownBy } from '../../../src/role/switchover/archived-seal.ts';
 import { checkAll } from '../../sim/role/invariants/all.ts';
 import { command, freshCommand, primaries, refusalOf, restart, runUntil } from '../../sim/role/scenario.ts';
@@ -152,4 +154,54 @@ test.for([false, true])('a decided failover outlasts a failing engine (after a r
   isFailing = false;
   restart(world);
   expect(primaries(world)).toEqual(['B']);
+});
+
+test.for([
+  { mode: 'maximum-availability', written: ['B'] },
+  { mode: 'maximum-protection', written: [] },
+])(
+  'a target that is cut off opens only if it may then acknowledge commits alone: %j',
+  ({ mode, written }) => {
+    const world = newWorld({ transport: 'both' });
+    const b = world.site('B');
+    b.row = { ...b.row, protection: { ...initialProtection, mode } };
+    restart(world, 'B');
+    Object.assign(b.settings, { heldLease: { enrolment: 'one', peer: 'A' } });
+    cutAt('S3', world);
+    restart(world);
+    expect(primaries(world)).toEqual(written);
+  },
+);
+
+/** A is sealed for B on its promise, and B is down. A third standby has read B's claim in the archive. */
+function withReportOfClaim(hasOpenings: boolean) {
+  const world = newWorld({ recovers: false, check: undefined });
+  const a = world.site('A');
+  world.command('B', freshCommand(world, 'switchover'));
+  runUntil(world, () => a.row.sealed !== null && a.row.step === null);
+  for (const name of ['A', 'B']) world.crash(name);
+  a.row = { ...a.row, promisedEpoch: 1, sealed: { ...a.row.sealed, promisedIn: 'one' } };
+  world.start('A');
+  world.settle();
+  const claim = { epoch: 2, site: 'B', cut: a.row.sealed.position };
+  const openings = hasOpenings ? [...a.row.openings, claim] : [];
+  world.epochSeen(a, { epoch: 2, site: 'C', address: null, certainty: 'opened', openings, isReport: true });
+  world.settle();
+  return { world, a };
+}
+
+test('a report of the epoch that a sealed site has claimed for its target does not block that site', () => {
+  const { world, a } = withReportOfClaim(false);
+  const token = world.command('A', freshCommand(world, 'activate', true));
+  world.wake();
+  world.settle();
+  expect(refusalOf(world, token)).toBeNull();
+  expect(a.row).toMatchObject({ role: 'PRIMARY', epoch: 3 });
+});
+
+test("after such a report, the waiver of the target's promise still counts", () => {
+  const { a } = withReportOfClaim(true);
+  const waiver = epochWaiver(a.row.incarnation, 2, true);
+  expect(a.row).toMatchObject({ epoch: 2, sealed: null });
+  expect(new Waivers([waiver]).against(a.row)).toEqual(waiver);
 });
