@@ -494,8 +494,6 @@ export class TenantReplica {
   }
 
   async #stepUp(term: LeaderTerm): Promise<void> {
-    // The promotion waits for the pages, so they are verified while the role manager does its checks.
-    if (this.log.isAppending()) void this.engine.verification?.();
     try {
       const leadership = await this.#options.lead(this, term);
       this.#led = { term, leadership };

@@ -422,11 +422,6 @@ export interface TenantEngine {
   deferCheckpoints(): () => void;
   /** `from`: the file offset of the first chunk, a page boundary; default 0. */
   snapshot(from?: number): Promise<EngineSnapshot>;
-  /**
-   * Begins the verification of an opened database's pages, if a follower has put it off. Resolves when that
-   * is over, whatever it found (`damage`). Undefined if there is nothing to wait for.
-   */
-  verification?(): Promise<void> | undefined;
   /** Verifies every page against its checksum while the tenant runs. Throws OBS_TENANT_PAGE_DAMAGED. */
   checkPages(options: PageCheckOptions): Promise<{ readonly pages: number }>;
   close(): Promise<void>;

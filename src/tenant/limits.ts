@@ -31,8 +31,6 @@ export const failedOpenCheckBytesMax = 67_108_864;
 export const leadCheckWaitMs = 500;
 /** A database up to this size is verified again before every promotion. */
 export const leadCheckBytesMax = 16_777_216;
-/** Even a follower verifies a database up to this size as it opens, since that takes one request. */
-export const promptCheckBytesMax = 1_048_576;
 /** A server's total background scrub rate, and the least pause between two passes over one tenant. */
 export const scrubBytesPerSecond = 4_194_304;
 export const scrubPauseMs = 10_000;

@@ -10,7 +10,6 @@ import type { TenantRegistry } from '../../src/replica/lifecycle/tenant-registry
 import { tenantInfo } from '../../src/replica/status/replica-state.ts';
 import { tenantPaths } from '../../src/replica/storage/tenant-paths.ts';
 import { checksumsPath } from '../../src/tenant/database-path.ts';
-import { leadCheckBytesMax } from '../../src/tenant/limits.ts';
 import { flipIn } from '../support/checked-replica.ts';
 import { type NodesOptions, run, type TenantNode, TenantNodes, weakly } from '../support/tenant-nodes.ts';
 import { outcomeOf } from '../support/tenant-site.ts';
@@ -50,47 +49,6 @@ test('a replica damaged while it follows is checked when it gets the lead, is re
   await leader.userTenant.log.transfer(damaged.id);
   await expectRepaired([damaged]);
   await cluster.leadAt(damaged);
-});
-
-/** Makes the database too large to be verified again before each promotion. */
-const enlarge = (node: TenantNode) =>
-  run(node, `CREATE TABLE filler AS SELECT zeroblob(${leadCheckBytesMax})`);
-
-test('a follower that gets the lead before it has verified its pages gives no damaged value', async () => {
-  const leader = await start();
-  await enlarge(leader);
-  await cluster.digests();
-  const stopped = must(cluster.followersOf(leader)[0], 'a follower');
-  await stopped.close();
-  flip(stopped);
-  const damaged = await cluster.startNode(stopped.id);
-  await cluster.settled();
-  await leader.userTenant.log.transfer(damaged.id);
-  await expectRepaired([damaged]);
-});
-
-test('a switchover refuses a standby that had not yet found its damage', async () => {
-  const primary = await start({ site: 'here', count: 1 });
-  await enlarge(primary);
-  const there = await TenantNodes.start({ site: 'there', standbyOf: cluster, count: 1 });
-  try {
-    await there.digests(cluster);
-    const stopped = await there.led();
-    await stopped.close();
-    flipIn(tenantPaths(stopped.directory, there.record.id).databaseFile, 'first-owner');
-    await there.startNode(stopped.id);
-    const standby = await there.led();
-    const registry = { get: () => standby.userTenant } as unknown as TenantRegistry;
-    const handlers = new TenantHandlers({ host: standby.host, registry });
-    await run(primary, 'CREATE TABLE later (a)');
-    await there.settled(cluster);
-    expect(await outcomeOf(handlers.switchover('shop', { planOnly: false }))).toMatch(
-      /^OBS_(TENANT_PAGE_DAMAGED|ROLE_NOT_FOLLOWING)$/,
-    );
-    await run(primary, "INSERT INTO account VALUES ('second-owner')");
-  } finally {
-    await there.close();
-  }
 });
 
 test('a damaged leader is no source for a damaged follower: both are rebuilt from the third replica', async () => {

@@ -276,8 +276,6 @@ export class RoleTarget implements LocalTenant {
 
   async caughtUpTo(end: Lsn, waitMs: number): Promise<void> {
     // A switchover must not make a damaged database the primary.
-    const verification = this.#replica.hasEngine ? this.#replica.engine.verification?.() : undefined;
-    if (verification !== undefined) await verification;
     if (this.#replica.damage !== null) throw this.#replica.damage;
     if (this.#replica.log.state().end.lsn >= end && this.#replica.engine.state().appliedLsn >= end) return;
     try {

@@ -123,7 +123,7 @@ export class PageScrub {
     if (!this.#isStopped) this.#server.add(this);
   }
 
-  /** Call after a reopening, which has its own verification. */
+  /** Call after a reopening, which has verified all pages. */
   waitAnew(): void {
     if (this.#server.remove(this)) this.awaitTurn();
   }
@@ -162,9 +162,8 @@ export class PageScrub {
    * again, for a bounded time. A suspended one is verified as it reopens.
    */
   async beforeLeading(databaseBytes: number): Promise<void> {
-    const { channel } = this.#options;
-    const verification = channel.verification();
-    if (channel.isSuspended || verification !== undefined) return verification;
+    const { isSuspended, verification } = this.#options.channel;
+    if (isSuspended || verification !== undefined) return verification;
     const pass = databaseBytes <= leadCheckBytesMax ? this.checkSoon() : this.#urgent;
     if (pass !== undefined) await this.#wait(leadCheckWaitMs, pass);
   }

@@ -114,7 +114,6 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
   modeChanges = 0;
   damage: ObError | null = null;
   readonly busy = new BusyTime();
-  readonly verification = (): Promise<void> | undefined => this.channel.verification();
   readonly #options: TenantEngineOptions;
   readonly #log: LogAppender & LogReader;
   readonly #sessions = new Set<TenantSession>();
@@ -174,7 +173,6 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
         else this.#ticker.busy();
         this.#scrub.waitAnew();
       },
-      onlyFollows: () => this.#mode === 'follower' && !log.isAppending(),
       onUnverified: error => this.#backgroundFailure(error, 'page check'),
       onLost: () => this.#lost(),
       recover: async attach => {
@@ -287,7 +285,7 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
       this.channel.release();
       throw error;
     }
-    this.channel.opened();
+    this.channel.verifyFirst();
     this.#ticker.start();
     this.#scrub.awaitTurn();
     this.#noteOutcomes();

@@ -8,8 +8,7 @@
  * the log. `lost-requests.ts` decides about the requests that the worker had.
  *
  * SQLite's own reads cannot be checked, so requests also wait until the pages of an opened database have been
- * verified. A follower leaves the CPU to the leaders: it begins only at the first request that could show a
- * value, which at the latest is the scrub's.
+ * verified.
  */
 import { must } from '../../base/assert.ts';
 import { isObError, ObError } from '../../base/errors.ts';
@@ -17,7 +16,7 @@ import type { Clock } from '../../platform/clock.ts';
 import type { ResourceBudget } from '../../platform/resource-budget.ts';
 import type { RunningWork } from '../engine.ts';
 import type { Movable } from '../isolation/placement.ts';
-import { promptCheckBytesMax, workerLossesMax } from '../limits.ts';
+import { workerLossesMax } from '../limits.ts';
 import {
   type Asker,
   type ChannelRequest,
@@ -47,8 +46,6 @@ export interface SuspendableChannelOptions {
   readonly onEvent: OnCommitEvent;
   readonly movable: Movable;
   readonly onReopened: () => void;
-  /** False if the engine leads, or will as soon as it is promoted. */
-  readonly onlyFollows: () => boolean;
   /** The pages could not be verified, or one is damaged. */
   readonly onUnverified: (error: unknown) => void;
   /** The worker has ended, and with it all transactions and a staged commit. */
@@ -60,16 +57,6 @@ export interface SuspendableChannelOptions {
   readonly onUnrecovered: (error: unknown) => void;
   readonly lastStorage: () => StorageState;
 }
-
-/** These show no value, and check each page that they build on. */
-const needNoVerification: ReadonlySet<OperationName> = new Set([
-  'apply',
-  'prepareCopy',
-  'copy',
-  'makeDurable',
-  'rest',
-  'close',
-]);
 
 export class SuspendableChannel implements WorkerChannel {
   readonly #options: SuspendableChannelOptions;
@@ -85,8 +72,6 @@ export class SuspendableChannel implements WorkerChannel {
   #verification: Promise<void> | undefined;
   /** All pages were verified since the database was opened, and no damage was seen. */
   #isVerified = false;
-  /** The database is open, and its verification has not begun. */
-  #owesVerification = false;
   #isLost = false;
   /** Work that finds this changed after a wait leaves the channel alone. */
   #losses = 0;
@@ -112,6 +97,11 @@ export class SuspendableChannel implements WorkerChannel {
     return !this.isSuspended || this.#suspended?.mayHaveFamilies !== false;
   }
 
+  /** Set while requests wait for the pages to be verified. Never rejects. */
+  get verification(): Promise<void> | undefined {
+    return this.#verification;
+  }
+
   /** The databases that are open in this process. */
   get openDatabases(): number {
     return this.#options.pool.tenants;
@@ -122,7 +112,6 @@ export class SuspendableChannel implements WorkerChannel {
     request: WorkerOperations[Name]['request'],
     settler: Settler<WorkerOperations[Name]['answer']>,
   ): void {
-    if (this.#owesVerification && !needNoVerification.has(kind)) this.#verify();
     if (this.#waiting !== undefined) {
       // A recovery waits for the commits in flight, and they may wait for an undo.
       if (this.#isLost && kind === 'undo') this.#answerUnopened(kind, request, settler);
@@ -134,7 +123,6 @@ export class SuspendableChannel implements WorkerChannel {
       return;
     }
     this.#isClosed = kind === 'close';
-    if (this.#isClosed) this.#owesVerification = false;
     if (this.#worker !== undefined) this.#worker.send(kind, request, settler);
     else if (!this.#answerUnopened(kind, request, settler)) {
       if (this.#refusal !== undefined) return this.#refuse(settler, this.#refusal);
@@ -172,26 +160,10 @@ export class SuspendableChannel implements WorkerChannel {
     return this.#pin(this);
   }
 
-  /** Call when the database has opened. */
-  opened(): void {
+  /** Holds requests until all pages are verified. After damage, the worker itself refuses statements. */
+  verifyFirst(): void {
     // A recovery ends with its own verification.
     if (this.#isLost) return;
-    const { databasePages, pageBytes } = this.#options.lastStorage();
-    if (!this.#options.onlyFollows() || databasePages * pageBytes <= promptCheckBytesMax)
-      return this.#verify();
-    this.#owesVerification = true;
-    this.#sendWaiting();
-  }
-
-  /** Begins the verification of the opened database now. Undefined if it is over. Never rejects. */
-  verification(): Promise<void> | undefined {
-    if (this.#owesVerification) this.#verify();
-    return this.#verification;
-  }
-
-  /** Holds requests until all pages are verified. After damage, the worker itself refuses statements. */
-  #verify(): void {
-    this.#owesVerification = false;
     const worker = this.#pin(must(this.#worker, 'a database that is verified is open'));
     const losses = this.#losses;
     this.#waiting ??= [];
@@ -217,8 +189,6 @@ export class SuspendableChannel implements WorkerChannel {
 
   /** Closes the database, unless it is in use or has changes that no checkpoint holds. */
   async suspend(): Promise<'suspended' | SuspendRefusal> {
-    // The worker reads the database for what a suspended one reports.
-    if (this.#owesVerification) await this.verification();
     const [worker, losses] = [this.#worker, this.#losses];
     if (this.#waiting !== undefined || this.#isClosed) return 'in-use';
     if (worker === undefined) return this.#isLost ? 'unsaved' : 'suspended';
@@ -265,14 +235,13 @@ export class SuspendableChannel implements WorkerChannel {
     if (losses !== this.#losses) return;
     this.#suspended = undefined;
     this.#options.onReopened();
-    this.opened();
+    this.verifyFirst();
   }
 
   /** The worker has ended, and the database waits for a request that needs it. */
   #lost(unanswered: readonly ChannelRequest[]): void {
     const { tenant, onLost } = this.#options;
     this.#worker = this.#suspended = this.#verification = undefined;
-    this.#owesVerification = false;
     this.#isLost = true;
     this.#losses += 1;
     this.#lossesInARow += 1;
@@ -308,7 +277,7 @@ export class SuspendableChannel implements WorkerChannel {
     this.#options.onRecovered(this.#isVerified);
     // The pause would otherwise grow with the database, whose pages were in use a moment ago.
     if (this.#isVerified) this.#serve();
-    else this.#verify();
+    else this.verifyFirst();
   }
 
   #attach(): WorkerChannel {

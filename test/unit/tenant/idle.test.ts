@@ -24,8 +24,7 @@ import {
 } from '../../../src/sql/users.ts';
 import { defineFamily } from '../../../src/tenant/column-families.ts';
 import { databasePath } from '../../../src/tenant/database-path.ts';
-import { recoveredDatabasesMax, scrubPauseMs, suspendedScrubMs } from '../../../src/tenant/limits.ts';
-import { flipIn } from '../../support/checked-replica.ts';
+import { recoveredDatabasesMax, suspendedScrubMs } from '../../../src/tenant/limits.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 import { outcomeOf, rows, run, runOnce, TenantSite } from '../../support/tenant-site.ts';
 import { until } from '../../support/wait.ts';
@@ -246,34 +245,6 @@ test.for(['suspended', 'stopped'])(
     expect(damage).toEqual(['OBS_TENANT_PAGE_DAMAGED']);
   },
 );
-
-test.for([
-  ['stopped', 'a read', follower => outcomeOf(runOnce(follower, 'SELECT a FROM account'))],
-  ['suspended', 'a read', follower => outcomeOf(runOnce(follower, 'SELECT a FROM account'))],
-  ['stopped', 'a promotion', follower => follower.engine.promote()],
-  ['stopped', 'closing it', follower => follower.engine.channel.suspend()],
-  ['stopped', 'the scrub', () => (clock.advance(scrubPauseMs), until(() => damage.length > 0))],
-])('a %s follower replays before it verifies its pages, which %s then does', async ([state, , trigger]) => {
-  await runOnce(leader, 'CREATE TABLE filler AS SELECT zeroblob(3000000) AS a');
-  await runOnce(leader, "CREATE TABLE account AS SELECT 'BALANCE=1000' AS a");
-  await runOnce(leader, 'CREATE TABLE last(a)');
-  let follower = await site('follower', 'follower');
-  await follower.follow(leader);
-  await suspended(follower);
-  if (state === 'stopped') await open.pop().close();
-  const path = databasePath(follower.directory);
-  execFileSync('touch', ['-r', path, join(directory, 'times')]);
-  flipIn(path, 'BALANCE=1');
-  execFileSync('touch', ['-r', join(directory, 'times'), path]);
-  if (state === 'stopped') follower = await site('follower', 'follower');
-  await runOnce(leader, 'INSERT INTO t VALUES (2)');
-  await follower.follow(leader);
-  await follower.engine.checkpoint();
-  expect(damage).toEqual([]);
-  expect(await trigger(follower)).not.toBe('done');
-  expect(damage).toEqual(['OBS_TENANT_PAGE_DAMAGED']);
-  expect(await outcomeOf(runOnce(follower, 'SELECT a FROM account'))).toBe('OBS_TENANT_PAGE_DAMAGED');
-});
 
 test('the scrub finds damage in a suspended database that nobody uses', async () => {
   await suspended(leader);
