@@ -53,11 +53,12 @@ export function encodeResultSet(
  */
 export function beginResultSet(
   writer: PacketWriter,
-  { columns, rows: known }: ResultSet,
+  known: ResultSet,
   protocol: 'text' | 'binary',
   frame: ResultFrame,
 ): (rows: ResultSet['rows']) => void {
-  const types = columns.map((column, position) => streamedColumnType(column, known, position));
+  const { columns } = known;
+  const types = streamedTypesOf(known);
   encodeHead(writer, columns, types, frame);
   return rows => {
     const misfit = types.findIndex((each, position) => !stillFits(each, rows, position, protocol));
@@ -65,6 +66,10 @@ export function beginResultSet(
     encodeRows(writer, rows, types, protocol, frame);
   };
 }
+
+/** A closure over the rows inside `beginResultSet` would keep them alive as long as its encoder. */
+const streamedTypesOf = ({ columns, rows }: ResultSet): ColumnType[] =>
+  columns.map((column, position) => streamedColumnType(column, rows, position));
 
 function encodeHead(
   writer: PacketWriter,

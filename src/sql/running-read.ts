@@ -6,6 +6,7 @@
  * happened.
  */
 import { ObError } from '../base/errors.ts';
+import type { StatementResult } from '../tenant/engine.ts';
 import type { EnginePlan } from './plan.ts';
 
 export const takesWriter = (plan: EnginePlan): boolean =>
@@ -16,12 +17,12 @@ export class RunningRead {
   #left: Promise<unknown> | undefined;
 
   /** What the read answers, or OBS_SQL_INTERRUPTED. */
-  answer<Result>(reading: Promise<Result>): Promise<Result> {
+  answer(reading: Promise<StatementResult>): Promise<StatementResult> {
     return new Promise((resolve, reject) => {
       const giveUp = () => {
         this.#giveUp = undefined;
         this.#left = reading.then(
-          () => undefined,
+          result => (result.kind === 'rows' ? result.rest?.close() : undefined),
           (error: unknown) => error,
         );
         reject(new ObError('OBS_SQL_INTERRUPTED'));

@@ -145,6 +145,20 @@ test('a stalled stream can be interrupted', async () => {
   await session.close();
 });
 
+test('a large read that was killed leaves no cursor open', async () => {
+  const [client, other] = [await connect(), await connect()];
+  const { channel } = site().engine;
+  const real = channel.send.bind(channel);
+  using _ = vi.spyOn(channel, 'send').mockImplementation((kind, ...rest) => {
+    if (kind !== 'openCursor') return real(kind, ...rest);
+    void other.query(`KILL QUERY ${client.threadId}`).then(() => real(kind, ...rest));
+  });
+  const body = 'y'.repeat(Math.ceil(heldResultBytesMax / count));
+  await expect(client.query(`SELECT id, '${body}' FROM t`)).rejects.toThrow('interrupted');
+  await client.query('START TRANSACTION READ ONLY');
+  expect(await rowsOf(client, 'SELECT count(*) FROM t')).toEqual([[count]]);
+});
+
 test('stalled streams hold up no role change', async () => {
   const reading = await openStream();
   const writing = await openStream('write');
