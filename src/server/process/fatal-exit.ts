@@ -18,7 +18,9 @@ export function fatalExit(
           what: error instanceof Error ? (error.stack ?? error.message) : String(error),
         });
     try {
-      logger.lastWords({ ...known.toJSON(), dataDirectory, cause: causeText(known.cause) }, lastWords);
+      // A catalogued error that nothing has handled does not say where it came from.
+      const origin = { cause: causeText(known.cause), ...(known === error && { stack: known.stack }) };
+      logger.lastWords({ ...known.toJSON(), dataDirectory, ...origin }, lastWords);
     } finally {
       exitNow();
     }

@@ -25,7 +25,7 @@ export function endProcessWithThread(): void {
 /** The same for a thread of the server. It reports its error, and waits until the server has logged it. */
 export function endServerWithThread(): void {
   process.on('uncaughtException', error => {
-    parentPort?.postMessage(error instanceof Error ? error.message : String(error));
+    parentPort?.postMessage(error instanceof Error ? (error.stack ?? error.message) : String(error));
     Atomics.wait(new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT)), 0, 0);
   });
 }
