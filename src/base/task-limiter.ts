@@ -2,7 +2,7 @@
 import { type Ranked, RankedQueue } from './ranked-queue.ts';
 
 export class TaskLimiter {
-  #tasksMax: number;
+  readonly #tasksMax: number;
   #running = 0;
   readonly #waiting = new RankedQueue<() => void>();
 
@@ -16,23 +16,9 @@ export class TaskLimiter {
     try {
       return await work();
     } finally {
-      this.#running -= 1;
-      this.#admit();
-    }
-  }
-
-  /** Tasks that are running go on. */
-  resize(tasksMax: number): void {
-    this.#tasksMax = tasksMax;
-    this.#admit();
-  }
-
-  #admit(): void {
-    while (this.#running < this.#tasksMax) {
       const [start] = this.#waiting.take();
-      if (start === undefined) return;
-      this.#running += 1;
-      start();
+      if (start === undefined) this.#running -= 1;
+      else start();
     }
   }
 }

@@ -11,7 +11,6 @@ import { admitWaitMs } from '../../base/limits.ts';
 import { TaskLimiter } from '../../base/task-limiter.ts';
 import { type Clock, within } from '../../platform/clock.ts';
 import { type ChangeGroup, GroupChange } from '../group/group-change.ts';
-import { ChangeWindow } from './change-window.ts';
 import type { PromotionQueue, RunningFailover } from './promotion-queue.ts';
 import { namesOf, type Page, type Remainder, type Unit, type WarmUnit } from './site-plan.ts';
 
@@ -27,8 +26,6 @@ export interface Turns {
 export interface Authority {
   /** How many tenants and groups change at a time. Those that clients ask for do not count. */
   readonly parallel: number;
-  /** Makes `parallel` the upper limit of a `ChangeWindow`. */
-  readonly keepsPausesShort?: boolean;
   /** The members of a group are called together. Null leaves the tenant to a later plan. */
   changeTenant(name: string, group: GroupChange | null): Promise<Result | null>;
   /** Returns results by tenant. The other tenants then change alone. If it throws, they all fail. */
@@ -47,7 +44,6 @@ export class SiteChange implements Turns, RunningFailover {
   readonly #options: SiteChangeOptions;
   readonly #authority: Authority;
   readonly #slots: TaskLimiter;
-  readonly #window: ChangeWindow | null;
   readonly #pageTurns = new TaskLimiter(1);
   /** The unit of each tenant whose change has not ended. */
   readonly #pending = new Map<string, Unit>();
@@ -66,9 +62,7 @@ export class SiteChange implements Turns, RunningFailover {
   constructor(options: SiteChangeOptions, authority: Authority) {
     this.#options = options;
     this.#authority = authority;
-    const { parallel, keepsPausesShort = false } = authority;
-    this.#slots = new TaskLimiter(parallel);
-    this.#window = keepsPausesShort ? new ChangeWindow(this.#slots, options.clock, parallel) : null;
+    this.#slots = new TaskLimiter(authority.parallel);
   }
 
   /**
@@ -105,7 +99,6 @@ export class SiteChange implements Turns, RunningFailover {
 
   adopt(name: string, change: Promise<Result | null>): void {
     const startedAt = this.#options.clock.now();
-    void this.#window?.watch(change.then(result => result?.state === 'done').catch(() => false));
     const ended = change.catch(failedResult).then(result => this.#end(name, result, startedAt));
     this.#started.set(name, ended);
     // `run` throws an uncatalogued error in the tenant's turn, which may come much later.

@@ -59,7 +59,6 @@ const overtaken = 'its primary has reopened or changed since the command began';
 
 export class SiteCommand implements Authority {
   readonly parallel: number;
-  readonly keepsPausesShort: boolean;
   readonly #options: SiteCommandOptions;
   readonly #request: Order;
   readonly #journal: BatchJournal | null;
@@ -94,7 +93,6 @@ export class SiteCommand implements Authority {
     const { kind, planOnly } = request;
     const cold = options.coldRoles?.() ?? null;
     this.parallel = request.parallel;
-    this.keepsPausesShort = request.forStop !== undefined;
     this.#options = options;
     this.#request = request;
     this.#journal = journal;

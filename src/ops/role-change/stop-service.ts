@@ -27,9 +27,6 @@ export interface StopServiceOptions {
   readonly record: (event: NewEvent) => void;
 }
 
-/** The most switchovers at a time. A distant site or archive needs that many to finish in time. */
-const parallel = 16;
-
 export class StopService {
   readonly #options: StopServiceOptions;
   readonly #handover: StopHandover;
@@ -112,7 +109,7 @@ export class StopService {
       (standby.applyDelayMs ?? 0) === 0 &&
       sourceSiteOf(standby, [pairing]) === pairing.id;
     const command: BatchCommand = {
-      ...siteInputs.roleChange.parse({ kind: 'switchover', parallel }),
+      ...siteInputs.roleChange.parse({ kind: 'switchover' }),
       forStop: { covers, isOver },
     };
     const outcomes = await control.changeRoles(command);
