@@ -6,21 +6,10 @@
 import type { Cell } from '../base/cell.ts';
 import { describeCollation, listedCollations, singleByteCollations } from '../base/collations.ts';
 import { ObError } from '../base/errors.ts';
+import { charactersOf, singleByteSets } from '../base/repertoires.ts';
 
 /** These need no conversion. */
 const unconverted = new Set(['utf8mb4', 'utf8mb3', 'utf8', 'binary']);
-
-/** Maps MySQL's name to the WHATWG label and the default collation. MySQL's latin1 is Windows-1252. */
-const singleByteSets = new Map<string, readonly [label: string | null, collation: number]>([
-  ['ascii', [null, 11]],
-  ['latin1', ['windows-1252', 8]],
-  ['cp1250', ['windows-1250', 26]],
-  ['cp1251', ['windows-1251', 51]],
-  ['cp1257', ['windows-1257', 59]],
-  ['cp866', ['ibm866', 36]],
-  ['koi8r', ['koi8-r', 7]],
-  ['latin2', ['iso-8859-2', 9]],
-]);
 
 const range = (first: number, last: number): number[] =>
   Array.from({ length: last - first + 1 }, (_, at) => first + at);
@@ -158,9 +147,8 @@ export class CharacterSet {
   constructor(name: string, label: string | null, collation: number) {
     this.name = name;
     this.collation = collation;
-    const all = Uint8Array.from({ length: label === null ? 128 : 256 }, (_, byte) => byte);
-    this.#characters = new TextDecoder(label ?? 'utf-8').decode(all);
-    this.#bytes = new Map(Array.from(all, byte => [this.#characters.charAt(byte), byte]));
+    this.#characters = charactersOf(label);
+    this.#bytes = new Map(Array.from(this.#characters, (character, byte) => [character, byte]));
   }
 
   /** Throws OBS_SQL_INVALID_TEXT for bytes that are not text in this set. */
@@ -173,12 +161,6 @@ export class CharacterSet {
         throw new ObError('OBS_SQL_INVALID_TEXT', { charset: this.name });
       return character;
     });
-  }
-
-  /** MySQL's cp866 has two characters that the standard one lacks. */
-  holds(text: string): boolean {
-    const extra = this.name === 'cp866' ? 'ⁿ²' : '';
-    return Array.from(text).every(character => this.#bytes.has(character) || extra.includes(character));
   }
 
   /** ASCII text is returned unchanged. A character that the set lacks becomes `?`, as in MySQL. */

@@ -76,7 +76,7 @@ const declared: ReadonlyMap<string, ColumnType> = new Map([
   ['BIGINT', longlong],
   ['SERIAL', longlong],
   ['BIT', longlong],
-  ['YEAR', { ...binary(type.year, 4), flags: columnFlag.unsigned }],
+  ['YEAR', { ...binary(type.year, 4), flags: columnFlag.unsigned | columnFlag.zerofill }],
   ['FLOAT', double],
   ['DOUBLE', double],
   ['REAL', double],

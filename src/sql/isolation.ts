@@ -8,10 +8,15 @@ import type { TenantEngine } from '../tenant/engine.ts';
 import { firstRow, withInternalSession, writeInternally } from './internal-session.ts';
 import type { Assignment } from './plan.ts';
 
-const levels = ['READ-UNCOMMITTED', 'READ-COMMITTED', 'REPEATABLE-READ', 'SERIALIZABLE'] as const;
+export const isolationLevels = [
+  'READ-UNCOMMITTED',
+  'READ-COMMITTED',
+  'REPEATABLE-READ',
+  'SERIALIZABLE',
+] as const;
 
 /** READ UNCOMMITTED runs as READ COMMITTED. */
-export type IsolationLevel = (typeof levels)[number];
+export type IsolationLevel = (typeof isolationLevels)[number];
 
 export const isolationVariable = 'transaction_isolation';
 
@@ -52,7 +57,7 @@ export const isSessionDefault = (name: string): boolean =>
 /** Throws OBS_SQL_VARIABLE. */
 export function parseIsolation(name: string, value: Cell): IsolationLevel {
   const given = String(value).toUpperCase().replaceAll(' ', '-');
-  const level = levels.find(each => each === given);
+  const level = isolationLevels.find(each => each === given);
   if (level !== undefined) return level;
   throw new ObError('OBS_SQL_VARIABLE', {
     name,
@@ -68,7 +73,7 @@ export const readSessionDefaults = (engine: TenantEngine): Promise<SessionDefaul
     );
     const [stored] = isStored === 1 ? await firstRow(session, 'SELECT level FROM __obs_isolation') : [];
     return {
-      isolation: levels.find(level => level === stored) ?? 'SERIALIZABLE',
+      isolation: isolationLevels.find(level => level === stored) ?? 'SERIALIZABLE',
       optimistic: isOptimistic === 1,
       refusesDifferences: accepts !== 1,
       checksForeignKeys: hasKeysOff !== 1,

@@ -49,6 +49,8 @@ interface Warned {
 
 /** What the dialect knows of a result column. */
 export interface ResultType {
+  /** True for a quotient or an average, which has more digits than it shows. */
+  readonly isUnrounded?: true;
   /** Undefined if the column's values determine its type. */
   readonly type: string | undefined;
   /** Without a `type`, the declaration of the adopted column that the values come from. */

@@ -53,6 +53,9 @@ const queryTimeoutMsDefault = 10_000;
 
 const waitTimeoutSecondsMax = 31_536_000;
 
+/** The session variable that has the scale of a user variable while that holds a DECIMAL. */
+export const scaleVariable = (userVariable: string): string => `@${userVariable.toLowerCase()}`;
+
 export class SessionSettings {
   readonly #variables = new Map<string, Cell>();
   readonly #userVariables = new Map<string, Cell>();
@@ -140,8 +143,8 @@ export class SessionSettings {
     if (this.#nextReadOnly !== undefined) next.set('transaction_read_only', Number(this.#nextReadOnly));
     if (this.#nextIsolation !== undefined) next.set(isolationVariable, this.#nextIsolation);
     return [
-      ...of('session', this.#variables),
       ...of('user', this.#userVariables),
+      ...of('session', this.#variables),
       ...of('transaction', next),
     ];
   }
@@ -251,6 +254,7 @@ export class SessionSettings {
     if (scope === 'user') {
       const key = name.toLowerCase();
       this.#remember(this.#userVariables, key, value, this.#bytesWith(this.#userVariables, key, value));
+      this.#forget(scaleVariable(key));
       return { kind: 'none' };
     }
     const timeZone = name === 'time_zone' ? timeZoneOf(assignment) : this.timeZone;
@@ -277,11 +281,15 @@ export class SessionSettings {
 
   /** The default limits only unbounded reads, but the same value set by a client limits every statement. */
   #unsetTimeout(name: string): SettingChange {
+    this.#forget(name);
+    this.#timeoutMs = undefined;
+    return { kind: 'none' };
+  }
+
+  #forget(name: string): void {
     const before = this.#variables.get(name);
     if (before !== undefined) this.#bytes -= name.length + bytesOf(before);
     this.#variables.delete(name);
-    this.#timeoutMs = undefined;
-    return { kind: 'none' };
   }
 
   #effect(name: string, value: Cell): SettingChange {

@@ -60,7 +60,7 @@ export class StatementTranslator {
   split(source: StatementText): readonly string[] | Promise<readonly string[]> {
     // Nearly every text is one statement, and then there is nothing to read.
     if (!source.text.includes(';')) return [source.text];
-    this.#state.textIsBytes = source.textIsBytes;
+    this.#state.textIsBytes = isScannedAsUtf8Bytes(source, this.#state);
     return (
       this.#threadsFor(source)?.run('split', this.#state.settings.dialect, source.text, this.#state) ??
       this.#dialect.splitStatements(source.text, this.#state)
@@ -68,7 +68,7 @@ export class StatementTranslator {
   }
 
   countParameters(source: StatementText): number | Promise<number> {
-    this.#state.textIsBytes = source.textIsBytes;
+    this.#state.textIsBytes = isScannedAsUtf8Bytes(source, this.#state);
     return (
       this.#threadsFor(source)?.run(
         'countParameters',
@@ -243,6 +243,10 @@ export class StatementTranslator {
     return this.#state.settings.dialect === 'sqlite' ? new NativeDialect(dialect) : dialect;
   }
 }
+
+/** The bytes of a single-byte character set are scanned as characters, since its names are not UTF-8. */
+const isScannedAsUtf8Bytes = ({ textIsBytes }: StatementText, { settings }: SessionState): boolean =>
+  textIsBytes && settings.clientCharacterSet === undefined;
 
 function decoded(sent: StatementText, state: SessionState): StatementText {
   const from = state.settings.clientCharacterSet;

@@ -7,9 +7,9 @@
  * and the id generated for it (NULL if the id was given explicitly). SQLite's last row id then belongs to an
  * older INSERT, possibly of another client.
  *
- * With NULL and an id, it reports an inserted row. With two NULLs and a value, it reports an id that the
- * client supplied, whose row then does not count as one with a generated id. With an id before those, it
- * reports such a row that an upsert found.
+ * With NULL and an id, it reports a written row. With two NULLs and a value, it reports an id that the
+ * client supplied, whose row then does not count as one with a generated id. With an id before those (0 if
+ * the row stays unchanged), it reports that the next written row is one that an upsert found.
  */
 import type { Cell } from '../base/cell.ts';
 import type { DoneResult } from './engine.ts';
@@ -28,8 +28,10 @@ export class RememberedId {
   #given = 0;
   /** The generated ids that went unused: the first consecutive range, and the last id. */
   #unused = { from: 0n, to: 0n, last: 0n };
-  /** The last supplied id that an upsert found. */
-  #foundSupplied: bigint | undefined;
+  /** What an upsert has reported of the row that it is about to update. */
+  #foundRow: bigint | undefined;
+  /** The first generated id of the reported rows, their last id, and whether any is new or has changed. */
+  #rows: { first?: bigint; last?: bigint; hasChanged?: boolean } = {};
   readonly #supplied = new Set<string>();
 
   constructor(connection: Connection) {
@@ -41,7 +43,7 @@ export class RememberedId {
     };
     const find = (id: bigint | null, unused: bigint | null): bigint | null => {
       if (id === null) {
-        if (!this.#supplied.has(String(unused))) this.#value ??= unused ?? undefined;
+        if (unused !== null) this.#noteRow(unused);
         return id;
       }
       if (id !== 0n) this.#value = id;
@@ -56,8 +58,8 @@ export class RememberedId {
       return id;
     };
     const supply = (found: bigint | null, _inserted: null, id: Cell): Cell => {
-      this.#foundSupplied = found ?? this.#foundSupplied;
-      this.#supplied.add(String(id));
+      if (found === null) this.#supplied.add(String(id));
+      else this.#foundRow = found;
       return id;
     };
     connection.function(rememberingFunction, options, supply);
@@ -73,8 +75,15 @@ export class RememberedId {
     this.#found = 0;
     this.#given = 0;
     this.#supplied.clear();
-    this.#foundSupplied = undefined;
-    const result = this.#withFoundId(run());
+    this.#foundRow = undefined;
+    this.#rows = {};
+    const result = run();
+    const { first, last, hasChanged } = this.#rows;
+    if (last !== undefined) {
+      const id = hasChanged === true ? last : 0n;
+      const lastInsertRowid = Number.isSafeInteger(Number(id)) ? Number(id) : id;
+      return [{ ...result, lastInsertRowid }, first ?? this.#value];
+    }
     const found = this.#found + this.#given;
     const inserted = found > 0 && result.changes > found;
     if (found > 0 && !inserted && this.#value === undefined)
@@ -83,10 +92,11 @@ export class RememberedId {
     return [result, inserted ? this.#firstInserted(result) : this.#value];
   }
 
-  #withFoundId(result: DoneResult): DoneResult {
-    const id = this.#foundSupplied;
-    if (id === undefined) return result;
-    return { ...result, lastInsertRowid: Number.isSafeInteger(Number(id)) ? Number(id) : id };
+  #noteRow(id: bigint): void {
+    if (this.#foundRow === undefined && !this.#supplied.has(String(id))) this.#rows.first ??= id;
+    this.#rows.last = id;
+    this.#rows.hasChanged ||= this.#foundRow !== 0n;
+    this.#foundRow = undefined;
   }
 
   /** MySQL reports the first generated id that was used, if any. The ids of one statement are consecutive. */

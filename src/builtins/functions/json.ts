@@ -10,7 +10,7 @@ import {
   type PathStep,
   valuesAt,
 } from '../values/json-document.ts';
-import { jsonKey, orderedBytes } from '../values/json-order.ts';
+import { jsonKey, jsonSortKey, orderedBytes } from '../values/json-order.ts';
 import {
   asBytes,
   asText,
@@ -139,6 +139,7 @@ export const jsonVersions: ClientFunctions = {
       : formatJson(value);
   }),
   json_key: strict(text => jsonKey(parse('json comparison', text))),
+  json_sort_key: strict(text => jsonSortKey(parse('json comparison', text))),
   // For MIN and MAX: bytes that sort as the document does and end with it, and the document again.
   json_tag: strict(text =>
     Buffer.concat([orderedBytes(parse('json comparison', text)), Buffer.of(0), asBytes(text)]),

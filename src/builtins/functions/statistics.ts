@@ -36,7 +36,29 @@ const bitwise = (start: bigint, combine: (a: bigint, b: bigint) => bigint): SqlF
   },
 });
 
+const randomModulus = 2 ** 30 - 1;
+
+/** The two words with which MySQL's generator starts. */
+const randomState = (seed: bigint): number[] =>
+  [seed * 0x1_0001n + 55_555_555n, seed * 0x1000_0001n].map(word => Number(BigInt.asUintN(32, word)));
+
 export const statisticalAggregates: FunctionTable = {
+  /** `RAND(seed)`, as a window function over the rows so far: each row takes the next number. */
+  seeded_rand: {
+    aggregate: () => {
+      let state: readonly number[] | undefined;
+      return {
+        add(seed) {
+          const [first = 0, second = 0] = state ?? randomState(typeof seed === 'bigint' ? seed : 0n);
+          const next = (first * 3 + second) % randomModulus;
+          state = [next, (next + second + 33) % randomModulus];
+        },
+        // No row leaves the frame.
+        remove: () => undefined,
+        result: () => (state?.[0] ?? 0) / randomModulus,
+      };
+    },
+  },
   /** Takes a text, its key in a collation and the separator, and keeps the first text of each key. */
   group_concat_keyed: {
     aggregate: () => {

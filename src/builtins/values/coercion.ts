@@ -1,5 +1,5 @@
 /** Converts a value for storage in a column of a MySQL type, or rejects it as strict mode does. Pure. */
-import { isUtf8 } from 'node:buffer';
+import { isAscii, isUtf8 } from 'node:buffer';
 import type { Cell } from '../../base/cell.ts';
 import {
   fixedText,
@@ -12,8 +12,9 @@ import {
 import { describeCollation } from '../../base/collations.ts';
 import { weightsOfText } from './sort-keys.ts';
 import { ObError } from '../../base/errors.ts';
+import { isUtf8Set, lacksCharacter } from '../../base/repertoires.ts';
 import { formatJson, parseJson } from './json-document.ts';
-import { canonicalDatetime, canonicalTime } from './temporal.ts';
+import { canonicalDatetime, canonicalTime, hasNumericOffset } from './temporal.ts';
 import type { ValueType } from './value-type.ts';
 
 type Value = Exclude<Cell, null>;
@@ -52,9 +53,9 @@ export function storedValue(value: Cell, type: ValueType, column: string): Cell 
     case 'bit':
       return bits(value, type.max, column);
     case 'chars':
-      return characters(validText(value, column), type, column);
+      return characters(validText(value, type, column), type, column);
     case 'text': {
-      const text = validText(value, column);
+      const text = validText(value, type, column);
       if (text.length * 3 > type.length && Buffer.byteLength(text) > type.length) throw tooLong(column);
       return text;
     }
@@ -67,7 +68,11 @@ export function storedValue(value: Cell, type: ValueType, column: string): Cell 
     case 'datetime':
     case 'timestamp':
     case 'time':
-      return temporal(value === 0n || value === 0 ? '0000-00-00' : textOf(value), type, column);
+      return temporal(
+        type.kind !== 'time' && (value === 0n || value === 0) ? '0000-00-00' : textOf(value),
+        type,
+        column,
+      );
     case 'year':
       return year(value, column);
     case 'enum':
@@ -82,7 +87,7 @@ export function storedValue(value: Cell, type: ValueType, column: string): Cell 
 }
 
 /** What IGNORE stores for a value that `storedValue` refuses; undefined where the error stands. */
-export function nearestValue(value: Value, type: ValueType): Cell | undefined {
+export function nearestValue(value: Value, type: ValueType, column: string): Cell | undefined {
   const text = textOf(value);
   const number = Number.parseFloat(text) || 0;
   switch (type.kind) {
@@ -93,7 +98,7 @@ export function nearestValue(value: Value, type: ValueType): Cell | undefined {
       return decimal(Math.max(type.unsigned ? 0 : -max, Math.min(max, number)), type, '');
     }
     case 'chars':
-      return Array.from(text.slice(0, 2 * type.length))
+      return Array.from(validText(value, type, column).slice(0, 2 * type.length))
         .slice(0, type.length)
         .join('');
     case 'date':
@@ -105,15 +110,30 @@ export function nearestValue(value: Value, type: ValueType): Cell | undefined {
   }
 }
 
-function float(value: Value, { isSingle, unsigned, scale }: TypeOf<'float'>, column: string): number {
+export const nearestEven = (number: number): number =>
+  Math.abs(number % 1) === 0.5 ? 2 * Math.round(number / 2) : Math.round(number);
+
+function float(
+  value: Value,
+  { isSingle, unsigned, precision, scale }: TypeOf<'float'>,
+  column: string,
+): number {
   if (typeof value !== 'number' && parseDecimal(textOf(value)) === null)
     throw notNumber('double', value, column);
-  const toScale = (number: number): number =>
-    scale === undefined ? number : Number(number.toFixed(Math.min(scale, scaleMax)));
-  const given = toScale(typeof value === 'number' ? value : Number(textOf(value)));
-  const number = isSingle ? toScale(Math.fround(given)) : given;
-  if (!Number.isFinite(number) || (unsigned && given < 0)) throw outOfRange(column);
-  return number;
+  const given = typeof value === 'number' ? value : Number(textOf(value));
+  const [whole, unit] = [Math.floor(given), 10 ** (scale ?? 0)];
+  const scaled = scale === undefined ? given : whole + nearestEven((given - whole) * unit) / unit;
+  const number = isSingle ? Math.fround(scaled) : scaled;
+  const limit = scale === undefined ? Number.POSITIVE_INFINITY : 10 ** (precision - scale);
+  if (!Number.isFinite(number) || Math.abs(scaled) >= limit || (unsigned && given < 0))
+    throw outOfRange(column);
+  return scale === undefined ? number : Number(number.toFixed(Math.min(scale, scaleMax)));
+}
+
+/** For the types where MySQL cuts a fraction or rounds it, depending on where the value comes from. */
+function withoutFraction(value: Value, column: string): bigint {
+  if (Number(textOf(value)) % 1) throw truncated(column);
+  return wholeNumber(value, column);
 }
 
 function wholeNumber(value: Value, column: string): bigint {
@@ -123,10 +143,14 @@ function wholeNumber(value: Value, column: string): bigint {
   return rounded(number, 0).units;
 }
 
-/** A string or binary value is its bytes, the most significant first. Dumps write BIT values that way. */
+/** The most significant byte comes first. */
+export const numberOfBytes = (bytes: Uint8Array | string): bigint =>
+  BigInt(`0x0${Buffer.from(bytes).toString('hex')}`);
+
+/** A string or binary value is its bytes. Dumps write BIT values that way. */
 function bits(value: Value, max: bigint, column: string): bigint {
   const isNumber = typeof value === 'number' || typeof value === 'bigint';
-  const whole = isNumber ? wholeNumber(value, column) : BigInt(`0x0${Buffer.from(value).toString('hex')}`);
+  const whole = isNumber ? withoutFraction(value, column) : numberOfBytes(value);
   if (whole < 0n || whole > max) throw tooLong(column);
   return whole;
 }
@@ -163,9 +187,13 @@ function isStoredAs(value: number, { precision, scale, unsigned }: TypeOf<'decim
   );
 }
 
-function validText(value: Value, column: string): string {
-  if (!(value instanceof Uint8Array) || isUtf8(value)) return textOf(value);
-  const shown = bufferOf(value).toString('hex', 0, 8).toUpperCase().replaceAll(/../g, '\\x$&');
+/** MySQL reads a binary value in the column's character set, which agrees with UTF-8 at least in ASCII. */
+function validText(value: Value, { characterSet }: TypeOf<'chars' | 'text'>, column: string): string {
+  const text = textOf(value);
+  const isReadable = !(value instanceof Uint8Array) || (isUtf8Set(characterSet) ? isUtf8 : isAscii)(value);
+  if (isReadable && !lacksCharacter(characterSet, text)) return text;
+  const bytes = value instanceof Uint8Array ? bufferOf(value) : Buffer.from(text.slice(0, 8));
+  const shown = bytes.toString('hex', 0, 8).toUpperCase().replaceAll(/../g, '\\x$&');
   throw new ObError('OBS_SQL_INCORRECT_VALUE', { type: 'string', value: shown, column });
 }
 
@@ -189,7 +217,8 @@ function temporal(
   column: string,
 ): string {
   const canonical = kind === 'time' ? canonicalTime(text, digits) : canonicalDatetime(text, digits);
-  if (canonical !== null && (kind !== 'timestamp' || isTimestamp(canonical)))
+  const isNoTime = kind === 'time' && (/^(\d{8}|\d+-\d+-\d+)$/.test(text) || hasNumericOffset(text));
+  if (canonical !== null && !isNoTime && (kind !== 'timestamp' || isTimestamp(canonical)))
     return kind === 'date' ? canonical.slice(0, 10) : canonical;
   const type = kind === 'timestamp' ? 'datetime' : kind;
   throw new ObError('OBS_SQL_INCORRECT_TEMPORAL', { type, value: text.slice(0, shownLength), column });
@@ -199,24 +228,26 @@ const isTimestamp = (text: string): boolean =>
   text.startsWith('0000-00-00') || (text >= '1970-01-01 00:00:01' && text < '2038-01-19 03:14:08');
 
 function year(value: Value, column: string): bigint {
-  const whole = wholeNumber(value, column);
+  const whole = withoutFraction(value, column);
   if (whole === 0n && (typeof value !== 'string' || value.length === 4)) return 0n;
   if (whole >= 0n && whole < 100n) return whole + (whole < 70n ? 2000n : 1900n);
   if (whole < 1901n || whole > 2155n) throw outOfRange(column);
   return whole;
 }
 
-/** The member as it was declared. Without a collation, letter case and trailing spaces do not count. */
+/** Equal for the names of one member. Without a collation, letter case and trailing spaces do not count. */
+export function memberKey(text: string, collation = ''): string {
+  const { weights, padsBytes } = describeCollation(collation);
+  if (weights !== undefined) return weightsOfText(text, weights).join();
+  if (collation === '') return text.trimEnd().toLowerCase();
+  return padsBytes ? text.trimEnd() : text;
+}
+
+/** The member as it was declared. */
 export function memberNamed(members: readonly string[], name: string, collation = ''): string | undefined {
   if (members.includes(name)) return name;
-  const { weights, padsBytes } = describeCollation(collation);
-  const keyOf = (text: string): string => {
-    if (weights !== undefined) return weightsOfText(text, weights).join();
-    if (collation === '') return text.trimEnd().toLowerCase();
-    return padsBytes ? text.trimEnd() : text;
-  };
-  const key = keyOf(name);
-  return members.find(each => keyOf(each) === key);
+  const key = memberKey(name, collation);
+  return members.find(each => memberKey(each, collation) === key);
 }
 
 type Members = Extract<ValueType, { members: unknown }>;
@@ -234,7 +265,7 @@ function enumMember(value: Value, { members, collation }: Members, column: strin
 /** A number is a bit mask. Members are stored once each, in the order of their declaration. */
 function setMembers(value: Value, { members, collation }: Members, column: string): string {
   if (typeof value === 'number' || typeof value === 'bigint') {
-    const mask = wholeNumber(value, column);
+    const mask = withoutFraction(value, column);
     if (mask >> BigInt(members.length) !== 0n) throw truncated(column);
     return members.filter((_, bit) => ((mask >> BigInt(bit)) & 1n) === 1n).join(',');
   }

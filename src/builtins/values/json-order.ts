@@ -43,3 +43,10 @@ export function jsonKey(value: Json): Cell {
     ? BigInt(value)
     : Number(value);
 }
+
+/** ORDER BY tells arrays and objects apart only by their lengths. */
+export function jsonSortKey(value: Json): Cell {
+  if (typeof value === 'string') return jsonKey(value);
+  const [tag, length] = Array.isArray(value) ? [arrayTag, value.length] : [objectTag, value.size];
+  return Buffer.concat([Buffer.of(tag), numberBytes(String(length))]);
+}

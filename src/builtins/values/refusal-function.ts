@@ -1,6 +1,7 @@
 /** Lets a write check each of its rows, and fail over one that MySQL would have stored differently. */
 import { ObError } from '../../base/errors.ts';
-import { functionPrefix, type FunctionTable } from '../functions/definition.ts';
+import { lacksCharacter } from '../../base/repertoires.ts';
+import { differ, functionPrefix, type FunctionTable } from '../functions/definition.ts';
 
 /** `(what, remedy)`. A RETURNING column of this name only checks rows, so its write returns none. */
 export const refusingFunction = `${functionPrefix}refuse_row`;
@@ -13,6 +14,18 @@ export const refusalFunctions: FunctionTable = {
       throw new ObError('OBS_SQL_NOT_SUPPORTED', {
         what: 'the bytes of text in a character set such as latin1, beyond ASCII; use utf8mb4, and send binary data as a hexadecimal literal or a BLOB parameter',
       });
+    },
+  },
+  /** `(value, character set, isAccepted)`: the same value, which is compared with a column of that set. */
+  within_set: {
+    scalar(value = null, set, isAccepted = null) {
+      if (typeof value === 'string' && lacksCharacter(String(set), value))
+        differ(
+          isAccepted,
+          `a value keeps a character that ${String(set)} lacks`,
+          'convert the column to utf8mb4',
+        );
+      return value;
     },
   },
   refuse_row: {

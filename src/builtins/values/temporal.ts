@@ -26,6 +26,10 @@ function roundFraction(fraction: string, digits: number): readonly [string, numb
   return [text, units === 10 ** digits ? 1 : 0];
 }
 
+export const hasNumericOffset = (datetime: string): boolean => /:\d\d(\.\d*)?[-+]\d\d:\d\d$/.test(datetime);
+
+export const hasOffset = (datetime: string): boolean => datetime.endsWith('Z') || hasNumericOffset(datetime);
+
 function offsetMinutes(offset: string): number {
   if (offset === 'Z') return 0;
   return (offset.startsWith('-') ? -1 : 1) * (Number(offset.slice(1, 3)) * 60 + Number(offset.slice(4)));
@@ -61,7 +65,10 @@ export function canonicalDatetime(text: string, digits: number): string | null {
 /** Null for an invalid time. Of a datetime, the time of day is taken. */
 export function canonicalTime(text: string, digits: number): string | null {
   const found = delimitedTime.exec(text.trim()) ?? compactTime.exec(text.trim());
-  if (found === null) return canonicalDatetime(text, digits)?.slice(11) ?? null;
+  if (found === null) {
+    const datetime = canonicalDatetime(text, 6);
+    return datetime === null ? null : canonicalTime(datetime.slice(11), digits);
+  }
   const [days = 0, hours = 0, minutes = 0, seconds = 0] = [2, 3, 4, 5].map(index =>
     Number(found[index] ?? 0),
   );
@@ -69,7 +76,7 @@ export function canonicalTime(text: string, digits: number): string | null {
   const total = (days * 24 + hours) * 3_600 + minutes * 60 + seconds + carry;
   if (minutes > 59 || seconds > 59 || total > timeSecondsMax) return null;
   const clock = [Math.floor(total / 3_600), Math.floor(total / 60) % 60, total % 60].map(two).join(':');
-  return `${found[1] ?? ''}${clock}${fraction}`;
+  return `${/[1-9]/.test(clock + fraction) ? found[1] : ''}${clock}${fraction}`;
 }
 
 /**

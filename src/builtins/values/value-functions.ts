@@ -2,7 +2,7 @@
 import type { Cell } from '../../base/cell.ts';
 import { doubleText, fixedText } from '../../base/decimal.ts';
 import { ObError } from '../../base/errors.ts';
-import { asText, leadingNumber } from '../functions/arguments.ts';
+import { asText, leadingNumber, nullWithWarning } from '../functions/arguments.ts';
 import {
   countChanges,
   differ,
@@ -12,7 +12,7 @@ import {
   warn,
 } from '../functions/definition.ts';
 import { nearestValue, storedValue } from './coercion.ts';
-import { canonicalDatetime, comparableDatetime, comparableTime, timeRange } from './temporal.ts';
+import { canonicalDatetime, comparableDatetime, comparableTime, hasOffset, timeRange } from './temporal.ts';
 import { toLocal, toUtc } from './time-zones.ts';
 import { runningContext } from './trigger-context.ts';
 import { valueType } from './value-type.ts';
@@ -70,7 +70,7 @@ export const zonedFunction = `${functionPrefix}zoned`;
 function zoned(value: Cell, zone: Cell, storesUtc: Cell): Cell {
   const datetime = value === null ? null : canonicalDatetime(String(value), 6);
   if (datetime === null) return value;
-  const isUtc = /:\d\d(\.\d*)?(Z|[-+]\d\d:\d\d)$/.test(String(value));
+  const isUtc = hasOffset(String(value));
   if (isUtc === (storesUtc === 1n)) return datetime;
   return (isUtc ? toLocal : toUtc)(datetime, String(zone));
 }
@@ -101,12 +101,19 @@ function roundEven(value: Cell, digits: Cell): Cell {
 const singleDigits = 6;
 
 /** The bits for NO_ZERO_DATE and NO_ZERO_IN_DATE. */
-export const zeros = { wholeDate: 1, monthOrDay: 2 } as const;
+const zeros = { wholeDate: 1, monthOrDay: 2 } as const;
+
+export const zerosIn = (date: string): number =>
+  date.startsWith('0000-00-00') ? zeros.wholeDate : /^\d{4}-(00|\d\d-00)/.test(date) ? zeros.monthOrDay : 0;
+
+/** The zeros that an sql_mode, in upper case, forbids in a date. */
+export const forbiddenZeros = (sqlMode: string): number =>
+  (/NO_ZERO_DATE|TRADITIONAL/.test(sqlMode) ? zeros.wholeDate : 0) |
+  (/NO_ZERO_IN_DATE|TRADITIONAL/.test(sqlMode) ? zeros.monthOrDay : 0);
 
 /** Returns `stored`. Throws OBS_SQL_INCORRECT_TEMPORAL if it has zeros of a kind in `refused`. */
 export function refuseZeros(stored: Cell, refused: number, type: string, column: string): Cell {
-  if (typeof stored !== 'string' || !/^\d{4}-(00|\d\d-00)/.test(stored)) return stored;
-  if ((refused & (stored.startsWith('0000-00-00') ? zeros.wholeDate : zeros.monthOrDay)) === 0) return stored;
+  if (typeof stored !== 'string' || (zerosIn(stored) & refused) === 0) return stored;
   throw new ObError('OBS_SQL_INCORRECT_TEMPORAL', { type, value: stored, column });
 }
 
@@ -134,10 +141,27 @@ export const valueFunctions: FunctionTable = {
     },
   },
   number: { volatile: true, scalar: value => (value === null ? null : leadingNumber(value)) },
+  /** `(value, length)`: the same text or bytes, with a warning if CAST will cut them. */
+  uncut: {
+    volatile: true,
+    scalar(value, length) {
+      if (value === null) return null;
+      const [given, most] = [value instanceof Uint8Array ? value : Array.from(asText(value)), Number(length)];
+      if (given.length > most)
+        warn('OBS_SQL_TRUNCATED_VALUE', { type: `CHAR(${most})`, value: asText(value).slice(0, 64) });
+      return value;
+    },
+  },
+  hexadecimal: {
+    volatile: true,
+    scalar: value =>
+      value !== null && /[^\da-f]/i.test(asText(value)) ? nullWithWarning('unhex', 'string', value) : value,
+  },
   text: {
     scalar: (value, scale) => {
       if (typeof value !== 'number' && typeof value !== 'bigint') return value;
       if (scale !== undefined) return fixedText(value, Number(scale), true);
+      if (Object.is(value, -0)) return '-0';
       return typeof value === 'number' ? doubleText(value) : value;
     },
   },
@@ -150,7 +174,7 @@ export const valueFunctions: FunctionTable = {
       try {
         return storedValue(value, type, String(column));
       } catch (error) {
-        const nearest = value === null ? undefined : nearestValue(value, type);
+        const nearest = value === null ? undefined : nearestValue(value, type, String(column));
         if (nearest === undefined || !(error instanceof ObError)) throw error;
         warn(error.code, error.details);
         return nearest;
@@ -194,17 +218,7 @@ export const valueFunctions: FunctionTable = {
       refuseZeros(value, Number(refused), String(type), String(column)),
   },
   round_even: { scalar: roundEven },
-  without_tie: {
-    scalar: (value, digits, isAccepted) => {
-      if (typeof value === 'number' && Math.abs(value * 10 ** Number(digits)) % 2 === 0.5)
-        differ(
-          isAccepted,
-          'a variable does not record whether its half is that of a DOUBLE or a DECIMAL',
-          'CAST it to one of them',
-        );
-      return value;
-    },
-  },
+
   /** Takes whether a text that matches a pattern also does if case counts, and is true. */
   matched_case: {
     scalar: (isExact, isAccepted) => {

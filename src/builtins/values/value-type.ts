@@ -1,4 +1,5 @@
 /** Parses a MySQL column type, such as `decimal(10,2) unsigned`, into the rules for its values. Pure. */
+import { describeCollation } from '../../base/collations.ts';
 
 export type ValueType =
   | { readonly kind: 'integer'; readonly min: bigint; readonly max: bigint }
@@ -9,17 +10,25 @@ export type ValueType =
       readonly unsigned: boolean;
     }
   | { readonly kind: 'bit'; readonly max: bigint }
-  /** `scale` is the D of FLOAT(M,D). */
+  /** `precision` and `scale` are the M and the D of FLOAT(M,D). */
   | {
       readonly kind: 'float';
       readonly isSingle: boolean;
       readonly unsigned: boolean;
+      readonly precision: number;
       readonly scale: number | undefined;
     }
   /** `length` counts characters; CHAR `trims` trailing spaces. */
-  | { readonly kind: 'chars'; readonly length: number; readonly trims: boolean }
-  /** `length` counts bytes; BINARY `pads` with zeros. */
-  | { readonly kind: 'text' | 'blob'; readonly length: number; readonly pads?: boolean }
+  | {
+      readonly kind: 'chars';
+      readonly length: number;
+      readonly trims: boolean;
+      readonly characterSet: string;
+    }
+  /** `length` counts bytes. */
+  | { readonly kind: 'text'; readonly length: number; readonly characterSet: string }
+  /** BINARY `pads` with zeros. */
+  | { readonly kind: 'blob'; readonly length: number; readonly pads?: boolean }
   | { readonly kind: 'date' | 'datetime' | 'timestamp' | 'time'; readonly digits: number }
   | {
       readonly kind: 'enum' | 'set';
@@ -29,6 +38,10 @@ export type ValueType =
   | { readonly kind: 'year' | 'json' | 'any' };
 
 export const isString = ({ kind }: ValueType): boolean => kind === 'chars' || kind === 'text';
+
+export const hasDay = (kind: ValueType['kind']): boolean => /^(date|datetime|timestamp)$/.test(kind);
+
+export const holdsNumbers = ({ kind }: ValueType): boolean => /^(integer|decimal|float|bit|year)$/.test(kind);
 
 /** Whether values are stored in single precision. Those of FLOAT(M,D) are rounded to their scale instead. */
 export const isSingle = (type: ValueType): boolean =>
@@ -43,6 +56,8 @@ interface Declaration {
   readonly scale: number | undefined;
   readonly unsigned: boolean;
   readonly text: string;
+  readonly collation: string | undefined;
+  readonly characterSet: string;
 }
 
 type Rule = (declaration: Declaration) => ValueType;
@@ -63,13 +78,11 @@ const members = (text: string): string[] =>
     ),
   );
 
-const collationIn = (text: string): string | undefined => /\) collate (\w+)$/.exec(text)?.[1];
-
 const sized = (kind: 'text' | 'blob'): [string, Rule][] => [
-  [`tiny${kind}`, () => ({ kind, length: 2 ** 8 - 1 })],
-  [kind, ({ size = 0 }) => ({ kind, length: Math.max(2 ** 16 - 1, size * 4) })],
-  [`medium${kind}`, () => ({ kind, length: 2 ** 24 - 1 })],
-  [`long${kind}`, () => ({ kind, length: 2 ** 32 - 1 })],
+  [`tiny${kind}`, ({ characterSet }) => ({ kind, characterSet, length: 2 ** 8 - 1 })],
+  [kind, ({ characterSet, size = 0 }) => ({ kind, characterSet, length: Math.max(2 ** 16 - 1, size * 4) })],
+  [`medium${kind}`, ({ characterSet }) => ({ kind, characterSet, length: 2 ** 24 - 1 })],
+  [`long${kind}`, ({ characterSet }) => ({ kind, characterSet, length: 2 ** 32 - 1 })],
 ];
 
 const table: readonly (readonly [names: string, rule: Rule])[] = [
@@ -90,12 +103,22 @@ const table: readonly (readonly [names: string, rule: Rule])[] = [
       kind: 'float',
       isSingle: scale !== undefined || size < 25,
       unsigned,
+      precision: size,
       scale,
     }),
   ],
-  ['double real', ({ unsigned, scale }) => ({ kind: 'float', isSingle: false, unsigned, scale })],
-  ['char nchar', ({ size = 1 }) => ({ kind: 'chars', length: size, trims: true })],
-  ['varchar nvarchar', ({ size = Infinity }) => ({ kind: 'chars', length: size, trims: false })],
+  [
+    'double real',
+    ({ size = 0, unsigned, scale }) => ({ kind: 'float', isSingle: false, unsigned, precision: size, scale }),
+  ],
+  [
+    'char nchar',
+    ({ size = 1, characterSet }) => ({ kind: 'chars', length: size, trims: true, characterSet }),
+  ],
+  [
+    'varchar nvarchar',
+    ({ size = Infinity, characterSet }) => ({ kind: 'chars', length: size, trims: false, characterSet }),
+  ],
   ['binary', ({ size = 1 }) => ({ kind: 'blob', length: size, pads: true })],
   ['varbinary', ({ size = 1 }) => ({ kind: 'blob', length: size })],
   ...sized('text'),
@@ -104,8 +127,8 @@ const table: readonly (readonly [names: string, rule: Rule])[] = [
   ['datetime', ({ size = 0 }) => ({ kind: 'datetime', digits: size })],
   ['timestamp', ({ size = 0 }) => ({ kind: 'timestamp', digits: size })],
   ['time', ({ size = 0 }) => ({ kind: 'time', digits: size })],
-  ['enum', ({ text }) => ({ kind: 'enum', members: members(text), collation: collationIn(text) })],
-  ['set', ({ text }) => ({ kind: 'set', members: members(text), collation: collationIn(text) })],
+  ['enum', ({ text, collation }) => ({ kind: 'enum', members: members(text), collation })],
+  ['set', ({ text, collation }) => ({ kind: 'set', members: members(text), collation })],
   ['year', () => ({ kind: 'year' })],
   ['json', () => ({ kind: 'json' })],
 ];
@@ -119,11 +142,14 @@ export function valueType(text: string): ValueType {
   const cached = known.get(text);
   if (cached !== undefined) return cached;
   const [, name = '', size, scale] = /^(\w+)\s*(?:\(\s*(\d+)\s*(?:,\s*(\d+))?)?/.exec(text) ?? [];
+  const collation = / collate (\w+)$/.exec(text)?.[1];
   const type = rules.get(name.toLowerCase())?.({
     size: size === undefined ? undefined : Number(size),
     scale: scale === undefined ? undefined : Number(scale),
     unsigned: /\b(unsigned|zerofill)\b/i.test(text),
     text,
+    collation,
+    characterSet: describeCollation(collation ?? 'utf8mb4_bin').characterSet,
   }) ?? { kind: 'any' };
   if (known.size >= knownMax) known.clear();
   known.set(text, type);

@@ -245,6 +245,7 @@ export function resultTypesOf({ body }: Query): ResultType[] {
           : declaration?.toUpperCase(),
       ...(type.sentAs !== undefined && { sentAs: type.sentAs }),
       ...(type.name === 'float' && { isSingle: true }),
+      ...(type.unrounded === true && { isUnrounded: true }),
       length: Number.isNaN(type.length) ? undefined : type.length,
       nullable: type.nullable,
       isStored: origin !== undefined || (value?.kind === 'column' && type.kind === 'unknown'),

@@ -25,6 +25,7 @@
  * schema of a table that it has not looked up.
  */
 import { ObError } from '../../base/errors.ts';
+import { lacksCharacter } from '../../base/repertoires.ts';
 import { beyondAscii, characterSet } from '../../mysql/character-sets.ts';
 import { parseAdminStatement } from '../admin/grammar.ts';
 import type { AdminStatement } from '../admin/statement.ts';
@@ -76,6 +77,7 @@ import { planTransaction } from './session/transactions.ts';
 import { planTrigger } from './schema/triggers.ts';
 import { parseUserStatement } from './session/user-grammar.ts';
 import { VariableRoom } from './session/variable-room.ts';
+import { defaultSqlMode } from './session/variables.ts';
 import { assigningTable } from './schema/shadow-tables.ts';
 import { TokenCursor } from './lex/token-cursor.ts';
 import { planCreateView, retranslateDependents } from './schema/views.ts';
@@ -203,7 +205,10 @@ export class MysqlDialect implements Dialect {
     }
     const { statement, databases } = checkDatabases(new StatementText(text, context), context);
     if (statement.tokens.length === 0) return [{ kind: 'ok' }];
-    if (converted && statement.tokens.some(token => token.kind === 'string' && !converted.holds(token.text)))
+    if (
+      converted &&
+      statement.tokens.some(({ kind, text }) => kind === 'string' && lacksCharacter(converted.name, text))
+    )
       statement.differs(`a literal keeps a character that ${converted.name} lacks`, 'run SET NAMES utf8mb4');
     const sessionQuery = planSessionQuery(statement, context, part => this.translate(part, context));
     if (sessionQuery !== null) return sessionQuery;
@@ -389,6 +394,7 @@ function planOther(statement: StatementText, shapeOf: ShapeLookup, context: Dial
   const isDump = !checksForeignKeys && isOff(context, 'unique_checks');
   statement.isNewDefinition = !isDump;
   statement.refusesDifferences &&= !isDump;
+  statement.sqlMode = String(context.variable('sql_mode') ?? defaultSqlMode).toUpperCase();
   checkNamedCollations(statement);
   checkDroppedOptions(statement);
   const database = planDatabase(statement);

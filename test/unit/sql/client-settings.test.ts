@@ -15,6 +15,12 @@ test('the text of a latin1 client is stored as UTF-8, and read back as latin1', 
   expect(await rowsOf(client, 'SELECT s FROM words')).toEqual(words);
 });
 
+test('a latin1 client may send several statements, and parameters, after a name beyond ASCII', async () => {
+  const client = await connect({ charset: 'latin1', multipleStatements: true });
+  await client.query('CREATE TABLE töpfe (größe INT); INSERT INTO töpfe VALUES (7)');
+  expect((await client.execute('UPDATE töpfe SET größe = ?', [8]))[0]).toMatchObject({ affectedRows: 1 });
+});
+
 test("a literal is refused if the connection's character set lacks one of its characters", async () => {
   const client = await connect();
   await client.query('SET character_set_connection = latin1');

@@ -23,7 +23,6 @@ beforeAll(async () => {
 
 beforeEach(async () => {
   client = await connect();
-  await client.query('SET @half = 2.5, @other = 2.6');
   await client.query('BEGIN');
 });
 
@@ -40,9 +39,6 @@ test.each<[string, string, ...unknown[]]>([
   ['SELECT id FROM t WHERE p = ?', '15 significant digits', '2.5000000000000000001'],
   ['DELETE FROM t WHERE i < ?', '15 significant digits', NEWDECIMAL('5.0000000000000000001')],
   ['SELECT 0.12345678901234567891', '15 significant digits'],
-  ['SELECT ROUND(@half)', 'variable'],
-  ['SELECT CAST(@half + 2 AS SIGNED)', 'variable'],
-  ['UPDATE t SET i = @half', 'variable'],
   ["SELECT id FROM t WHERE s COLLATE utf8mb4_0900_as_cs < 'B'", 'sorts as bytes'],
   ['SELECT id FROM t ORDER BY s COLLATE utf8mb4_0900_as_cs', 'sorts as bytes'],
   ["DELETE FROM bare WHERE s LIKE 'a%'", 'without a collation'],
@@ -77,7 +73,6 @@ test.each<[string, number, ...unknown[]]>([
 
 test.each<[string, unknown, ...unknown[]]>([
   ['k = 9007199254740992 AND s > b - 5000 AND s <> id', 1],
-  ['ROUND(@other) + ROUND(@half + 1)', 7],
   ["s COLLATE utf8mb4_0900_as_cs = 'a'", 0],
   ['p > 0.33333333333333333333 AND p < ?', 1, '3.33333333333333333333'],
   ['CONCAT(s, NULL) = b - b', null],

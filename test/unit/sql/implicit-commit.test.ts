@@ -176,7 +176,9 @@ async function rowsLeft(table: string): Promise<number> {
 test('foreign keys are switched off before a transaction writes, or not at all', async () => {
   for (const table of ['child', 'parent']) await client.query(`DROP TABLE IF EXISTS ${table}`);
   await client.query('CREATE TABLE parent (id INT PRIMARY KEY)');
-  await client.query('CREATE TABLE child (id INT REFERENCES parent (id) ON DELETE CASCADE)');
+  await client.query(
+    'CREATE TABLE child (id INT, FOREIGN KEY (id) REFERENCES parent (id) ON DELETE CASCADE)',
+  );
   await client.query('INSERT INTO parent VALUES (1)');
   await client.query('INSERT INTO child VALUES (1)');
   const renew = async (): Promise<void> => {

@@ -83,7 +83,9 @@ test.each([
   await rows('CREATE TABLE IF NOT EXISTS kept (n INT)');
   for (const drop of ['DROP VIEW broken', 'DROP VIEW IF EXISTS broken']) {
     await rows('CREATE TABLE gone (n INT)');
+    await rows('SET ob_refuse_differences = OFF');
     await rows(`CREATE VIEW broken AS ${query}`);
+    await rows('SET ob_refuse_differences = ON');
     await rows('DROP TABLE gone');
     await expect(rows('SELECT * FROM broken')).rejects.toMatchObject({ errno });
     expect(String(await rows('SHOW CREATE VIEW broken'))).toContain(query);

@@ -181,7 +181,7 @@ const cases: Record<string, readonly Step[]> = {
     ["SELECT s FROM t WHERE MATCH (w) AGAINST ('word') * 10 > 1", refused],
     ["UPDATE t SET s = MATCH (w) AGAINST ('word')", refused],
     ["DELETE FROM t ORDER BY MATCH (w) AGAINST ('word') LIMIT 1", refused],
-    ["DELETE FROM t WHERE MATCH (w) AGAINST ('other')", 0],
+    ["DELETE FROM t WHERE MATCH (w) AGAINST ('other')", refused],
     "UPDATE t SET s = 'bär'",
     ['SELECT LENGTH(s) FROM t', refused],
   ],

@@ -4,6 +4,7 @@
  */
 import { expressionHeightMax } from '../../limits.ts';
 import type { TableShape } from '../../plan.ts';
+import { scaleVariable } from '../../session-settings.ts';
 import { pastLimit, statementLimits } from '../../statement-size.ts';
 import type { MentionedViews } from '../../views/view-names.ts';
 import { notSupported, type StatementText } from '../lex/statement-text.ts';
@@ -11,7 +12,7 @@ import type { Arguments } from '../operations/operation.ts';
 import { operationOf } from '../operations/table.ts';
 import type * as syntax from '../parse/tree.ts';
 import type { CallClauses, Expression, Name, SortKey, Window } from '../parse/tree.ts';
-import { nameSql, quoteName } from '../print/fragment.ts';
+import { nameSql, quoteName, textOf } from '../print/fragment.ts';
 import { bindQuery, type QueryUse } from './queries.ts';
 import { columnValue, fieldOf, fieldsNamed, lower, type Scope } from './scope.ts';
 import type { ShapeLookup } from './shape-lookup.ts';
@@ -26,6 +27,7 @@ import {
   integer,
   nullType,
   orNull,
+  precisionMax,
   someNumber,
   type SqlType,
   text,
@@ -110,10 +112,10 @@ export class Binder {
     this.collation = options.collation;
   }
 
-  /** Whether the session's sql_mode has one of these modes. A stored definition has no session. */
-  hasMode(modes: RegExp): boolean {
+  /** In upper case. A stored definition has no session, and so no mode. */
+  get sqlMode(): string {
     const { setting } = this.options;
-    return setting !== undefined && modes.test(String(setting('sql_mode') ?? defaultSqlMode).toUpperCase());
+    return setting === undefined ? '' : String(setting('sql_mode') ?? defaultSqlMode).toUpperCase();
   }
 
   /** Bounds the recursion of this stage and the next. */
@@ -191,7 +193,10 @@ export class Binder {
 
   /** A bound number has the type of a number. As in MySQL, a bound string adapts to the values beside it. */
   #boundType(placeholder: syntax.Placeholder): SqlType {
-    const { collation, kindOf } = this.options;
+    const { collation, kindOf, setting } = this.options;
+    const variable = placeholder.kind === 'variable' ? placeholder.value : undefined;
+    const scale = variable?.kind === 'user-variable' ? setting?.(scaleVariable(variable.name)) : undefined;
+    if (scale !== undefined) return orNull(decimal(precisionMax, Number(scale)));
     const holds = kindOf?.(placeholder);
     this.hasBoundValues ||= holds !== undefined;
     if (holds === 'integer') return orNull(bigint);
@@ -215,7 +220,7 @@ export class Binder {
     const clauses = call.clauses && this.#clauses(call.clauses, scope);
     const inferred = this.#collated(operation.type(args, clauses), args);
     const isSigned =
-      call.name === '-' && inferred.unsigned === true && this.hasMode(/NO_UNSIGNED_SUBTRACTION/);
+      call.name === '-' && inferred.unsigned === true && this.sqlMode.includes('NO_UNSIGNED_SUBTRACTION');
     const type = isSigned ? { ...inferred, unsigned: false, length: inferred.length + 1 } : inferred;
     // Whatever is computed from a TIMESTAMP is in the session's zone already.
     const isLocal = type.kind === 'timestamp' && this.options.zone !== undefined;
@@ -263,9 +268,11 @@ export class Binder {
     const name = path.at(-1) ?? { kind: 'word', text: '' };
     const original = renamed.get(lower(name));
     const field = fieldOf(source, original?.toLowerCase() ?? lower(name));
-    const sql =
-      assigned.get(original?.toLowerCase() ?? lower(name)) ??
-      `excluded.${original === undefined ? nameSql(name) : quoteName(original)}`;
+    const sql = textOf(
+      assigned.get(original?.toLowerCase() ?? lower(name)) ?? [
+        `excluded.${original === undefined ? nameSql(name) : quoteName(original)}`,
+      ],
+    );
     // It is no column of a table, so it has no affinity.
     return { kind: 'column', type: field?.output.type ?? unknown, sql, isStored: false };
   }

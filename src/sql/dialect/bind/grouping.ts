@@ -2,6 +2,7 @@
  * Finds a column that ONLY_FULL_GROUP_BY refuses: one that is neither grouped nor aggregated, and that no
  * unique key or equality ties to the grouped ones. When in doubt it finds none.
  */
+import { uniqueKeys } from '../writes/fired-triggers.ts';
 import type { Scope } from './scope.ts';
 import {
   childrenOf,
@@ -48,9 +49,9 @@ class Dependencies {
   /** The queries of derived tables that have been added. */
   readonly #added = new Set<QueryBody>();
 
-  column(source: Source, name: string | null): Id {
+  column(source: Source, name: string): Id {
     if (!this.#numbers.has(source)) this.#numbers.set(source, this.#numbers.size);
-    return `${this.#numbers.get(source)} ${name?.toLowerCase()}`;
+    return `${this.#numbers.get(source)} ${name.toLowerCase()}`;
   }
 
   id(value: Value): Id {
@@ -107,8 +108,7 @@ class Dependencies {
     const { shape, outputs } = source;
     const columns = outputs.list.map(({ name }) => this.column(source, name));
     if (shape?.view === false) {
-      const unique = shape.keys.filter(key => key.unique).map(key => key.columns.map(({ name }) => name));
-      for (const key of [shape.primaryKey, ...unique].filter(names => names.length > 0))
+      for (const key of uniqueKeys(shape))
         this.#all.push([key.map(name => this.column(source, name)), columns]);
     } else if (query?.kind === 'select' && outputs.isComplete && !this.#added.has(query)) {
       this.#added.add(query);

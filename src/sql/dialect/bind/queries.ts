@@ -313,7 +313,7 @@ function checkGrouping(
     code: `OBS_SQL_${'UNGROUPED_COLUMN' | 'UNAGGREGATED_COLUMN' | 'UNSELECTED_SORT_KEY'}`,
     column: string | undefined,
   ): void => {
-    if (column !== undefined && binder.hasMode(/ONLY_FULL_GROUP_BY|\bANSI\b/))
+    if (column !== undefined && /ONLY_FULL_GROUP_BY|\bANSI\b/.test(binder.sqlMode))
       throw new ObError(code, { column });
   };
   if (body.isGrouped)
@@ -341,11 +341,11 @@ function bindSelect(
 
   // HAVING prefers a select item to an ungrouped column. A sort key that is a bare name prefers the item.
   const hidingItems = select.having === null && keys.length === 0 ? undefined : namedItems(items, false);
-  const order = keys.map(({ value, direction }) => ({
-    value:
-      itemAt(value, values) ?? binder.value(value, value.kind === 'name' ? { ...scope, hidingItems } : scope),
-    direction,
-  }));
+  const order = keys.map(({ value: key, direction }): syntax.SortKey<Value> => {
+    const value =
+      itemAt(key, values) ?? binder.value(key, key.kind === 'name' ? { ...scope, hidingItems } : scope);
+    return { value: isResult && value.kind === 'call' ? { ...value, isResultKey: true } : value, direction };
+  });
   for (const [at, key] of select.group.entries())
     if (key.kind === 'name' && groupKeys[at]?.kind === 'column' && key.path.length === 1)
       hidingItems?.delete(key.path.map(lower).join());

@@ -2,7 +2,7 @@
 import type { TableShape } from '../../plan.ts';
 import type { Name } from '../parse/tree.ts';
 import { typedColumns } from '../print/column-values.ts';
-import { nameSql, quoteName } from '../print/fragment.ts';
+import { type Fragment, nameSql, quoteName } from '../print/fragment.ts';
 import type { ColumnValue, Field, Output, Outputs, Source, Value } from './typed-tree.ts';
 import { columnType, orNull } from './types.ts';
 
@@ -24,7 +24,7 @@ export interface Scope {
     readonly source: Source;
     readonly renamed: ReadonlyMap<string, string>;
     /** The SQLite text of the values that a BEFORE INSERT trigger gives its columns. */
-    readonly assigned: ReadonlyMap<string, string>;
+    readonly assigned: ReadonlyMap<string, Fragment>;
   };
 }
 

@@ -40,6 +40,8 @@ export interface Call {
   readonly syntax: syntax.Call;
   /** Only the truth value matters, and rows for which it is false are omitted. */
   readonly isCondition?: true;
+  /** It is a sort key of the statement's own rows. */
+  readonly isResultKey?: true;
 }
 
 /** A column of a table or of a query's result. */
@@ -197,7 +199,7 @@ export const printed = (sql: Fragment, type: SqlType): Value => ({ kind: 'printe
 export function isDouble(value: Value): boolean {
   if (value.type.kind !== 'number') return value.type.kind === 'double';
   if (value.kind === 'item') return isDouble(value.value);
-  return value.kind === 'parameter' || numbersIn(value).some(isDouble);
+  return isPlaceholder(value) || numbersIn(value).some(isDouble);
 }
 
 /** The arguments whose types decide that of a numeric result. */

@@ -57,6 +57,12 @@ export interface SqlType {
   readonly collation?: Collation | undefined;
   /** True for a DECIMAL with digits beyond its scale, such as a quotient before it is displayed. */
   readonly unrounded?: boolean;
+  /** True for a choice among numbers of several scales, whose value keeps its own scale in MySQL. */
+  readonly hasMixedScales?: boolean;
+  /**
+   * The type of a column whose text is not that of its number: a BIT, or a FLOAT or a DOUBLE with a scale.
+   */
+  readonly ofColumn?: ValueType | undefined;
   /** True for the result of a condition, which JSON treats as `true` or `false`. */
   readonly isBoolean?: boolean;
   /** A hint for an `unknown` value: the kind of a bound string, or that it is a date in any format. */
@@ -203,7 +209,11 @@ function commonNumber(types: readonly SqlType[]): SqlType {
   const unsigned = types.every(type => type.unsigned);
   const digits = largest(types, wholeDigits);
   if (types.some(({ kind }) => kind === 'decimal'))
-    return { ...decimal(digits + scale, scale, unsigned), unrounded: types.some(type => type.unrounded) };
+    return {
+      ...decimal(digits + scale, scale, unsigned),
+      unrounded: types.some(type => type.unrounded),
+      hasMixedScales: types.some(type => type.scale < scale || type.hasMixedScales),
+    };
   // An unsigned value needs the next wider type among signed ones.
   const width = largest(
     types,
@@ -293,7 +303,7 @@ function declaredType(type: ValueType, declaration: string): SqlType {
         ? { ...integer(1), name: 'tinyint' }
         : declaredInteger(type);
     case 'bit':
-      return integer(String(type.max).length, true);
+      return { ...integer(String(type.max).length, true), ofColumn: type };
     case 'year':
       return { ...integer(4, true), name };
     case 'decimal':
@@ -302,6 +312,7 @@ function declaredType(type: ValueType, declaration: string): SqlType {
       return {
         ...double,
         length: 22,
+        ofColumn: type.scale === undefined ? undefined : type,
         name: type.isSingle ? (isSingle(type) ? 'float' : 'scaled float') : undefined,
       };
     case 'chars':

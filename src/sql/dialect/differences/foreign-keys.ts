@@ -3,7 +3,9 @@ import { collated } from '../../../base/collations.ts';
 import { hasWords } from '../../../base/sqlite-script.ts';
 import { refusingFunction } from '../../../builtins/values/refusal-function.ts';
 import type { TableShape } from '../../plan.ts';
+import { lower } from '../bind/scope.ts';
 import { knownShapes, type ShapeLookup } from '../bind/shape-lookup.ts';
+import type { Insert } from '../parse/tree.ts';
 import { typedColumns } from '../print/column-values.ts';
 import { type Fragment, infix, quoteName, rank, sql } from '../print/fragment.ts';
 import type { Printer } from '../print/printer.ts';
@@ -11,6 +13,7 @@ import { sameName } from '../schema/table-rebuild.ts';
 import { lostParents } from '../schema/triggers.ts';
 import type { StoredAssignment } from '../writes/assignments.ts';
 import { declaredTriggers, isOff } from '../writes/fired-triggers.ts';
+import { refusal } from './refusal.ts';
 import { refusing } from './row-checks.ts';
 
 /** The foreign keys that reference the table, its own among them. Throws TableNeeded. */
@@ -40,15 +43,44 @@ export function ownKeys(shape: TableShape): TableShape['foreignKeys'] {
 const hasChildren = (row: string, child: string, { from, to }: TableShape['foreignKeys'][number]): string =>
   `(${to.map(name => row + quoteName(name)).join(', ')}) IN (SELECT ${from.map(quoteName).join(', ')} FROM ${quoteName(child)})`;
 
-/** The columns of RETURNING that fail an INSERT of several rows over a parent which follows its child. */
-export function checkingLateParents({ binder }: Printer, shape: TableShape): Fragment[] {
+/**
+ * The cases that fail REPLACE over the row `old` if a key without an action references it. SQLite checks such
+ * a key when the new row is there.
+ */
+export function replacedParentCases({ binder }: Printer, shape: TableShape): string[] {
+  const { shapeOf, triggerTable } = binder.options;
+  if (shapeOf === undefined || !binder.statement.refusesDifferences || isOff(binder, 'foreign_key_checks'))
+    return [];
+  const what = `REPLACE may delete a row of '${shape.name}' that is referenced, which is error 1451 in MySQL`;
+  const remedy = 'use ON DUPLICATE KEY UPDATE';
+  return keysOfChildren(shape, shapeOf).flatMap(key => {
+    const isDeclared = key.child.columns.every(({ mysqlType }) => mysqlType !== undefined);
+    if (key.onDelete !== 'NO ACTION' || key.to.length === 0 || !isDeclared) return [];
+    if (triggerTable !== undefined) throw refusal(what, remedy);
+    return `WHEN ${hasChildren('old.', key.child.name, key)} THEN ${refusing(what, remedy)}`;
+  });
+}
+
+/**
+ * The columns of RETURNING that fail an INSERT of several rows over a parent which follows its child. A row
+ * that an upsert has found may have children already, so there the child fails, even if no parent follows.
+ */
+export function checkingLateParents({ binder }: Printer, shape: TableShape, insert: Insert): Fragment[] {
   const table = quoteName(shape.name);
+  const [what, remedy] = [`a row of '${shape.name}' may precede its parent`, 'insert the parents first'];
   return ownKeys(shape).flatMap(({ from, to }) => {
     if (!binder.statement.refusesDifferences || isOff(binder, 'foreign_key_checks')) return [];
-    const pairs = from.map((name, at) => `${table}.${quoteName(to[at] ?? '')} = "$child".${quoteName(name)}`);
-    const children = `SELECT 1 FROM ${table} AS "$child" WHERE ${pairs.join(' AND ')} AND "$child"._rowid_ <> ${table}._rowid_`;
-    const refused = refusing(`a row of '${shape.name}' may precede its parent`, 'insert the parents first');
-    return [[`CASE WHEN EXISTS (${children}) THEN ${refused} END AS ${refusingFunction}`]];
+    if (insert.returning.length > 0 || binder.options.triggerTable !== undefined) {
+      if (changesAny(from, insert.columns?.map(lower))) throw refusal(what, 'insert one row at a time');
+      return [];
+    }
+    const others = (parent: string, child: string): string =>
+      `SELECT 1 FROM ${table} AS "$other" WHERE ${from.map((name, at) => `${parent}.${quoteName(to[at] ?? '')} = ${child}.${quoteName(name)}`).join(' AND ')}`;
+    const isLate =
+      insert.onDuplicate.length + insert.onConflict.length === 0
+        ? `EXISTS (${others(table, '"$other"')} AND "$other"._rowid_ <> ${table}._rowid_)`
+        : `${from.map(name => `${quoteName(name)} NOT NULL AND `).join('')}NOT EXISTS (${others('"$other"', table)})`;
+    return [[`CASE WHEN ${isLate} THEN ${refusing(what, remedy)} END AS ${refusingFunction}`]];
   });
 }
 

@@ -1,10 +1,12 @@
 /** Refuses the operands for which a call would give another result than in MySQL. */
 import type { Cell } from '../../../base/cell.ts';
 import { describeCollation } from '../../../base/collations.ts';
+import { lacksCharacter } from '../../../base/repertoires.ts';
 import type { Binder } from '../bind/binder.ts';
 import { resultValues, roundsItems } from '../bind/queries.ts';
 import { constantOf, isPlaceholder, type Value, wordOf } from '../bind/typed-tree.ts';
-import type { Arguments } from '../operations/operation.ts';
+import { commonCollation } from '../bind/types.ts';
+import { type Arguments, typesOf } from '../operations/operation.ts';
 import { operationOf } from '../operations/table.ts';
 import { call } from '../parse/expressions.ts';
 
@@ -24,6 +26,12 @@ function isRelevance(value: Value): boolean {
 }
 
 export function refuseInexactOperands({ statement }: Binder, name: string, args: readonly Value[]): void {
+  const { characterSet } = describeCollation(commonCollation(typesOf(args))?.declared ?? '');
+  if (args.some(arg => arg.kind === 'string' && lacksCharacter(characterSet, arg.text)))
+    statement.differs(
+      `a literal keeps a character that ${characterSet} lacks`,
+      'convert the column to utf8mb4',
+    );
   if (!comparisons.test(name)) return;
   const isMembership = args[1]?.kind === 'word' && wordOf(args[1]) === (name === 'all rows' ? '<>' : '=');
   if (args.some(arg => hasUncertainDigits(arg, isMembership)))

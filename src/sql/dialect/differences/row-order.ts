@@ -12,6 +12,7 @@ import { sortKeys } from '../print/keys.ts';
 import type { Printer } from '../print/printer.ts';
 import { sameName } from '../schema/table-rebuild.ts';
 import { declaredTriggers, isOff } from '../writes/fired-triggers.ts';
+import { ownKeys } from './foreign-keys.ts';
 import { refusal } from './refusal.ts';
 import { refusing } from './row-checks.ts';
 
@@ -38,7 +39,8 @@ export function checkingOrder(printer: Printer, shape: TableShape | null, rows: 
   const { binder } = printer;
   const { event, condition, order, from, limit } = rows;
   if (shape === null || !binder.statement.refusesDifferences) return null;
-  const fires = order.length > 0 && textOf(limit) !== ' LIMIT 1' && firesTriggers(shape, event);
+  const cascades = event === 'DELETE' && ownKeys(shape).some(({ onDelete }) => onDelete === 'CASCADE');
+  const fires = order.length > 0 && textOf(limit) !== ' LIMIT 1' && (cascades || firesTriggers(shape, event));
   const isOtherColumn = (value: Value): boolean =>
     value.kind === 'query' ||
     (value.kind === 'column' && !shape.primaryKey.includes(value.field?.output.name ?? ''));
@@ -76,11 +78,13 @@ export function checkingOrder(printer: Printer, shape: TableShape | null, rows: 
     return ` WHEN EXISTS (SELECT 1 FROM "$rows" AS parent, "$rows" AS child WHERE ${pairs.join(' AND ')} AND child."$at" >= parent."$at") THEN ${refused}`;
   });
   if (fires) {
+    // MySQL may stop at a sorted row that a cascade has removed.
+    const isUnlike = cascades ? '"$previous" NOT NULL' : '"$id" < "$previous"';
     const refused = refusing(
-      `this ${event} fires the triggers of '${shape.name}' in the order in which its rows are stored`,
+      `this ${event} runs the triggers and cascades of '${shape.name}' in the order in which its rows are stored`,
       'change one row at a time with LIMIT 1, or select the keys and omit ORDER BY',
     );
-    cases.push(` WHEN EXISTS (SELECT 1 FROM "$rows" WHERE "$id" < "$previous") THEN ${refused}`);
+    cases.push(` WHEN EXISTS (SELECT 1 FROM "$rows" WHERE ${isUnlike}) THEN ${refused}`);
   }
   return sql`(WITH "$rows" AS MATERIALIZED (SELECT *, row_number() OVER () AS "$at", lag("$id") OVER () AS "$previous" FROM (${sorted})) SELECT CASE${cases} ELSE 1 END)`;
 }

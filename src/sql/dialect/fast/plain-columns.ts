@@ -1,4 +1,5 @@
 /** Lists the columns the fast path may name, and the values that SQLite compares with each as MySQL does. */
+import { isNarrow } from '../../../base/repertoires.ts';
 import type { ParameterKind } from '../../parameter-kinds.ts';
 import type { ResultType, TableShape } from '../../plan.ts';
 import { outputsOfTable } from '../bind/scope.ts';
@@ -28,7 +29,7 @@ function comparableKinds(output: Output): readonly ParameterKind[] {
   // The translation converts nothing for any other column without a declared type.
   if (type.kind === 'unknown') return anyKind;
   const { isStoredUnpadded = false, declared = '' } = type.collation ?? {};
-  if (isStoredUnpadded || differenceOf(declared) !== undefined) return [];
+  if (isStoredUnpadded || isNarrow(declared) || differenceOf(declared) !== undefined) return [];
   if (type.kind === 'text')
     return /^(default|binary|nocase)$/.test(type.collation?.name ?? 'default') ? ['numeral', 'text'] : [];
   if (!isNumeric(type) || type.name === 'year' || type.name === 'scaled float') return [];

@@ -25,6 +25,7 @@ import { actedColumns } from '../schema/create-table.ts';
 import { stampedOf } from '../schema/triggers.ts';
 import { reading } from '../schema/reading.ts';
 import { uncountingUnchanged } from '../writes/affected-rows.ts';
+import { rewritesNull } from '../writes/assignments.ts';
 import { declaredTriggers } from '../writes/fired-triggers.ts';
 import { anyKind, floatTypes, type PlainColumns, plainColumns } from './plain-columns.ts';
 import { ObError } from '../../../base/errors.ts';
@@ -262,7 +263,8 @@ const needsMore = (shape: TableShape, column: string): boolean =>
   rowChecksOf(shape, [column]).length > 0 ||
   mayBeRespelled(shape, column) ||
   ownKeys(shape).some(({ to }) => to.some(name => name.toLowerCase() === column.toLowerCase())) ||
-  (actedColumns(shape).includes(column.toLowerCase()) && stampedOf(shape).length > 0);
+  (stampedOf(shape).length > 0 &&
+    (actedColumns(shape).includes(column.toLowerCase()) || rewritesNull(shape, column)));
 
 function plainUpdate(text: string, context: DialectContext): EnginePlan | null {
   const head = updateHead.exec(text);

@@ -348,7 +348,8 @@ class Lexer {
     if (base === 2) {
       if (!/^[01]{0,64}$/.test(digits))
         return this.#fail(start, 'an invalid bit literal (expected up to 64 binary digits)');
-      return this.#push('number', start, BigInt.asIntN(64, BigInt(`0b${digits || '0'}`)).toString());
+      const octets = digits.match(/.{1,8}(?=(.{8})*$)/g) ?? [];
+      return this.#push('blob', start, '', '', Buffer.from(octets.map(octet => Number.parseInt(octet, 2))));
     }
     if (!/^[0-9a-fA-F]*$/.test(digits)) return this.#fail(start, 'an invalid hexadecimal literal');
     const even = digits.length % 2 === 0 ? digits : `0${digits}`;

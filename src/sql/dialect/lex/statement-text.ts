@@ -4,6 +4,7 @@
  * past the end.
  */
 import { ObError } from '../../../base/errors.ts';
+import { forbiddenZeros } from '../../../builtins/values/value-functions.ts';
 import { dialectNestingMax } from '../../limits.ts';
 import type { LexicalMode } from '../../plan.ts';
 import { pastLimit, statementLimits } from '../../statement-size.ts';
@@ -61,6 +62,8 @@ export class StatementText {
   isNewDefinition = false;
   /** Set for a client's definition, in which `utf8mb4` without a collation stands for it. */
   tenantCollation: string | undefined;
+  /** Likewise the session's sql_mode. */
+  sqlMode = '';
 
   /** Throws OBS_SQL_PARSE for text that cannot be read, several statements, or brackets that do not pair. */
   constructor(text: string, mode: LexicalMode) {
@@ -86,6 +89,11 @@ export class StatementText {
     if (inner !== undefined && inner < count) throw syntaxError(text, tokens[inner]?.start ?? 0, "';'");
     this.tokens = count === tokens.length ? tokens : tokens.slice(0, count);
     this.parameterCount = this.#pair();
+  }
+
+  /** The zeros that a client's definition must not give a date. */
+  get refusedZeros(): number {
+    return /STRICT_|TRADITIONAL/.test(this.sqlMode) ? forbiddenZeros(this.sqlMode) : 0;
   }
 
   /** A part of the statement may be translated several times. */

@@ -110,6 +110,11 @@ function groupConcat({ args, clauses }: Call, printer: Printer): Fragment {
     ...key,
     value: (key.value.kind === 'number' ? args[Number(key.value.text) - 1] : undefined) ?? key.value,
   }));
+  if (order?.some(key => key.value.type.kind === 'json') === true)
+    printer.binder.statement.differs(
+      'GROUP_CONCAT sorts documents by their values',
+      'CAST them to a number or a text',
+    );
   const sorted = clauses && { ...clauses, order: order ?? [] };
   if (clauses?.distinct !== true)
     return printer.call('group_concat', [value, [quoteText(separator)]], sorted);

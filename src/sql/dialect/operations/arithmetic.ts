@@ -222,7 +222,9 @@ const bitOperator = (count: number): Operation =>
 
 const sameNumber: TypeRule = ([value]) => {
   const type = numericType(value);
-  return type.kind === 'double' ? double : { ...type, name: undefined, isBoolean: false };
+  return type.kind === 'double'
+    ? double
+    : { ...type, name: undefined, ofColumn: undefined, isBoolean: false };
 };
 
 const negativeType: TypeRule = (args, clauses) => {
@@ -356,8 +358,15 @@ export const arithmetic: Operations = {
     0,
     1,
     () => double,
-    ({ args }, { binder }) => {
-      if (args.length > 0) binder.statement.differs('RAND ignores its seed', 'sort by MD5(CONCAT(id, seed))');
+    ({ args, isResultKey }, printer) => {
+      const seed = args.at(0);
+      if (isResultKey === true && seed?.kind === 'number' && seed.type.kind === 'integer')
+        return sql`${server('seeded_rand', printer.value(seed))} OVER (ROWS UNBOUNDED PRECEDING)`;
+      if (seed !== undefined)
+        printer.binder.statement.differs(
+          'RAND ignores its seed',
+          "use it only as a query's sort key, with an integer literal",
+        );
       return ['((random() & 9007199254740991) / 9007199254740992.0)'];
     },
   ),

@@ -39,12 +39,17 @@ import type { Printer } from '../print/printer.ts';
 import { unsigned } from './arithmetic.ts';
 import { custom, type Operations, server, strictly } from './operation.ts';
 import { notSupported } from '../lex/statement-text.ts';
+import { realAsFloat } from '../session/variables.ts';
 
 interface Target {
   /** `sizes`: the numbers after the type's name */
   type(from: SqlType, sizes: readonly (number | undefined)[]): SqlType;
   print(printer: Printer, value: Value, type: SqlType, sizes: readonly (number | undefined)[]): Fragment;
 }
+
+/** A strict write fails over a value that its CAST would cut. */
+const uncut = (printer: Printer, value: Fragment, length: number): Fragment =>
+  printer.isStoring ? server('uncut', value, String(length)) : value;
 
 const castTo = (value: Fragment, type: string): Fragment => sql`CAST(${bare(value)} AS ${type})`;
 
@@ -130,7 +135,9 @@ const targetRows: readonly (readonly [names: string, target: Target])[] = [
           value.kind === 'column' && !printer.isPortable && value.type.collation !== undefined
             ? sql`(${all} || '')`
             : all;
-        return length === undefined ? plain : called('substr', all, '1', String(length));
+        return length === undefined
+          ? plain
+          : called('substr', uncut(printer, all, length), '1', String(length));
       },
     },
   ],
@@ -142,7 +149,7 @@ const targetRows: readonly (readonly [names: string, target: Target])[] = [
         const bytes = castTo(asText(printer, value), 'BLOB');
         return length === undefined || printer.isPortable
           ? bytes
-          : sql`substr(CAST(${bytes} || zeroblob(${length}) AS BLOB), 1, ${length})`;
+          : sql`substr(CAST(${uncut(printer, bytes, length)} || zeroblob(${length}) AS BLOB), 1, ${length})`;
       },
     },
   ],
@@ -184,6 +191,8 @@ export const casts: Operations = {
       return target.type(value.type, sizes);
     }),
     ({ args: [value, name], type }, printer) => {
+      if (wordOf(name) === 'real' && realAsFloat.test(printer.binder.sqlMode))
+        printer.binder.statement.differs('REAL is a DOUBLE in every sql_mode', 'write FLOAT or DOUBLE');
       const [target, sizes] = targetOf(name);
       return target.print(printer, isTemporal(type) ? unquoted(printer, value) : value, type, sizes);
     },

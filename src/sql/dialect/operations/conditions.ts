@@ -1,4 +1,5 @@
 /** Logical operators, comparisons, and the functions that choose one of their arguments. */
+import { hasNumericOffset } from '../../../builtins/values/temporal.ts';
 import {
   type Call,
   childrenOf,
@@ -121,6 +122,9 @@ function compare(printer: Printer, first: Value, operator: string, second: Value
           at === 0 ? side : sql`(${side})`,
         )
       : comparable(printer, [left, right], isEquality);
+  // IS TRUE would hold for any number but 0.
+  if (operator === '<=>' && (right.kind === 'true' || right.kind === 'false'))
+    return infix(a, 'IS', sql`+${b}`, rank.equality);
   const exact = infix(a, operator === '<=>' ? 'IS' : operator, b, isEquality ? rank.equality : rank.order);
   if (operator !== '=' && operator !== '<>') return exact;
   const [column, other] = left.kind === 'column' ? [left, right] : [right, left];
@@ -205,8 +209,22 @@ function checkRowList(printer: Printer, left: Value, list: readonly Value[]): vo
     printer.binder.statement.differs('IN compares a text with a number in a row as a number', oneType);
 }
 
+/**
+ * MySQL reads the dates of a longer list only if all are strings or all are numbers, and without an offset.
+ */
+function checkDateList({ binder }: Printer, left: Value, list: readonly Value[]): void {
+  const strings = hasDate(left.type) && list.length > 1 ? list.filter(({ kind }) => kind === 'string') : [];
+  const isOdd = (value: Value): boolean => value.kind === 'number' || hasNumericOffset(wordOf(value));
+  if (strings.length > 0 && list.some(isOdd))
+    binder.statement.differs(
+      'IN reads a date with an offset, or a number among strings, as = does',
+      'use = with OR',
+    );
+}
+
 function inList({ args: [value, ...list], isCondition }: Call, printer: Printer): Fragment {
   checkRowList(printer, value, list);
+  checkDateList(printer, value, list);
   const spelled = list.flatMap(each => spellingsOf(value, each)?.map(text => ({ ...each, text })) ?? each);
   const classes = Map.groupBy(spelled, each => comparisonClass(value, each));
   const tests = (list.length === 0 ? [[]] : [...classes.values()]).map(members => {

@@ -174,9 +174,12 @@ function search({ args: [query, mode, ...columns], isCondition }: Call, printer:
       'a full-text search ignores case and accents in every collation',
       'give the column the collation utf8mb4_0900_ai_ci',
     );
-  const { statement } = printer.binder;
-  if (!printer.isInCondition && /^(insert|replace|update|delete)$/.test(statement.word(0)))
-    statement.differs("MATCH has another relevance than MySQL's", 'in a write, use it only as a condition');
+  const { statement, options } = printer.binder;
+  if (options.triggerTable !== undefined || /^(insert|replace|update|delete)$/.test(statement.word(0)))
+    statement.differs(
+      "MATCH has another relevance than MySQL's, and finds uncommitted rows",
+      'search in a query, and write the rows by their keys',
+    );
   const names = fields.map(({ output }) => output.name);
   return matchSql(
     source.shape,

@@ -1,4 +1,5 @@
 /** The functions whose values the session supplies, and those that an expression may not call. */
+import { unsignedFunction } from '../../../builtins/values/value-functions.ts';
 import { rememberingFunction } from '../../../tenant/remembered-id.ts';
 import { lockFunctions } from '../../plan.ts';
 import { bigint, orNull, type SqlType, text, unsignedBigint } from '../bind/types.ts';
@@ -32,7 +33,7 @@ export const sessionFunctions: Operations = {
   last_insert_id: define('any?', unsignedBigint, args =>
     args.length === 0
       ? [{ kind: 'session', value: { kind: 'last-insert-id' } }]
-      : sql`${rememberingFunction}(CAST(${args[0]} AS INTEGER))`,
+      : sql`${rememberingFunction}(${unsignedFunction}(CAST(${args[0]} AS INTEGER)))`,
   ),
   [rememberingFunction]: refused(name => `the function ${name}()`),
   ...named(

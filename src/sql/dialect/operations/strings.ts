@@ -298,7 +298,8 @@ export const strings: Operations = {
     'text',
     ([value]) => orNull(binary(Math.ceil(byteLength(value) / 2))),
     'unhex({0})',
-    "unhex(iif(length({0}) % 2, '0', '') || {0})",
+    ([digits], _, printer) =>
+      sql`unhex(iif(length(${digits}) % 2, '0', '') || ${printer.isStoring ? server('hexadecimal', digits) : digits})`,
   ),
   conv: define('text integer integer', ascii(65)),
   ...named('bin oct', define('number', ascii(65))),

@@ -223,7 +223,7 @@ function parseValue(parser: Parser, { kind, text, bytes, start }: Token): Expres
   if (kind === 'user-variable' || kind === 'system-variable')
     return { kind: 'variable', value: { kind, name: text.toLowerCase() } };
   if (bytes !== null)
-    return { kind: 'bytes', bytes, isHexadecimal: /[0xX]/.test(parser.statement.text.charAt(start)) };
+    return { kind: 'bytes', bytes, isHexadecimal: /[0xb]/i.test(parser.statement.text.charAt(start)) };
   let joined = text;
   while (parser.peek()?.kind === 'string') joined += parser.string();
   return { kind: 'string', text: joined };

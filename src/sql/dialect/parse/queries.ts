@@ -75,10 +75,19 @@ const selectOptions = wordSet(`
   all distinct distinctrow high_priority straight_join sql_small_result sql_big_result sql_buffer_result sql_no_cache sql_cache
   sql_calc_found_rows`);
 
+const hasLockingClause = ({ statement }: Parser): boolean =>
+  statement.tokens.some(({ lower }, at) =>
+    /^(for update|for share|lock in)$/.test(`${lower} ${statement.word(at + 1)}`),
+  );
+
 function parseSelect(parser: Parser): Select {
   parser.expect('select');
   let distinct = false;
-  for (; selectOptions.has(parser.word()); parser.at++) distinct ||= parser.word().startsWith('distinct');
+  for (; selectOptions.has(parser.word()); parser.at++) {
+    distinct ||= parser.word().startsWith('distinct');
+    if (parser.word() === 'high_priority' && hasLockingClause(parser))
+      throw notSupported('HIGH_PRIORITY with a locking clause');
+  }
   const items = parser.list(parseItem);
   refuseInto(parser);
   const isDual = parser.symbol(2) !== '.' && parser.take('from', 'dual');

@@ -10,7 +10,7 @@ export type Name = Pick<Token, 'kind' | 'text'>;
 
 export type Literal =
   | { readonly kind: 'number' | 'string'; readonly text: string }
-  /** With `isHexadecimal`, the literal is a number where one is expected. */
+  /** With `isHexadecimal`, which a bit literal has too, it is a number where one is expected. */
   | { readonly kind: 'bytes'; readonly bytes: Uint8Array; readonly isHexadecimal: boolean }
   | { readonly kind: 'null' | 'true' | 'false' }
   /** A keyword that is an argument, in lower case: a unit, a type or a collation. */

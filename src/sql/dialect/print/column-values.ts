@@ -4,7 +4,8 @@
  * computed it.
  */
 import { ObError } from '../../../base/errors.ts';
-import { hasWords, sqliteTokens, tokenName, triggerHead } from '../../../base/sqlite-script.ts';
+import { isNarrow } from '../../../base/repertoires.ts';
+import { sqliteTokens, tokenName, triggerHead } from '../../../base/sqlite-script.ts';
 import { storedTable } from '../../../base/stored-schema.ts';
 import { storedValue } from '../../../builtins/values/coercion.ts';
 import {
@@ -19,9 +20,14 @@ import type { TableColumn, TableShape } from '../../plan.ts';
 import { called, type Fragment, isParameter, quoteCell, quoteText, sql, textOf } from './fragment.ts';
 import { checkedInTrigger } from './type-checks.ts';
 
-/** The members of an ENUM or a SET are found by its collation. */
-const withCollationOf = ({ collation }: TableColumn, type: string): string =>
-  collation !== undefined && /^(enum|set)\(/.test(type) ? `${type} collate ${collation}` : type;
+/** The collation finds the members of an ENUM or a SET, and its character set may limit a text. */
+export function withCollationOf(
+  { collation }: { readonly collation?: string | undefined },
+  type: string,
+): string {
+  const matters = /^(enum|set)\(/.test(type) || (isNarrow(collation) && isString(valueType(type)));
+  return collation !== undefined && matters ? `${type} collate ${collation}` : type;
+}
 
 export interface TypedColumn {
   readonly column: TableColumn;
@@ -32,6 +38,10 @@ export interface TypedColumn {
   readonly portable: boolean;
   /** SQLite ignores the column's trailing spaces. A stored `_bin` column may heed them. */
   readonly pads: boolean;
+  /** The MySQL text of a default that is no literal. */
+  readonly defaultExpression: string | undefined;
+  /** After DROP DEFAULT, even a column that takes NULL needs a value. */
+  readonly lacksDefault: boolean;
   /** Under IGNORE, an invalid value is replaced by the nearest valid one, with a warning. */
   readonly adjusts?: boolean;
   /** The session's time zone, for a column whose values depend on it. */
@@ -43,7 +53,7 @@ const typedByShape = new WeakMap<TableShape, ReadonlyMap<string, TypedColumn>>()
 export function typedColumns(shape: TableShape): ReadonlyMap<string, TypedColumn> {
   const known = typedByShape.get(shape);
   if (known !== undefined) return known;
-  const stored = hasWords(shape.sql, 'collate') ? storedTable(shape.name, shape.sql).columns : {};
+  const stored = shape.view ? {} : storedTable(shape.name, shape.sql).columns;
   const columns = new Map(
     shape.columns.map(column => {
       const strict = column.mysqlType !== undefined;
@@ -58,6 +68,8 @@ export function typedColumns(shape: TableShape): ReadonlyMap<string, TypedColumn
           strict,
           portable: shape.portable === true,
           pads: stored[column.name]?.pads === true,
+          lacksDefault: stored[column.name]?.noDefault === true,
+          defaultExpression: stored[column.name]?.defaultExpression,
         },
       ];
     }),
@@ -92,7 +104,7 @@ export function zoned(convert: string, value: Fragment, zone: string | undefined
     : called(convert, value);
 }
 
-export const readsClock = (sql: string): boolean =>
+const readsClock = (sql: string): boolean =>
   sqliteTokens(sql).some(token => token.text === 'current_timestamp' || tokenName(sql, token) === 'now');
 
 export const firesBeforeInsert = ({ attached }: TableShape): boolean =>
@@ -175,9 +187,13 @@ export function storing(value: Fragment, typed: TypedColumn, isDouble = false): 
   );
 }
 
+const needsValue = ({ column, lacksDefault, adjusts }: TypedColumn): boolean =>
+  column.notNull || (lacksDefault && adjusts !== true);
+
 /** A column's default in strict mode. Both SQLite's current time and a declared literal are in UTC. */
 export function storedDefault(typed: TypedColumn): Fragment {
   const { column, zone, type } = typed;
+  if (needsValue(typed) && !column.notNull) throw new ObError('OBS_SQL_NO_DEFAULT', { column: column.name });
   const value = column.autoIncrement ? 'NULL' : `(${column.defaultSql ?? 'NULL'})`;
   const isUtc = type.kind === 'timestamp' || readsClock(value);
   if (zone === firingZone) return storing(isUtc ? zoned(localFunction, [value], zone) : [value], typed);
@@ -187,9 +203,7 @@ export function storedDefault(typed: TypedColumn): Fragment {
 /** SQLite keeps a default as it was written, which need not be the form that the type stores. */
 function isCanonical(text: string, { column, type, typeText }: TypedColumn): boolean {
   if ('digits' in type || type.kind === 'blob' || isSingle(type)) return /^null$/i.test(text);
-  // An expression may give a fraction or a document.
-  const mayBeConverted = !isString(type) && /^(?!'|-?[\d.]+$).*[.,]/s.test(text);
-  return !mayBeConverted && storedConstant(text, typeText, column.name) === text;
+  return storedConstant(text, typeText, column.name) === text;
 }
 
 /**
@@ -201,7 +215,7 @@ export function omittedValue(shape: TableShape, typed: TypedColumn): string | un
   if (!strict || column.generated || column.autoIncrement || column.fillsKey === true) return undefined;
   if (column.defaultSql !== null)
     return isCanonical(column.defaultSql, typed) ? undefined : textOf(storedDefault(typed));
-  if (!column.notNull || firesBeforeInsert(shape)) return undefined;
-  if (type.kind === 'enum') return quoteText(type.members[0] ?? '');
+  if (!needsValue(typed) || firesBeforeInsert(shape)) return undefined;
+  if (type.kind === 'enum' && column.notNull) return quoteText(type.members[0] ?? '');
   throw new ObError('OBS_SQL_NO_DEFAULT', { column: column.name });
 }

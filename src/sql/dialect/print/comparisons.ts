@@ -2,14 +2,33 @@
  * Converts the operands of a comparison so that SQLite compares them as MySQL does. Wherever it can, it
  * converts the value that a column is compared with, so the column keeps its index.
  */
+import { describeCollation } from '../../../base/collations.ts';
+import { isNarrow } from '../../../base/repertoires.ts';
 import { losesDigits, parseDecimal } from '../../../base/decimal.ts';
 import { ObError } from '../../../base/errors.ts';
 import { functionPrefix } from '../../../builtins/functions/definition.ts';
 import { memberNamed } from '../../../builtins/values/coercion.ts';
 import { booleanKey } from '../../../builtins/values/json-order.ts';
-import { comparableDatetime, comparableTime } from '../../../builtins/values/temporal.ts';
-import { momentFunction, timeBoundFunction, timeFunction } from '../../../builtins/values/value-functions.ts';
 import {
+  canonicalDatetime,
+  canonicalTime,
+  comparableDatetime,
+  comparableTime,
+  hasNumericOffset,
+  hasOffset,
+} from '../../../builtins/values/temporal.ts';
+import {
+  forbiddenZeros,
+  localFunction,
+  momentFunction,
+  timeBoundFunction,
+  timeFunction,
+  zerosIn,
+  zonedFunction,
+} from '../../../builtins/values/value-functions.ts';
+import { refusing } from '../differences/row-checks.ts';
+import {
+  contains,
   isCall,
   isPlaceholder,
   isUntyped,
@@ -45,6 +64,7 @@ import {
   rank,
   sql,
 } from './fragment.ts';
+import { firingZone, zoned } from './column-values.ts';
 import { readsUndeclared } from './indexes.ts';
 import { jsonKey } from './keys.ts';
 import type { Printer } from './printer.ts';
@@ -227,11 +247,7 @@ const nameOf = (value: Value | undefined): string =>
 function checkDateLiteral({ printer, operands }: Comparison, text: string, date: string | null): void {
   const { binder, isPortable, isStrictWrite } = printer;
   if (operands.length > 2 || isPortable || !binder.statement.refusesDifferences) return;
-  const zeroMode = date?.startsWith('0000-00-00')
-    ? /NO_ZERO_DATE|TRADITIONAL/
-    : /NO_ZERO_IN_DATE|TRADITIONAL/;
-  const isInvalid = date === null || (/^\d{4}-(00|\d\d-00)/.test(date) && binder.hasMode(zeroMode));
-  if (!isInvalid) return;
+  if (date !== null && (zerosIn(date) & forbiddenZeros(binder.sqlMode)) === 0) return;
   const details = { type: 'datetime', value: text.slice(0, 64), column: nameOf(operands.find(isStored)) };
   throw new ObError(isStrictWrite ? 'OBS_SQL_INCORRECT_TEMPORAL' : 'OBS_SQL_COMPARED_DATE', details);
 }
@@ -244,6 +260,20 @@ function invalidDateRule({ printer, operands, isEquality }: Comparison, value: V
   return printer.isStrictWrite ? '1' : '0';
 }
 
+/** A client's datetime may have an offset, and is compared with those of the session's time zone. */
+function inSessionZone(printer: Printer, value: Value): Value {
+  const { zone } = printer;
+  const mayHaveOffset =
+    value.kind === 'string' ? hasOffset(value.text) : isPlaceholder(value) && holdsText(value.type);
+  if (zone === undefined || !mayHaveOffset) return value;
+  if (zone === firingZone)
+    return printed(
+      zoned(localFunction, [quoteText(canonicalDatetime(wordOf(value), 6) ?? '')], zone),
+      datetime(6),
+    );
+  return printed(called(zonedFunction, printer.value(value), quoteText(zone), '0'), value.type);
+}
+
 /** Every operand gets the length of the column's stored texts, or else of the longest. */
 function asDates(comparison: Comparison): readonly Fragment[] {
   const { printer, operands, values } = comparison;
@@ -253,13 +283,19 @@ function asDates(comparison: Comparison): readonly Fragment[] {
     (most, { type }) => Math.max(most, type.length),
     0,
   );
-  return operands.map(value => {
+  if (!printer.isInCondition && values.some(value => hasNumericOffset(wordOf(value))))
+    printer.binder.statement.differs(
+      "a comparison outside a condition applies a date's offset",
+      'use CONVERT_TZ',
+    );
+  return operands.map(given => {
+    const value = inSessionZone(printer, given);
     const date = isLiteral(value) ? comparedDate(wordOf(value), length) : null;
     if (value.kind === 'string') checkDateLiteral(comparison, value.text, date);
     if (date !== null) return [quoteText(date)];
     // In a list, an invalid date is unequal to all, and not NULL.
     const isListed = comparison.isEquality && operands.length > 2 && !printer.isStrictWrite;
-    if ((isLiteral(value) || isPlaceholder(value)) && !printer.isPortable && !isListed) {
+    if ((isLiteral(given) || isPlaceholder(given)) && !printer.isPortable && !isListed) {
       const [column, fails] = [quoteText(nameOf(columns[0])), invalidDateRule(comparison, value)];
       return called(`${functionPrefix}compared_date`, printer.value(value), String(length), column, fails);
     }
@@ -280,6 +316,15 @@ function asTimes({ printer, operands, values, isEquality }: Comparison): readonl
   if (column?.kind === 'call' && values.every(value => value === column || value.kind === 'string'))
     return operands.map(value => printer.value(value));
   const scale = column?.type.scale ?? 0;
+  const isFiner = (value: Value): boolean =>
+    isLiteral(value) && comparableTime(wordOf(value), scale) !== canonicalTime(wordOf(value), scale);
+  if (others.length === 0 && values.some(isFiner))
+    printer.binder.statement.differs(
+      'a time is compared with more fraction digits than its column has',
+      'write fewer digits',
+    );
+  if (values.some(value => value.kind === 'string' && /^\s*\d+-/.test(value.text)))
+    printer.binder.statement.differs('a time is compared with a date', 'write the time alone');
   if (!isEquality || others.length > 0) printer.approximates();
   if (printer.isPortable || (isEquality && others.length === 0))
     return operands.map(value => {
@@ -362,13 +407,20 @@ function asNumbers(comparison: Comparison): readonly Fragment[] {
   )
     printer.binder.statement.differs('IN compares a FLOAT(M,D) at its scale', 'use = with OR, or a DECIMAL');
   const numbers = withExactnessCheck(comparison, numbersOf(comparison));
-  if (only?.name !== 'year' || (isEquality && operands.length > 2)) return numbers;
-  // A constant of one or two digits means a year from 1970 to 2069.
-  return numbers.map((year, at) =>
-    operands[at] === column
-      ? year
-      : sql`iif(${year} + 0 BETWEEN 1 AND 99, (${year} + 30) % 100 + 1970, ${year})`,
-  );
+  const isYear = (value: Value): boolean => isStored(value) && value.type.name === 'year';
+  if (!values.some(isYear) || (isEquality && operands.length > 2)) return numbers;
+  // A literal of one or two digits means a year from 1970 to 2069. Whether another constant does varies.
+  return operands.map((value, at) => {
+    const year = numbers[at] ?? [];
+    if (contains(value, ({ kind }) => kind === 'column' || kind === 'query' || kind === 'printed'))
+      return year;
+    const isWhole = isLiteral(value) && /^\d+$/.test(wordOf(value));
+    if (!isWhole && (printer.isPortable || !printer.binder.statement.refusesDifferences)) return year;
+    const short = isWhole
+      ? sql`(${year} + 30) % 100 + 1970`
+      : [refusing('a year is compared with a number below 100', 'write four digits')];
+    return sql`iif(${year} + 0 > 0 AND ${year} + 0 < 100, ${short}, ${year})`;
+  });
 }
 
 /**
@@ -467,9 +519,18 @@ function asTexts(comparison: Comparison): readonly Fragment[] {
   const members = isEquality ? values.find(({ type }) => type.kind === 'enum')?.type.members : undefined;
   const collation = commonCollation(values.map(({ type }) => type));
   const declared = collation?.name === 'default' ? '' : (collation?.declared ?? '');
-  const texts = operands.map(value =>
-    members === undefined ? asText(printer, value) : memberText(printer, value, members, declared),
-  );
+  const { characterSet, padsBytes } = describeCollation(declared);
+  // An ENUM or a SET has no trailing spaces, and no collation of SQLite that ignores them.
+  const trims = padsBytes && members === undefined && values.some(({ type }) => type.members !== undefined);
+  const texts = operands.map(value => {
+    const text =
+      members === undefined ? asText(printer, value) : memberText(printer, value, members, declared);
+    const trimmed = trims && value.type.members === undefined ? called('rtrim', text) : text;
+    const mayLack = isPlaceholder(value) && collation?.origin === 'column' && isNarrow(declared);
+    return mayLack
+      ? called(`${functionPrefix}within_set`, trimmed, quoteText(characterSet), printer.acceptance)
+      : trimmed;
+  });
   // Constants have become members, so the column needs no collation and keeps its index.
   const others = values.filter(value => !isLiteral(value) && !isPlaceholder(value));
   if (members !== undefined && others.length === 1 && declared !== '') return texts;

@@ -5,6 +5,7 @@
  */
 import { losesDigits, parseDecimal } from '../../../base/decimal.ts';
 import { momentText, readMoment } from '../../../builtins/functions/moments.ts';
+import { numberOfBytes } from '../../../builtins/values/coercion.ts';
 import { settleFunction } from '../../../builtins/values/decimal-arithmetic.ts';
 import { canonicalDatetime } from '../../../builtins/values/temporal.ts';
 import { numberFunction, roundEvenFunction, textFunction } from '../../../builtins/values/value-functions.ts';
@@ -22,13 +23,14 @@ import {
 import {
   hasDate,
   holdsNumber,
+  isExact,
   isNumeric,
   isTemporal,
   isTextual,
   type SqlType,
   text as textType,
 } from '../bind/types.ts';
-import { decimalCall, decimalText, exactChain, storedAverage } from './decimals.ts';
+import { decimalCall, decimalText, exactChain, storedAverage, yearText } from './decimals.ts';
 import {
   called,
   type Fragment,
@@ -61,13 +63,10 @@ export const settled: Convert = (printer, value) => {
 const leadingNumberText = (text: string): string =>
   /^\s*\+?(-?(?:\d+\.?\d*|\.\d+)(?:e[-+]?\d+)?)/i.exec(text)?.[1] ?? '0';
 
-const numberOfBytes = (bytes: Uint8Array): string =>
-  String(BigInt(`0x0${Buffer.from(bytes.subarray(-8)).toString('hex')}`));
-
 /** In arithmetic SQLite reads a text's leading number, so a value of unknown type needs no conversion. */
 export const asNumber: Convert = (printer, value) => {
   const { type } = value;
-  if (value.kind === 'bytes' && value.isHexadecimal) return [numberOfBytes(value.bytes)];
+  if (value.kind === 'bytes' && value.isHexadecimal) return [String(numberOfBytes(value.bytes.subarray(-8)))];
   if (
     value.kind === 'string' &&
     !printer.isPortable &&
@@ -89,22 +88,19 @@ export const asNumber: Convert = (printer, value) => {
   }
   if (printer.isPortable) return given;
   // MySQL compares a FLOAT(M,D) at its scale, but what it stores elsewhere has the digits beyond that.
-  if (type.name === 'scaled float' && printer.checksOperands && !printer.isInCondition)
-    return called(`${functionPrefix}single`, given);
+  if (type.name === 'scaled float' && printer.isStoring) return called(`${functionPrefix}single`, given);
   if (type.kind === 'json') {
-    // JSON's null counts as 0, but a column that it is stored in gets NULL.
-    if (printer.checksOperands && !printer.isInCondition) return sql`CAST(${given} ->> '$' AS NUMERIC)`;
     const scalar = sql`ifnull(${given} ->> '$', ${given})`;
     return printer.checks() ? called(numberFunction, scalar) : sql`CAST(${scalar} AS NUMERIC)`;
   }
   const isString =
     type.kind === 'text' || type.kind === 'binary' || type.holds === 'text' || type.holds === 'bytes';
   if (!isString) return given;
-  // MySQL does not check the number in a binary string, a TEXT column or the result of COALESCE.
+  // MySQL does not check the number in a TEXT or BLOB column, other binary values or the result of COALESCE.
   const isUnchecked =
-    type.kind === 'binary' ||
-    isCall(value, 'coalesce', 'ifnull', 'nvl') ||
-    (value.kind === 'column' && type.name?.endsWith('text') === true);
+    value.kind === 'column'
+      ? /(text|blob)$/.test(type.name ?? '')
+      : type.kind === 'binary' || isCall(value, 'coalesce', 'ifnull', 'nvl');
   if (printer.isInCondition ? !isUnchecked && printer.checks() : printer.checksOperands)
     return called(numberFunction, given);
   // A double would not tell integers of more than 15 digits apart.
@@ -115,17 +111,14 @@ const placeholdersIn = (value: Value): Value[] =>
   isPlaceholder(value) && value.type.kind === 'number' ? [value] : childrenOf(value).flatMap(placeholdersIn);
 
 /**
- * Rounds a value that a client's number has a part in, and is null for any other. A DOUBLE takes a half to
+ * Rounds a value that a client's DOUBLE has a part in, and is null for any other. A DOUBLE takes a half to
  * the even neighbour, and a DECIMAL away from zero.
  */
 export function roundedBound(printer: Printer, value: Value, digits: Fragment): Fragment | null {
-  if (printer.isPortable || value.type.kind !== 'number') return null;
+  if (printer.isPortable || value.type.kind !== 'number' || !isDouble(value)) return null;
   const bound = placeholdersIn(value);
   const away = (number: Fragment): Fragment => decimalCall('r', value.type.scale, [number, digits]);
-  if (!isDouble(value))
-    return bound.some(({ kind }) => kind === 'variable')
-      ? away(called(`${functionPrefix}without_tie`, asNumber(printer, value), digits, printer.acceptance))
-      : null;
+
   const even = called(roundEvenFunction, asNumber(printer, inDoubles(value)), digits);
   if (value.type.scale > 0 || bound.length === 0 || !contains(value, each => isCall(each, '/', 'avg')))
     return even;
@@ -145,7 +138,7 @@ export const asInteger: Convert = (printer, value) => {
   if (
     kind === 'double' ||
     kind === 'json' ||
-    (isPlaceholder(value) && kind !== 'integer' && holds !== 'decimal')
+    (isPlaceholder(value) && !isExact(value.type) && holds !== 'decimal')
   )
     return sql`CAST(${called(roundEvenFunction, asNumber(printer, value), '0')} AS INTEGER)`;
   if (kind === 'text') return sql`CAST(${asNumber(printer, value)} AS INTEGER)`;
@@ -189,6 +182,11 @@ const unpaddedText: Convert = (printer, value) => {
     return printer.isPortable ? decimalText(number, scale) : called(textFunction, number, String(scale));
   }
   if (kind === 'json') return asNormalJson(printer, value);
+  const { ofColumn } = value.type;
+  if (ofColumn?.kind === 'bit')
+    printer.binder.statement.differs('the text of a BIT is its number', 'add 0 to it, or use BIN or HEX');
+  if (ofColumn?.kind === 'float') return decimalText(printer.value(value), ofColumn.scale ?? 0);
+  if (value.type.name === 'year' && value.kind === 'column') return yearText(printer.value(value));
   if (value.type.name === 'float' && !printer.isPortable)
     return called(`${functionPrefix}single_text`, printer.value(value));
   const mayBeReal = kind === 'double' || kind === 'number' || (kind === 'decimal' && value.kind !== 'column');

@@ -71,8 +71,7 @@ export function exactChain(printer: Printer, value: Value, mayBeText: boolean): 
 
 /** AVG as MySQL stores it: the sum divided by the count, cut as a quotient is. Null for any other value. */
 export function storedAverage(printer: Printer, value: Value): Fragment | null {
-  const isStored = printer.checksOperands && !printer.isInCondition && !printer.isPortable;
-  if (!isStored || !isCall(value, 'avg') || value.type.kind !== 'decimal') return null;
+  if (!printer.isStoring || !isCall(value, 'avg') || value.type.kind !== 'decimal') return null;
   const {
     args: [operand],
     clauses,
@@ -88,6 +87,8 @@ export function storedAverage(printer: Printer, value: Value): Fragment | null {
 
 export const decimalText = (value: Fragment, scale: number): Fragment =>
   sql`iif(${value} IS NULL, NULL, printf('%.${scale}f', ${value}))`;
+
+export const yearText = (year: Fragment): Fragment => sql`iif(${year} = 0, '0000', ${year})`;
 
 /**
  * Prints ROUND or TRUNCATE with SQLite's own functions. 20.895 is slightly smaller in binary, so the value is

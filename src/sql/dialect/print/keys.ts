@@ -77,6 +77,8 @@ function sortKey(printer: Printer, value: Value): Fragment {
   // The index of `->>` sorts by bytes.
   if (indexed?.type.collation === unquotedCollation) return printer.value(indexed);
   if (indexed !== null) return collationKey(printer, printer.value(indexed), indexed);
+  if (value.type.kind === 'json' && !printer.isPortable)
+    return called(`${functionPrefix}json_sort_key`, printer.value(meantBy(value)));
   const isNumbered = /^(enum|set|time)$/.test(value.type.kind) && needsSortKey(printer, value);
   return isNumbered ? asNumber(printer, value) : groupKey(printer, value);
 }

@@ -57,6 +57,11 @@ export class Printer {
     return this.binder.statement.refusesDifferences ? '0' : '1';
   }
 
+  /** Whether the value goes into a strict column, and is not part of a condition. */
+  get isStoring(): boolean {
+    return this.checksOperands && !this.isInCondition && !this.isPortable;
+  }
+
   /** Prints with other settings. */
   with<Result>(
     settings: Partial<Pick<Printer, 'isPortable' | 'checksOperands' | 'isInCondition'>>,

@@ -123,11 +123,7 @@ export function converted(rows: Fragment, outputs: Outputs, values: readonly Fra
 
 /** The rows without duplicates, for texts whose collation SQLite lacks. */
 function withoutDuplicates(printer: Printer, rows: Fragment, outputs: Outputs): Fragment {
-  const columns = columnsOf(outputs);
-  const items = renaming(
-    columns.map(column => printer.stored(column)),
-    outputs,
-  );
+  const [columns, items] = [columnsOf(outputs), storedItems(printer, outputs)];
   return sql`SELECT * FROM (${reading(rows, columns.length, items)} GROUP BY ${listed(columns.map(column => groupKey(printer, column)))})`;
 }
 
@@ -139,11 +135,7 @@ function keyedDifference(
   right: Fragment,
   outputs: Outputs,
 ): Fragment {
-  const columns = columnsOf(outputs);
-  const items = renaming(
-    columns.map(column => printer.stored(column)),
-    outputs,
-  );
+  const [columns, items] = [columnsOf(outputs), storedItems(printer, outputs)];
   const both = sql`SELECT *, 0 FROM (${left}) UNION ALL SELECT *, 1 FROM (${right})`;
   const [keys, side] = [listed(columns.map(column => groupKey(printer, column))), `c${columns.length}`];
   const kept = `min(${side}) = 0 AND sum(${side}) ${operator === 'EXCEPT' ? '=' : '>'} 0`;

@@ -3,6 +3,7 @@
  * generated columns and generated ids. These checks are stored in the schema, so other programs enforce them
  * too.
  */
+import { repertoireOf } from '../../../base/repertoires.ts';
 import { type TypeViolation, typeViolationText } from '../../../base/stored-schema.ts';
 import { type ValueType, valueType } from '../../../builtins/values/value-type.ts';
 import { type Fragment, quoteName, quoteText, sql } from './fragment.ts';
@@ -94,6 +95,17 @@ function violations(v: string, type: ValueType): (readonly [string, TypeViolatio
 export const raising = (violation: TypeViolation, column: string): string =>
   `RAISE(ABORT, ${quoteText(typeViolationText(violation, column))})`;
 
+/**
+ * The conditions for a text that the type lacks. Under IGNORE, the CHECK of an ENUM would only skip the
+ * write.
+ */
+function foreignTexts(v: string, type: ValueType): (readonly [string, TypeViolation])[] {
+  if (type.kind === 'enum')
+    return [[`${v} COLLATE BINARY NOT IN (${type.members.map(quoteText).join(', ')})`, 'Data truncated']];
+  const repertoire = 'characterSet' in type ? repertoireOf(type.characterSet) : undefined;
+  return repertoire === undefined ? [] : [[`${v} GLOB '*[^${repertoire}]*'`, 'Data truncated']];
+}
+
 /** In a trigger: `value` as `convert` leaves it, or the error of strict mode. It is computed once. */
 export function checkedInTrigger(
   value: Fragment,
@@ -101,7 +113,7 @@ export function checkedInTrigger(
   column: string,
   convert: (value: Fragment) => Fragment,
 ): Fragment {
-  const checks = violations('v', type).map(
+  const checks = [...violations('v', type), ...foreignTexts('v', type)].map(
     ([condition, violation]) => `WHEN ${condition} THEN ${raising(violation, column)} `,
   );
   if (checks.length === 0) return convert(value);

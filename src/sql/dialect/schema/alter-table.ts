@@ -5,13 +5,15 @@
  */
 import { ObError } from '../../../base/errors.ts';
 import { constraintNames, partsOf, storedTable } from '../../../base/stored-schema.ts';
+import { refuseZeros } from '../../../builtins/values/value-functions.ts';
+import { hasDay, valueType } from '../../../builtins/values/value-type.ts';
 import type { Plan, SchemaQuery, TableShape } from '../../plan.ts';
 import {
   type ColumnDefinition,
   columnDefinition,
   columnSql,
-  convertedDefault,
   isGenerated,
+  isStoredAsDeclared,
 } from './column-definition.ts';
 import {
   actedColumns,
@@ -24,10 +26,11 @@ import {
   stampTriggers,
   tableConstraint,
   type TableDefinition,
+  typesOf,
   withCollation,
 } from './create-table.ts';
 import { quoteName, quoteText, textOf } from '../print/fragment.ts';
-import { addKeySql, dropKeySql, renameKeySql, uniqueKeyOn } from './indexes.ts';
+import { addKeySql, checkKeys, dropKeySql, renameKeySql, uniqueKeyOn } from './indexes.ts';
 import { mysqlName } from '../lex/portable-text.ts';
 import { vacuumSql } from './maintenance.ts';
 import { notSupported, type StatementText } from '../lex/statement-text.ts';
@@ -53,6 +56,7 @@ import { constraintsSql } from './generated-names.ts';
 import { Binder } from '../bind/binder.ts';
 import { failingRow, rowChecksOf } from '../differences/row-checks.ts';
 import { Printer } from '../print/printer.ts';
+import { checkMembers, readsId, refuseReadingId } from './schema-warnings.ts';
 import { clausesFor } from './table-expressions.ts';
 import { isTableOption, tableOptions } from './table-options.ts';
 
@@ -92,11 +96,17 @@ export function planAlterTable(
   }
   const apply = async (query: SchemaQuery): Promise<void> => {
     const shape = await existingShape(query, table);
-    const alteration = new Alteration(query, shape, checksForeignKeys, statement.timeZone);
+    const printer = new Printer(
+      new Binder(statement, { shapeOf: () => null, zone: statement.timeZone }),
+      false,
+    );
+    const alteration = new Alteration(query, shape, checksForeignKeys, printer);
     if (changes.length === 1 && cursor.word() === 'algorithm' && cursor.has('copy')) alteration.copyRows();
     for (const [from, to] of changes) await alteration.change(new TokenCursor(statement, from, to));
     const altered = await alteration.finish();
-    if (statement.refusesDifferences) await checkRows(query, statement, shape, altered);
+    if (readsId(altered.sql, altered.columns) && !readsId(shape.sql, shape.columns))
+      refuseReadingId(statement);
+    if (statement.refusesDifferences) await checkRows(query, printer, shape, altered);
   };
   return { kind: 'alter', apply };
 }
@@ -104,24 +114,21 @@ export function planAlterTable(
 /** Checks the existing rows against the table's new expressions. Throws OBS_SQL_DIFFERENCE_REFUSED. */
 async function checkRows(
   query: SchemaQuery,
-  statement: StatementText,
+  printer: Printer,
   before: TableShape,
   after: TableShape,
 ): Promise<void> {
   const known = new Set(rowChecksOf(before).map(({ subject }) => subject));
   const added = rowChecksOf(after).filter(({ subject }) => !known.has(subject));
   if (added.length === 0) return;
-  const printer = new Printer(
-    new Binder(statement, { shapeOf: () => null, zone: statement.timeZone }),
-    false,
-  );
+
   await query(`SELECT count(${textOf(failingRow(printer, added))}) FROM ${quoteName(after.name)}`);
 }
 
 class Alteration {
   readonly #query: SchemaQuery;
   readonly #checksForeignKeys: boolean;
-  readonly #zone: string | undefined;
+  readonly #printer: Printer;
   #shape: TableShape;
   /** The edits that are waiting for a rebuild. */
   #pending: TableDefinition | null = null;
@@ -130,12 +137,12 @@ class Alteration {
   /** The table's schema before its first rebuild. */
   #rebuiltFrom: TableShape | null = null;
 
-  constructor(query: SchemaQuery, shape: TableShape, checksForeignKeys: boolean, zone: string | undefined) {
+  constructor(query: SchemaQuery, shape: TableShape, checksForeignKeys: boolean, printer: Printer) {
     this.#query = query;
     this.#shape = shape;
     this.#original = shape;
     this.#checksForeignKeys = checksForeignKeys;
-    this.#zone = zone;
+    this.#printer = printer;
   }
 
   async change(cursor: TokenCursor): Promise<void> {
@@ -228,7 +235,7 @@ class Alteration {
   async #rebuild(): Promise<void> {
     if (this.#pending === null) return;
     if (this.#pending.columns.length === 0) throw new ObError('OBS_SQL_LAST_COLUMN');
-    await rebuildTable(this.#query, this.#shape, this.#pending, this.#dropped, this.#zone);
+    await rebuildTable(this.#query, this.#shape, this.#pending, this.#dropped, this.#printer);
     this.#rebuiltFrom ??= this.#shape;
     this.#pending = null;
     this.#dropped.clear();
@@ -268,6 +275,12 @@ class Alteration {
   async #add(cursor: TokenCursor): Promise<void> {
     if (cursor.word() === 'partition') throw notSupported('ALTER TABLE … ADD PARTITION');
     const item = tableConstraint(cursor);
+    if (item !== null && item.kind !== 'constraint')
+      checkKeys(
+        cursor.statement,
+        [item.key],
+        this.#pending === null ? this.#shape.columns : typesOf(this.#pending.columns),
+      );
     if (item?.kind === 'key') return this.#inPlace(shape => addKeySql(shape, item.key));
     if (item?.kind === 'primary') return addPrimaryKey(this.#draft, item.key);
     if (item !== null) return addConstraint(this.#draft, item.constraint);
@@ -288,11 +301,22 @@ class Alteration {
     }
     if (cursor.word() === 'after' && sameName(columns.at(-1)?.name ?? null, cursor.peek(1)?.text ?? ''))
       cursor.at += 2;
+    checkMembers(
+      cursor.statement,
+      withCollation(column, storedTable(this.#shape.name, this.#shape.sql).collation),
+    );
+    if (column.unique) checkKeys(cursor.statement, [uniqueKeyOn([column.name])], typesOf([column]));
+    const { kind } = valueType(column.declared.type ?? '');
+    const fillsZeros = hasDay(kind) && column.notNull && column.defaultSql === null && !isGenerated(column);
+    if (
+      fillsZeros &&
+      (await this.#query(`SELECT 1 FROM ${quoteName(this.#shape.name)} LIMIT 1`)).rows.length > 0
+    )
+      refuseZeros('0000-00-00', cursor.statement.refusedZeros, kind, column.name);
     const needsRebuild =
       column.autoIncrement ||
       column.primaryKey ||
-      convertedDefault(column) !== column.defaultSql ||
-      /^\(|^current_/i.test(column.defaultSql ?? '') ||
+      !isStoredAsDeclared(column) ||
       column.clauses.some(clause => clause.endsWith(' STORED'));
     if (needsRebuild || !cursor.done || this.#pending !== null)
       placeColumn(this.#draft, column, cursor, columns.length);

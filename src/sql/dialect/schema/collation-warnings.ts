@@ -14,7 +14,8 @@ export function differenceOf(collation: string): string | undefined {
 }
 
 function checkDeclared(statement: StatementText, collation: string): void {
-  const what = differenceOf(collation);
+  const isWide = /^(utf16|utf32|ucs2)/.test(collation);
+  const what = isWide ? `${collation} holds the bytes of UTF-8` : differenceOf(collation);
   if (what !== undefined) statement.declaresDifference(what, remedies.collation);
 }
 

@@ -3,14 +3,18 @@
  * keeps its MySQL name, because clients read it back, unless SQLite would derive an affinity that changes
  * values (VARBINARY '007' must not become 7).
  */
+import { hasWords } from '../../../base/sqlite-script.ts';
 import {
   type Declaration,
   decimalCheckName,
   declarationComment,
   withSource,
 } from '../../../base/stored-schema.ts';
-import { valueType } from '../../../builtins/values/value-type.ts';
-import { storedConstant } from '../print/column-values.ts';
+import { numberOfBytes } from '../../../builtins/values/coercion.ts';
+import { canonicalDatetime, hasOffset } from '../../../builtins/values/temporal.ts';
+import { zerosIn } from '../../../builtins/values/value-functions.ts';
+import { hasDay, holdsNumbers, isSingle, valueType } from '../../../builtins/values/value-type.ts';
+import { storedConstant, withCollationOf } from '../print/column-values.ts';
 import { portableDigits } from '../print/decimals.ts';
 import { finish, quoteName, quoteText, textOf } from '../print/fragment.ts';
 import { mysqlString, portableText } from '../lex/portable-text.ts';
@@ -18,11 +22,13 @@ import { translateExpression } from '../data-statements.ts';
 import { collationOf } from '../print/collations.ts';
 import type { Token } from '../lex/lexer.ts';
 import { TokenCursor } from '../lex/token-cursor.ts';
+import { wordSet } from '../parse/parser.ts';
 import { typeConstraints } from '../print/type-checks.ts';
+import { realAsFloat } from '../session/variables.ts';
 import { collationOfCharacterSet } from './collation-warnings.ts';
 import type { KeyDefinition } from './indexes.ts';
 import { changesCase, checkCaseChanges } from './schema-warnings.ts';
-import { notSupported } from '../lex/statement-text.ts';
+import { notSupported, type StatementText } from '../lex/statement-text.ts';
 
 export interface ColumnDefinition {
   readonly name: string;
@@ -42,19 +48,7 @@ export interface ColumnDefinition {
   readonly clauses: readonly string[];
 }
 
-const integerTypes = new Set([
-  'tinyint',
-  'smallint',
-  'mediumint',
-  'int',
-  'integer',
-  'bigint',
-  'int1',
-  'int2',
-  'int3',
-  'int4',
-  'int8',
-]);
+const integerTypes = wordSet('tinyint smallint mediumint int integer bigint int1 int2 int3 int4 int8');
 /** The types whose name alone would give the wrong affinity in SQLite. */
 const replacedTypes: Readonly<Record<string, string>> = {
   bool: 'TINYINT(1)',
@@ -134,6 +128,7 @@ function columnType(cursor: TokenCursor): ColumnType {
   if (word === '') throw cursor.error();
   cursor.at++;
   if (word === 'long') cursor.statement.declaresDifference('LONG is no type', 'use MEDIUMTEXT or MEDIUMBLOB');
+  if (word === 'real' && realAsFloat.test(cursor.statement.sqlMode)) word = 'float';
   if (word === 'national') word = cursor.name().toLowerCase();
   if (word === 'double') cursor.take('precision');
   if (word === 'character' || word === 'char') word = cursor.take('varying') ? 'varchar' : 'char';
@@ -209,6 +204,8 @@ function generatedExpression(cursor: TokenCursor, typeText: string): string {
   return storedExpression(cursor, sql => textOf(portableDigits('round', [sql], scale, 0)));
 }
 
+const clockWord = /^(current_timestamp|now|localtime|localtimestamp)$/;
+
 function defaultValue(cursor: TokenCursor): string {
   const from = cursor.at;
   const token = cursor.peek();
@@ -221,7 +218,7 @@ function defaultValue(cursor: TokenCursor): string {
   const isCall = cursor.symbol(1) === '(';
   cursor.at++;
   if (isCall) cursor.brackets();
-  if (/^(current_timestamp|now|localtime|localtimestamp)$/.test(token.lower)) {
+  if (clockWord.test(token.lower)) {
     const digits = isCall && cursor.at - from > 3;
     return digits ? `(${definitionSql(cursor, from, cursor.at)})` : 'CURRENT_TIMESTAMP';
   }
@@ -257,6 +254,16 @@ export function referenceClause(cursor: TokenCursor): string {
       return text;
     }
   }
+}
+
+/**
+ * MySQL 8.4 ignores the clause in a column's definition. Without an action, the key can only fail a write.
+ */
+function columnReference(cursor: TokenCursor): string {
+  const clause = referenceClause(cursor);
+  if (hasWords(clause, 'cascade') || hasWords(clause, 'set'))
+    cursor.statement.differs("REFERENCES in a column's definition acts", 'declare it with FOREIGN KEY');
+  return clause;
 }
 
 /** `(a, b(10) DESC, (lower(c)))` of a key: names, or expressions as SQL text. */
@@ -324,12 +331,12 @@ export function columnDefinition(cursor: TokenCursor): ColumnDefinition {
   // An example is VARCHAR(9) BINARY.
   const binaryAt = cursor.statement.find(typeAt + 1, cursor.at, 'binary');
   if (binaryAt < cursor.at && !/^(set|charset)$/.test(cursor.statement.word(binaryAt - 1)))
-    declared.collation = 'utf8mb4_bin';
+    declared.collation = collationName(`${characterSetIn(cursor, typeAt) ?? 'utf8mb4'}_bin`);
   while (!cursor.done && cursor.symbol() !== ',') {
     if (cursor.take('not', 'null')) notNull = true;
     else if (cursor.take('null')) notNull = false;
     else if (cursor.take('default')) {
-      ({ defaultSql, defaultExpression: declared.defaultExpression } = defaultClause(cursor));
+      ({ defaultSql, defaultExpression: declared.defaultExpression } = defaultClause(cursor, type.reported));
     } else if (cursor.take('comment')) declared.comment = cursor.string() || undefined;
     else if (cursor.takeOne('auto_increment', 'autoincrement') !== undefined) autoIncrement = true;
     else if (cursor.take('primary', 'key') || cursor.take('key')) primaryKey = true;
@@ -351,7 +358,7 @@ export function columnDefinition(cursor: TokenCursor): ColumnDefinition {
       const given = cursor.take('constraint') && cursor.word() !== 'check' ? cursor.name() : null;
       cursor.expect('check');
       checks.push({ name: given, sql: checkClause(cursor) });
-    } else if (cursor.word() === 'references') clauses.push(referenceClause(cursor));
+    } else if (cursor.word() === 'references') clauses.push(columnReference(cursor));
     else if (!columnOption(cursor, clauses, type.reported ?? '')) throw cursor.error();
   }
   const set = characterSetIn(cursor, typeAt);
@@ -391,19 +398,48 @@ function sqliteCollationOf({ type, collation }: Declaration): string | null {
   return own === 'RTRIM' && !/^\w*(char|text)\b/.test(type ?? '') ? 'BINARY' : own;
 }
 
-export function defaultClause(cursor: TokenCursor): {
-  defaultSql: string;
-  defaultExpression: string | undefined;
-} {
+export function defaultClause(
+  cursor: TokenCursor,
+  typeText = '',
+): { defaultSql: string; defaultExpression: string | undefined } {
   const { statement, at } = cursor;
+  const isOneToken = cursor.symbol() !== '(' || cursor.symbol(2) === ')';
+  const [type, token] = [
+    valueType(typeText),
+    isOneToken ? cursor.peek(Number(cursor.symbol() === '(')) : undefined,
+  ];
   const defaultExpression =
     cursor.symbol() === '(' ? portableText(statement, at, statement.partner(at) + 1) : currentTime(cursor);
-  return { defaultExpression, defaultSql: defaultValue(cursor) };
+  const defaultSql = defaultValue(cursor);
+  if (hasDay(type.kind)) checkDefaultDate(statement, type.kind, token?.text ?? '');
+  if (
+    token !== undefined &&
+    'members' in type &&
+    /^\d+$/.test(token.text) &&
+    (token.kind === 'number' || !type.members.includes(token.text))
+  )
+    statement.differs('a default may be the position of a member', 'name the member');
+  if (type.kind === 'time' && /^\(timestamp ?'/i.test(defaultExpression ?? ''))
+    statement.differs('the default of a TIME may be a datetime', 'write the time');
+  const bytes = holdsNumbers(type) && defaultExpression === undefined ? token?.bytes : null;
+  return { defaultExpression, defaultSql: bytes ? String(numberOfBytes(bytes)) : defaultSql };
+}
+
+function checkDefaultDate(statement: StatementText, kind: string, text: string): void {
+  const date = canonicalDatetime(text, 0);
+  if (date === null) return;
+  if (zerosIn(date) === 0 && (kind === 'timestamp' || hasOffset(text)) && statement.timeZone !== undefined)
+    statement.differs('this default is read in UTC', "declare it after SET time_zone = '+00:00'");
+  if ((zerosIn(date) & statement.refusedZeros) !== 0)
+    statement.differs(
+      'a default has zeros in its date, which sql_mode forbids',
+      'use NULL, or another sql_mode',
+    );
 }
 
 /** MySQL's spelling of the current time at the cursor; undefined for any other token. */
 function currentTime(cursor: TokenCursor): string | undefined {
-  if (!/^(current_timestamp|now|localtime|localtimestamp)$/.test(cursor.word())) return undefined;
+  if (!clockWord.test(cursor.word())) return undefined;
   const digits = cursor.symbol(1) === '(' ? Number(cursor.peek(2)?.text) : 0;
   return digits > 0 ? `CURRENT_TIMESTAMP(${digits})` : 'CURRENT_TIMESTAMP';
 }
@@ -457,8 +493,23 @@ export function implicitDefault(type: string): string {
 }
 
 /** The default in its stored form. SQLite's schema has the declared form. Throws OBS_SQL_INVALID_DEFAULT. */
-export const convertedDefault = ({ defaultSql, declared, name }: ColumnDefinition): string | null =>
-  defaultSql === null ? null : storedConstant(defaultSql, declared.type, name);
+const convertedDefault = ({ defaultSql, declared, name }: ColumnDefinition): string | null =>
+  defaultSql === null
+    ? null
+    : storedConstant(
+        defaultSql.replace(/^\(('[^']*'|-?[\d.]+)\)$/, '$1'),
+        declared.type && withCollationOf(declared, declared.type),
+        name,
+      );
+
+/** Whether the existing rows of a table may read the column's default from the schema. */
+export function isStoredAsDeclared(column: ColumnDefinition): boolean {
+  const { defaultSql, declared } = column;
+  if (defaultSql === null || defaultSql === 'NULL') return true;
+  const type = valueType(declared.type ?? '');
+  const isPlain = /^('|(-?[\d.]+|true|false)$)/i.test(defaultSql) && type.kind !== 'blob' && !isSingle(type);
+  return isPlain && convertedDefault(column) === defaultSql;
+}
 
 export function refuseInvalidDefaults(columns: readonly ColumnDefinition[]): void {
   for (const column of columns) convertedDefault(column);

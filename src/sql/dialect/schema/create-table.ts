@@ -7,7 +7,7 @@ import { describeCollation } from '../../../base/collations.ts';
 import { hasWords, sqliteTokens } from '../../../base/sqlite-script.ts';
 import { type Declaration, declarationComment, unquoted } from '../../../base/stored-schema.ts';
 import { valueType } from '../../../builtins/values/value-type.ts';
-import type { TableShape } from '../../plan.ts';
+import type { TableColumn, TableShape } from '../../plan.ts';
 import { shapeOrThrow } from './alter-table.ts';
 import { warnOfBinaryDefault } from './collation-warnings.ts';
 import {
@@ -22,6 +22,7 @@ import {
 import { quoteName, quoteText } from '../print/fragment.ts';
 import {
   beginsWith,
+  checkKeys,
   type CollatedColumns,
   createKeySql,
   indexName,
@@ -35,6 +36,7 @@ import { draftOf, sameName } from './table-rebuild.ts';
 import { TokenCursor } from '../lex/token-cursor.ts';
 import { constraintsSql, freeKeyName } from './generated-names.ts';
 import { clausesFor } from './table-expressions.ts';
+import { checkMembers, readsId, refuseReadingId } from './schema-warnings.ts';
 import { tableOptions } from './table-options.ts';
 
 export interface TableDefinition {
@@ -50,6 +52,16 @@ export interface TableDefinition {
     readonly key?: KeyDefinition;
   }[];
 }
+
+/** Also the primary key, and those that are declared with their columns. */
+export const keysOf = ({ keys, primaryKey, columns }: TableDefinition): KeyDefinition[] => [
+  ...keys,
+  ...(primaryKey === null ? [] : [primaryKey]),
+  ...columns.flatMap(column => (column.unique || column.primaryKey ? uniqueKeyOn([column.name]) : [])),
+];
+
+export const typesOf = (columns: readonly ColumnDefinition[]): Pick<TableColumn, 'name' | 'mysqlType'>[] =>
+  columns.flatMap(({ name, declared: { type } }) => (type === undefined ? [] : { name, mysqlType: type }));
 
 /** The name of the trigger that sets a table's ON UPDATE columns. Companion triggers add a number to it. */
 export const stampName = (table: string): string => indexName(table, 'on update');
@@ -149,6 +161,11 @@ export function rewriteCreateTable(
     ...tableStatements(head, table, ifNotExists, definition, cursor.has('strict')),
     ...firstSequence(cursor, table, definition),
   ];
+  if (known === null && copied === null) {
+    checkKeys(statement, keysOf(definition), typesOf(definition.columns));
+    for (const column of definition.columns) checkMembers(statement, column);
+    if (readsId(statements[0] ?? '', definition.columns)) refuseReadingId(statement);
+  }
   // An existing table is left unchanged. Another client may create it meanwhile, so the other statements also
   // use IF NOT EXISTS.
   return known === null ? statements : statements.slice(0, 1);

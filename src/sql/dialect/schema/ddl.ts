@@ -11,7 +11,7 @@ import { tableOptions } from './table-options.ts';
 import { quoteName, quoteText } from '../print/fragment.ts';
 import { rewriteCreateFullText } from './full-text.ts';
 import { dropSearchSql, fullTextKeys, searchTable } from './full-text-keys.ts';
-import { addKeySql } from './indexes.ts';
+import { addKeySql, checkKeys } from './indexes.ts';
 import { knownShapes, type ShapeLookup } from '../bind/shape-lookup.ts';
 import { notSupported, type StatementText } from '../lex/statement-text.ts';
 import { TokenCursor } from '../lex/token-cursor.ts';
@@ -84,7 +84,9 @@ function createIndex(cursor: TokenCursor, shapeOf: ShapeLookup): readonly string
   // ALGORITHM= and LOCK= do not affect the result.
   const rest = new TokenCursor(cursor.statement, cursor.at, cursor.ahead('algorithm', 'lock').at);
   const definition = kind === 'fulltext' ? fullTextKey(rest, key) : keyRest(rest, kind === 'unique', key);
-  return addKeySql(shapeOrThrow(shapeOf, table), definition, { ifNotExists });
+  const shape = shapeOrThrow(shapeOf, table);
+  checkKeys(cursor.statement, [definition], shape.columns);
+  return addKeySql(shape, definition, { ifNotExists });
 }
 
 function drop(

@@ -8,13 +8,14 @@ import { allWeights, collated, type Weights } from '../../../base/collations.ts'
 import { ObError } from '../../../base/errors.ts';
 import { replaceTokens } from '../../../base/sqlite-script.ts';
 import { declarationComment, partsOf, storedTable } from '../../../base/stored-schema.ts';
-import type { TableKey, TableShape } from '../../plan.ts';
+import type { TableColumn, TableKey, TableShape } from '../../plan.ts';
 import { quoteName } from '../print/fragment.ts';
 import { createFullTextSql, dropSearchSql, renameSearchSql } from './full-text-keys.ts';
 import { collatedIndexSuffix, prefixIndexSuffix } from './shadow-tables.ts';
 import { expressionOfPart, weightsOfExpression } from './table-expressions.ts';
 import { findKey } from './table-shape.ts';
-import { notSupported } from '../lex/statement-text.ts';
+import { notSupported, type StatementText } from '../lex/statement-text.ts';
+import { sameName } from './table-rebuild.ts';
 import { freeKeyName } from './generated-names.ts';
 
 export interface KeyDefinition {
@@ -47,6 +48,30 @@ export const indexName = (table: string, key: string): string => `${table}$${key
 const prefixOf = (sql: string): number | undefined => partsOf(`(${sql})`).parts[0]?.declaration.prefix;
 
 const hasPrefix = (key: KeyDefinition): boolean => key.columns.some(({ sql }) => prefixOf(sql) !== undefined);
+
+/**
+ * Refuses the keys that MySQL rejects. With `keepsKeys`, the columns are new and not the keys, so a prefix
+ * that no longer fits is not an error.
+ */
+export function checkKeys(
+  statement: StatementText,
+  keys: readonly KeyDefinition[],
+  columns: readonly Pick<TableColumn, 'name' | 'mysqlType'>[],
+  keepsKeys = false,
+): void {
+  for (const part of keys.flatMap(key => (key.fullText === true ? [] : key.columns))) {
+    const type = columns.find(({ name }) => sameName(name, part.name))?.mysqlType;
+    if (type === undefined) continue;
+    const refuse = (what: string, remedy: string): void =>
+      statement.differs(`a key may have ${what}, as of '${part.name}'`, remedy);
+    if (type === 'json') refuse('a JSON column', 'index a generated column or an expression');
+    else if (prefixOf(part.sql) === undefined) {
+      if (/^\w*(text|blob)\b/.test(type))
+        refuse('a whole TEXT or BLOB', 'give the key a length, or use VARCHAR or VARBINARY');
+    } else if (!keepsKeys && !/^\w*(char|binary|text|blob)\b/.test(type))
+      refuse('a length for another type than a string', 'leave it out');
+  }
+}
 
 /** Whether `key` can serve every lookup of `other`. */
 export const beginsWith = (key: KeyDefinition, other: KeyDefinition | TableKey): boolean =>

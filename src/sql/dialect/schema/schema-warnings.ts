@@ -3,8 +3,13 @@
  */
 import { withoutCollated } from '../../../base/collations.ts';
 import { ObError } from '../../../base/errors.ts';
-import { callsOf } from '../../../base/sqlite-script.ts';
+import { callsOf, namesIn } from '../../../base/sqlite-script.ts';
+import { storedTable } from '../../../base/stored-schema.ts';
 import { functionPrefix } from '../../../builtins/functions/definition.ts';
+import { memberKey } from '../../../builtins/values/coercion.ts';
+import { valueType } from '../../../builtins/values/value-type.ts';
+import type { TableColumn } from '../../plan.ts';
+import type { ColumnDefinition } from './column-definition.ts';
 import type { StatementText } from '../lex/statement-text.ts';
 import { remedies } from '../differences/refusal.ts';
 
@@ -26,6 +31,7 @@ export function checkDroppedOptions(statement: StatementText): void {
         'ZEROFILL pads only some uses of a number',
         'declare the column UNSIGNED, and use LPAD',
       );
+
     if (/^json_(set|insert)$/.test(lower) && statement.symbol(at + 1) === '(')
       statement.declaresDifference(
         `${lower.toUpperCase()} in a table or a key creates the missing parents of a path`,
@@ -34,6 +40,38 @@ export function checkDroppedOptions(statement: StatementText): void {
     if (lower === 'comment' && statement.tokens[at + 1]?.kind === 'string' && isKeyComment(statement, at))
       statement.warnOnce('OBS_SQL_NOT_KEPT', { what: 'The comment of a key' });
   }
+}
+
+/** Whether a check or a generated column of the stored table reads its AUTO_INCREMENT column. */
+export function readsId(
+  sql: string,
+  columns: readonly Pick<TableColumn, 'name' | 'autoIncrement'>[],
+): boolean {
+  const id = columns.find(({ autoIncrement }) => autoIncrement)?.name.toLowerCase();
+  if (id === undefined) return false;
+  const table = storedTable('', sql);
+  const expressions = [
+    ...table.checks.map(check => check.sql),
+    ...Object.values(table.columns).flatMap(({ generated }) => generated ?? []),
+  ];
+  return expressions.some(expression => namesIn(expression).has(id));
+}
+
+export const refuseReadingId = (statement: StatementText): void =>
+  statement.differs(
+    'a check or a generated column may read the AUTO_INCREMENT column',
+    'use an AFTER trigger or a view',
+  );
+
+/** Refuses an ENUM or a SET with two members that its collation takes for equal. */
+export function checkMembers(
+  statement: StatementText,
+  { name, declared: { type = '', collation } }: ColumnDefinition,
+): void {
+  const parsed = valueType(type);
+  const members = 'members' in parsed && collation !== undefined ? parsed.members : [];
+  if (new Set(members.map(member => memberKey(member, collation))).size < members.length)
+    statement.differs(`'${name}' may have members that compare equal`, 'give it the collation utf8mb4_bin');
 }
 
 export const changesCase = (name: string): boolean => /^(upper|lower|ucase|lcase)$/.test(name);

@@ -2,8 +2,8 @@
 import { ObError } from '../../../base/errors.ts';
 import { namesIn } from '../../../base/sqlite-script.ts';
 import { type ColumnDefinition, defaultClause } from './column-definition.ts';
-import { isText, type TableDefinition, withCollation } from './create-table.ts';
-import { beginsWith, type KeyDefinition } from './indexes.ts';
+import { isText, keysOf, typesOf, type TableDefinition, withCollation } from './create-table.ts';
+import { beginsWith, checkKeys, type KeyDefinition } from './indexes.ts';
 import { sameName } from './table-rebuild.ts';
 import type { TokenCursor } from '../lex/token-cursor.ts';
 
@@ -26,6 +26,15 @@ export function placeColumn(
   else if (cursor.take('after')) at = positionOf(draft, cursor.name()) + 1;
   draft.columns.splice(at, 0, withCollation(column, draft.options.collation));
   draft.constraints.push(...column.checks);
+  checkKeys(
+    cursor.statement,
+    keysOf(draft).map(key => ({
+      ...key,
+      columns: key.columns.filter(({ name }) => sameName(name, column.name)),
+    })),
+    typesOf([column]),
+    true,
+  );
 }
 
 export function modifyColumn(draft: TableDefinition, column: ColumnDefinition, cursor: TokenCursor): void {
@@ -40,10 +49,16 @@ export function alterDefault(draft: TableDefinition, cursor: TokenCursor): void 
   const isSet = cursor.expectOne('set', 'drop') === 'set';
   cursor.expect('default');
   const { defaultSql, defaultExpression } = isSet
-    ? defaultClause(cursor)
+    ? defaultClause(cursor, draft.columns[at]?.declared.type)
     : { defaultSql: null, defaultExpression: undefined };
   draft.columns = draft.columns.map((column, index) =>
-    index === at ? { ...column, defaultSql, declared: { ...column.declared, defaultExpression } } : column,
+    index === at
+      ? {
+          ...column,
+          defaultSql,
+          declared: { ...column.declared, defaultExpression, noDefault: isSet ? undefined : true },
+        }
+      : column,
   );
 }
 

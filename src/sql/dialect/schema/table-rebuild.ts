@@ -10,20 +10,25 @@ import { partsOf, storedTable } from '../../../base/stored-schema.ts';
 import { virtualTableOf } from '../../../base/virtual-table.ts';
 import { functionPrefix } from '../../../builtins/functions/definition.ts';
 import { localFunction, textFunction, utcFunction } from '../../../builtins/values/value-functions.ts';
-import { isSingle, isString, valueType } from '../../../builtins/values/value-type.ts';
+import {
+  hasDay,
+  holdsNumbers,
+  isSingle,
+  isString,
+  type ValueType,
+  valueType,
+} from '../../../builtins/values/value-type.ts';
 import type { SchemaQuery, TableColumn, TableShape } from '../../plan.ts';
 import {
   type ColumnDefinition,
-  convertedDefault,
   implicitDefault,
   isGenerated,
   refuseInvalidDefaults,
 } from './column-definition.ts';
-import { stampName, type TableDefinition, tableDefinition, tableStatements } from './create-table.ts';
-import { readsClock, storedConstant, storingAs, zoned } from '../print/column-values.ts';
-import { decimalText } from '../print/decimals.ts';
+import { keysOf, stampName, type TableDefinition, tableDefinition, tableStatements } from './create-table.ts';
+import { storedConstant, storingAs, typedColumns, withCollationOf, zoned } from '../print/column-values.ts';
+import { decimalText, yearText } from '../print/decimals.ts';
 import { called, quoteName, quoteText, textOf } from '../print/fragment.ts';
-import { refusing } from '../differences/row-checks.ts';
 import { dropSearchSql, fullTextKeys } from './full-text-keys.ts';
 import { isFullTextSql, isFullTextTrigger } from './shadow-tables.ts';
 import { isNativeTable } from './native-definitions.ts';
@@ -32,6 +37,11 @@ import { declaredTable } from '../session/show-create.ts';
 import { notSupported, StatementText } from '../lex/statement-text.ts';
 import { TokenCursor } from '../lex/token-cursor.ts';
 import { implicitKeys } from './indexes.ts';
+import { emptyScope } from '../bind/scope.ts';
+import type { Printer } from '../print/printer.ts';
+import { destinationOf, withoutZeroDate, writtenValue } from '../writes/stored-values.ts';
+import { checkMembers } from './schema-warnings.ts';
+import { existingShape } from './table-shape.ts';
 
 export const sameName = (a: string | null, b: string): boolean => a?.toLowerCase() === b.toLowerCase();
 
@@ -42,9 +52,16 @@ export function draftOf(shape: TableShape, withForeignKeys = true): TableDefinit
   const draft = tableDefinition(cursor);
   draft.columns = draft.columns.map((column, at) => {
     const { fillsKey, weights } = shape.columns[at] ?? {};
+    const lacksDefault =
+      !column.notNull && typedColumns(shape).get(column.name.toLowerCase())?.lacksDefault === true;
     return {
       ...column,
-      declared: { ...column.declared, weights, ...(fillsKey === true ? { fillsKey } : {}) },
+      declared: {
+        ...column.declared,
+        weights,
+        ...(fillsKey === true && { fillsKey }),
+        ...(lacksDefault && { noDefault: true }),
+      },
     };
   });
   const implicit = implicitKeys(shape);
@@ -55,15 +72,25 @@ export function draftOf(shape: TableShape, withForeignKeys = true): TableDefinit
   return draft;
 }
 
-/** What the existing rows get for a column; undefined leaves it to the new table. */
-function valueFor(column: ColumnDefinition, isKept: boolean, zone: string | undefined): string | undefined {
-  if (isGenerated(column)) return undefined;
-  if (isKept) return column.autoIncrement ? `nullif(${quoteName(column.name)}, 0)` : quoteName(column.name);
+/** What the existing rows get for a new column of the table; undefined leaves it to SQLite. */
+function newValue(printer: Printer, table: TableShape, column: ColumnDefinition): string | undefined {
   if (column.autoIncrement) return undefined;
-  const given = convertedDefault(column);
-  if (given === null) return column.notNull ? zeroOf(column) : undefined;
-  const isLocalClock = readsClock(given) && column.declared.type?.startsWith('datetime') === true;
-  return isLocalClock ? textOf(zoned(localFunction, [given], zone)) : given;
+  if (column.defaultSql === null) return column.notNull ? zeroOf(column) : undefined;
+  return textOf(
+    writtenValue(printer, { kind: 'default' }, destinationOf(printer, table, column.name, false), emptyScope),
+  );
+}
+
+/** MySQL converts the other pairs by rules of their own, such as a member by its position. */
+function isConvertible(from: ValueType, to: ValueType): boolean {
+  const isBytes = ({ kind }: ValueType): boolean => kind === 'chars' || kind === 'text' || kind === 'blob';
+  if (from.kind === 'any' || from.kind === to.kind || isString(from)) return true;
+  if (from.kind === 'bit') return to.kind === 'integer';
+  if ('members' in from) return isString(to) || 'members' in to;
+  if (isBytes(to)) return true;
+  if (holdsNumbers(from))
+    return from.kind === 'integer' ? holdsNumbers(to) : /^(integer|decimal|float)$/.test(to.kind);
+  return hasDay(from.kind) && 'digits' in to;
 }
 
 /** The values of the column `old` as another type stores them. */
@@ -74,18 +101,19 @@ function converted(stored: string, old: TableColumn, type: string, zone: string 
   const value = shifts
     ? textOf(zoned(to.kind === 'timestamp' ? utcFunction : localFunction, [stored], zone))
     : stored;
-  // MySQL converts a member by its position, and a BIT by its bytes or its digits.
-  if ('members' in from ? !isString(to) && !('members' in to) : from.kind === 'bit' && isString(to)) {
-    const what = `the values of '${old.name}' are not converted to ${to.kind}`;
-    return `iif(${stored} IS NULL, NULL, ${refusing(what, 'add a column, and fill it with UPDATE')})`;
-  }
+
   const roundsToEven = from.kind === 'float' && to.kind === 'integer';
-  if (from.kind === 'float' && isString(to)) {
+  const isText = isString(to) || to.kind === 'blob';
+  if (from.kind === 'year' && isText) return textOf(storingAs(yearText([value]), type, old.name));
+  if (from.kind === 'float' && isText) {
     const digits = called(isSingle(from) ? `${functionPrefix}single_text` : textFunction, value);
     return textOf(storingAs(from.scale ? decimalText([value], from.scale) : digits, type, old.name));
   }
-  if (!isString(to)) return textOf(storingAs([value], type, old.name, false, roundsToEven));
-  // Text is passed as bytes, so that invalid UTF-8 is refused and not replaced.
+  // A FLOAT(M,D) has digits beyond its scale.
+  const number = from.kind === 'float' && from.isSingle ? called(`${functionPrefix}single`, value) : [value];
+  if (!isText) return textOf(storingAs(number, type, old.name, false, roundsToEven));
+  if (isString(from) || 'members' in from) return textOf(storingAs([value], type, old.name));
+  // Other text is passed as bytes, so that invalid UTF-8 is refused and not replaced.
   const text =
     from.kind === 'decimal' && from.scale > 0
       ? decimalText([value], from.scale)
@@ -125,31 +153,52 @@ export async function rebuildTable(
   shape: TableShape,
   draft: TableDefinition,
   dropped: ReadonlySet<string>,
-  zone: string | undefined,
+  printer: Printer,
 ): Promise<void> {
   refuseInvalidDefaults(draft.columns);
-  const keys = [...draft.keys, ...(draft.primaryKey === null ? [] : [draft.primaryKey])];
-  const hasKey = ({ name, primaryKey, unique }: ColumnDefinition): boolean =>
-    primaryKey || unique || keys.some(key => key.columns.some(part => sameName(part.name, name)));
+  const hasKey = ({ name }: ColumnDefinition): boolean =>
+    keysOf(draft).some(key => key.columns.some(part => sameName(part.name, name)));
   if (draft.columns.some(column => column.autoIncrement && !hasKey(column)))
     throw new ObError('OBS_SQL_AUTO_COLUMN_WITHOUT_KEY');
   const [table, copy] = [quoteName(shape.name), quoteName(`${shape.name}$rebuild`)];
   const before = (name: string) =>
     dropped.has(name.toLowerCase()) ? undefined : shape.columns.find(old => sameName(old.name, name));
+  const hasRow = async (condition: string): Promise<boolean> =>
+    (await query(`SELECT 1 FROM ${table} WHERE ${condition} LIMIT 1`)).rows.length > 0;
   const filled: [string, string][] = [];
   for (const column of draft.columns) {
     const [name, old] = [quoteName(column.name), before(column.name)];
     const isKey =
       column.primaryKey || draft.primaryKey?.columns.some(part => sameName(part.name, column.name));
     const losesNull = old?.notNull === false && (column.notNull || isKey === true) && !column.autoIncrement;
-    if (losesNull && (await query(`SELECT 1 FROM ${table} WHERE ${name} IS NULL LIMIT 1`)).rows.length > 0)
+    if (losesNull && (await hasRow(`${name} IS NULL`)))
       throw new ObError('OBS_SQL_COLUMN_HAS_NULL', { column: column.name });
+    if (old === undefined || isGenerated(column)) continue;
     // An id of 0 is kept in a column that generated ids already.
-    const value = old?.autoIncrement === true ? name : valueFor(column, old !== undefined, zone);
-    if (value === undefined) continue;
-    const { type } = column.declared;
-    const converts = old !== undefined && type !== undefined && type !== old.mysqlType;
-    filled.push([name, converts ? converted(value, old, type, zone) : value]);
+    const value = column.autoIncrement && !old.autoIncrement ? `nullif(${name}, 0)` : name;
+    const type = column.declared.type && withCollationOf(column.declared, column.declared.type);
+    const converts = type !== undefined && type !== withCollationOf(old, old.mysqlType ?? '');
+    if (
+      converts &&
+      !isConvertible(valueType(old.mysqlType ?? ''), valueType(type)) &&
+      (await hasRow(`${name} NOT NULL`))
+    )
+      throw notSupported(`this change of the values of '${old.name}'; add a column, and fill it with UPDATE`);
+    if (converts) checkMembers(printer.binder.statement, column);
+    const { refusedZeros } = printer.binder.statement;
+    filled.push([
+      name,
+      converts
+        ? textOf(
+            withoutZeroDate(
+              [converted(value, old, type, printer.zone)],
+              refusedZeros,
+              valueType(type),
+              old.name,
+            ),
+          )
+        : value,
+    ]);
   }
   const generates =
     draft.columns.some(column => column.autoIncrement) && shape.columns.some(old => old.autoIncrement);
@@ -179,6 +228,11 @@ export async function rebuildTable(
     create,
   ])
     await query(sql);
+  const created = await existingShape(query, shape.name);
+  for (const column of draft.columns.filter(each => before(each.name) === undefined && !isGenerated(each))) {
+    const value = newValue(printer, created, column);
+    if (value !== undefined) filled.push([quoteName(column.name), value]);
+  }
   const newKey = await rowidColumn(query, shape.name);
   const keepsRowids = newKey === undefined && !names.includes(rowid);
   if (keepsRowids || filled.length === 0) filled.push([rowid, keepsRowids ? oldRowid : 'NULL']);

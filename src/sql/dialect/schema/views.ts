@@ -135,6 +135,8 @@ export function planCreateView(
     if (!isNative) {
       const body = await withShapes(query, current => viewBody(statement, cursor.at, current, collation));
       await query(`CREATE VIEW ${quoteName(name)} ${body}`);
+      // SQLite resolves the names of a view only when it is read.
+      if (statement.refusesDifferences) await query('SELECT 1 FROM pragma_table_xinfo(?)', [name]);
     }
     for (const sql of native) await query(sql);
     await retranslateDependents(query, name);

@@ -3,7 +3,16 @@
  * Each is made of ordinary queries, which `translate` plans.
  */
 import { ObError } from '../../../base/errors.ts';
-import { type DialectContext, type EnginePlan, lockFunctions, type LockPlan, type Plan } from '../../plan.ts';
+import { valueType } from '../../../builtins/values/value-type.ts';
+import {
+  type Assignment,
+  type DialectContext,
+  type EnginePlan,
+  lockFunctions,
+  type LockPlan,
+  type Plan,
+} from '../../plan.ts';
+import { scaleVariable } from '../../session-settings.ts';
 import { mysqlName } from '../lex/portable-text.ts';
 import { notSupported, type StatementText } from '../lex/statement-text.ts';
 import { TokenCursor } from '../lex/token-cursor.ts';
@@ -22,7 +31,20 @@ export function planSessionQuery(
   if (statement.word(0) === 'set') {
     const { plan, expressions } = planSet(statement, context);
     if (plan.kind !== 'set' || expressions.length === 0) return [plan];
-    return withQuery(translate(`SELECT ${expressions.join(', ')}`), values => [{ ...plan, values }]);
+    return withQuery(translate(`SELECT ${expressions.join(', ')}`), values => {
+      const assignments = plan.assignments.flatMap((each): Assignment[] => {
+        const result = values.resultTypes?.[each.column ?? -1];
+        const type = valueType(result?.type ?? '');
+        if (result?.isUnrounded === true)
+          statement.differs(
+            'a variable keeps fewer digits of a quotient or an average',
+            'ROUND it to the digits that you want',
+          );
+        if (each.scope !== 'user' || type.kind !== 'decimal') return [each];
+        return [each, { scope: 'session', name: scaleVariable(each.name), value: type.scale }];
+      });
+      return [{ ...plan, assignments, values, warnings: [...(plan.warnings ?? []), ...statement.warnings] }];
+    });
   }
   if (statement.word(0) !== 'select' && statement.word(0) !== 'do') return null;
   for (let at = 1; selectOptions.test(statement.word(at)); at++)

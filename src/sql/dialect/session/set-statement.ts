@@ -7,10 +7,12 @@ import type { Cell } from '../../../base/cell.ts';
 import { losesDigits } from '../../../base/decimal.ts';
 import { isObError, ObError } from '../../../base/errors.ts';
 import { supportedCollation } from '../../../mysql/character-sets.ts';
+import { isolationLevels } from '../../isolation.ts';
 import { replacedPieceBytes, searchStepsPerByte } from '../../limits.ts';
 import type { Assignment, DialectContext, Plan, UserStatement } from '../../plan.ts';
-import { bytesOf } from '../../session-settings.ts';
+import { bytesOf, scaleVariable } from '../../session-settings.ts';
 import { systemValue } from './session-values.ts';
+import type { Token } from '../lex/lexer.ts';
 import { notSupported, type StatementText } from '../lex/statement-text.ts';
 import { TokenCursor } from '../lex/token-cursor.ts';
 import { userName } from './user-grammar.ts';
@@ -119,8 +121,6 @@ function names(cursor: TokenCursor, ofDatabase?: Cell): readonly Assignment[] {
   ];
 }
 
-const isolationLevels = ['READ-UNCOMMITTED', 'READ-COMMITTED', 'REPEATABLE-READ', 'SERIALIZABLE'];
-
 /**
  * Parses SET [SESSION | GLOBAL] TRANSACTION ISOLATION LEVEL … , READ ONLY | READ WRITE. Without a scope, the
  * settings apply to the next transaction.
@@ -199,15 +199,25 @@ function valueOrColumn(
   const only = end === at + 1 ? cursor.peek() : undefined;
   if (only?.kind === 'number' && losesDigits(only.text))
     throw notSupported('a variable with more than 15 digits; use a string');
-  try {
-    const simple = value(cursor, context, room);
-    cursor.expectEnd();
-    return { value: simple };
-  } catch (error) {
-    if (!isObError(error, 'OBS_SQL_PARSE')) throw error;
-    cursor.at = end;
-    return { value: null, column: expressions.push(`(${statement.source(at, end)})`) - 1 };
+  const isDecimal = ({ kind, text }: Token): boolean =>
+    kind === 'number'
+      ? text.includes('.')
+      : kind === 'user-variable' && context.variable(scaleVariable(text)) !== undefined;
+  // Only a query knows the scale that a user variable keeps.
+  if (
+    statement.tokens[at - 2]?.kind !== 'user-variable' ||
+    !statement.tokens.slice(at, end).some(isDecimal)
+  ) {
+    try {
+      const simple = value(cursor, context, room);
+      cursor.expectEnd();
+      return { value: simple };
+    } catch (error) {
+      if (!isObError(error, 'OBS_SQL_PARSE')) throw error;
+    }
   }
+  cursor.at = end;
+  return { value: null, column: expressions.push(`(${statement.source(at, end)})`) - 1 };
 }
 
 /** Throws OBS_SQL_PARSE for an expression that needs a query. */

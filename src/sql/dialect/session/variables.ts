@@ -8,6 +8,8 @@ import { serverVersion } from '../../../mysql/wire-constants.ts';
 const charset = 'utf8mb4';
 const collation = 'utf8mb4_bin';
 
+export const realAsFloat = /REAL_AS_FLOAT|\bANSI\b/;
+
 export const defaultSqlMode =
   'ONLY_FULL_GROUP_BY,STRICT_TRANS_TABLES,NO_ZERO_IN_DATE,NO_ZERO_DATE,ERROR_FOR_DIVISION_BY_ZERO,NO_ENGINE_SUBSTITUTION';
 

@@ -5,6 +5,7 @@
  */
 import { callsOf } from '../../../base/sqlite-script.ts';
 import { localFunction } from '../../../builtins/values/value-functions.ts';
+import { holdsNumbers } from '../../../builtins/values/value-type.ts';
 import { rememberingFunction } from '../../../tenant/remembered-id.ts';
 import { assignedTextMax } from '../../limits.ts';
 import type { TableShape } from '../../plan.ts';
@@ -17,6 +18,7 @@ import { actedColumns, currentTimeAs } from '../schema/create-table.ts';
 import { stampedOf } from '../schema/triggers.ts';
 import { readBack } from '../print/lenient-columns.ts';
 import type { Printer } from '../print/printer.ts';
+import { declaredTriggers } from './fired-triggers.ts';
 import { destinationOf, orZero, writtenValue } from './stored-values.ts';
 import { notSupported } from '../lex/statement-text.ts';
 
@@ -61,24 +63,58 @@ export function changesRow(assignments: readonly StoredAssignment[], table = '')
 }
 
 /**
+ * MySQL reads a NULL with the bytes of its column's default, and writes it with zeros. So an assignment to
+ * such a column sets the ON UPDATE columns even if it was NULL and stays so.
+ */
+export function rewritesNull(shape: TableShape | null, name: string): boolean {
+  const typed = strictColumn(shape, name);
+  const literal = typed?.column.defaultSql ?? '';
+  if (typed === undefined || typed.column.notNull || typed.defaultExpression !== undefined) return false;
+  if (holdsNumbers(typed.type)) return /[1-9]|true/i.test(literal);
+  return 'digits' in typed.type
+    ? /[1-9]/.test(literal)
+    : /^(chars|enum|set)$/.test(typed.type.kind) && /^('.+'|[-\d])/s.test(literal);
+}
+
+/** The condition that MySQL writes the row, which it does at least if the assignments change it. */
+export const writesRow = (
+  shape: TableShape | null,
+  assignments: readonly StoredAssignment[],
+  table = '',
+): Fragment => [
+  changesRow(assignments, table),
+  ...assignedColumns(assignments).flatMap(name =>
+    rewritesNull(shape, name) ? ` OR ${table}${quoteName(name)} IS NULL` : [],
+  ),
+];
+
+/** The value that an ON UPDATE CURRENT_TIMESTAMP column gets. */
+export function stampOf({ zone }: Printer, shape: TableShape, name: string): Fragment {
+  const typed = strictColumn(shape, name);
+  const local = typed?.type.kind === 'datetime' ? zone : undefined;
+  return zoned(localFunction, [currentTimeAs(typed?.typeText)], local);
+}
+
+/**
  * Adds the assignments of the ON UPDATE CURRENT_TIMESTAMP columns that the table's own triggers would not set
  * as MySQL does. Those store UTC, and ignore the columns that a foreign key's action changes.
  */
 export function withStamps(
-  { zone }: Printer,
+  printer: Printer,
   shape: TableShape | null,
   assignments: readonly StoredAssignment[],
   table = '',
 ): readonly StoredAssignment[] {
   if (shape === null || stampedOf(shape).length === 0) return assignments;
   const assigned = new Set(assignedColumns(assignments).map(name => name.toLowerCase()));
-  const isUnnoticed = actedColumns(shape).some(name => assigned.has(name));
+  const isUnnoticed =
+    actedColumns(shape).some(name => assigned.has(name)) ||
+    assigned.values().some(name => rewritesNull(shape, name));
   const stamps = stampedOf(shape).flatMap(name => {
-    const typed = strictColumn(shape, name);
-    const local = typed?.type.kind === 'datetime' ? zone : undefined;
-    if ((local === undefined && !isUnnoticed) || assigned.has(name.toLowerCase())) return [];
-    const now = zoned(localFunction, [currentTimeAs(typed?.typeText)], local);
-    const value = sql`iif(${changesRow(assignments, table)}, ${now}, ${table}${quoteName(name)})`;
+    const isLocal = strictColumn(shape, name)?.type.kind === 'datetime' && printer.zone !== undefined;
+    if ((!isLocal && !isUnnoticed) || assigned.has(name.toLowerCase())) return [];
+    const now = stampOf(printer, shape, name);
+    const value = sql`iif(${writesRow(shape, assignments, table)}, ${now}, ${table}${quoteName(name)})`;
     return { columns: [name], value, readsItself: false };
   });
   return [...assignments, ...stamps];
@@ -103,6 +139,15 @@ export function translateAssignments(
   assignments: readonly Assignment[],
   { target, scope, ignores, readsOldRow, isAssignedBeside }: AssignmentOptions,
 ): StoredAssignment[] {
+  const { shape } = target;
+  const assignsLate = declaredTriggers(shape).some(
+    ({ event, assigns }) => event === 'UPDATE' && assigns.length > 0,
+  );
+  if (isAssignedBeside !== undefined && assignsLate && shape !== null && stampedOf(shape).length > 0)
+    printer.binder.statement.differs(
+      "an UPDATE with a join or a subquery sets ON UPDATE columns before or after SET NEW, as MySQL's plan decides",
+      'select the keys first, and update by them',
+    );
   const assigned = new Map<string, Fragment>();
   const read = new Set<string>();
   let length = 0;

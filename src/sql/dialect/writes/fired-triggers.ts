@@ -6,7 +6,7 @@ import type { TableShape } from '../../plan.ts';
 import type { Binder } from '../bind/binder.ts';
 import { defaultMode } from '../lex/portable-text.ts';
 import { StatementText } from '../lex/statement-text.ts';
-import { quoteName } from '../print/fragment.ts';
+import { type Fragment, listed, quoteName, sql } from '../print/fragment.ts';
 import type { Printer } from '../print/printer.ts';
 import { bodyText, storedBody } from '../schema/trigger-body.ts';
 
@@ -29,11 +29,20 @@ export const isOff = ({ options }: Binder, variable: string): boolean =>
 export const hasDeleteTrigger = (shape: TableShape | null): boolean =>
   declaredTriggers(shape).some(({ event }) => event === 'DELETE');
 
-/** The lower-case names of the columns in the table's unique keys. An expression has an empty one. */
-export const uniqueColumns = ({ primaryKey, keys }: TableShape): string[] =>
-  [...primaryKey, ...keys.flatMap(key => (key.unique ? key.columns.map(({ name }) => name ?? '') : []))].map(
-    name => name.toLowerCase(),
-  );
+/** The columns of the primary key and of each other unique key. An expression has an empty name. */
+export const uniqueKeys = ({ primaryKey, keys }: TableShape): (readonly string[])[] =>
+  [
+    primaryKey,
+    ...keys.flatMap(({ unique, name, columns }) =>
+      unique && name !== 'PRIMARY' ? [columns.map(part => part.name ?? '')] : [],
+    ),
+  ].filter(key => key.length > 0);
+
+/** The same columns together, in lower case. */
+export const uniqueColumns = (shape: TableShape): string[] =>
+  uniqueKeys(shape)
+    .flat()
+    .map(name => name.toLowerCase());
 
 /**
  * For a write that skips, updates or replaces a row over a constraint. SQLite looks at the constraints before
@@ -74,16 +83,17 @@ export function contextFor({ binder, zone }: Printer, shape: TableShape | null, 
 }
 
 /**
- * SET NEW.column takes effect after the row is written, so the row that an upsert could not insert lacks the
- * values. Returns the SQLite text that computes them, by lower-case column name.
+ * SET NEW.column takes effect after the row is written, so a statement that needs the values sooner computes
+ * them itself. Returns them by lower-case column name. `rows` give the columns of NEW and of OLD.
  */
-export function assignedBeforeInsert(
+export function assignedByTrigger(
   { binder }: Printer,
   shape: TableShape | null,
-): ReadonlyMap<string, string> {
-  const values = new Map<string, string>();
+  rows: { readonly NEW: (column: string) => Fragment; readonly OLD?: (column: string) => Fragment },
+): ReadonlyMap<string, Fragment> {
+  const values = new Map<string, Fragment>();
   const trigger = declaredTriggers(shape).find(
-    ({ event, assigns }) => event === 'INSERT' && assigns.length > 0,
+    ({ event, assigns }) => event === (rows.OLD === undefined ? 'INSERT' : 'UPDATE') && assigns.length > 0,
   );
   const { shapeOf } = binder.options;
   if (shape === null || trigger === undefined || shapeOf === undefined) return values;
@@ -96,7 +106,10 @@ export function assignedBeforeInsert(
     { table: shape.name, collation: trigger.collation },
     true,
   );
-  const row = shape.columns.map(({ name }) => `excluded.${quoteName(name)} AS ${quoteName(name)}`).join(', ');
+  const from = Object.entries(rows).map(
+    ([version, valueOf]) =>
+      sql`(SELECT ${listed(shape.columns.map(({ name }) => sql`${valueOf(name)} AS ${quoteName(name)}`))}) AS ${version}`,
+  );
   for (const [column, assignments] of Map.groupBy(steps, ({ assigns = '' }) => assigns.toLowerCase())) {
     // The last assignment that runs wins.
     const cases = assignments
@@ -104,7 +117,7 @@ export function assignedBeforeInsert(
       .map(({ conditions, sql }) => `WHEN ${conditions.join(' AND ') || '1'} THEN ${sql}`);
     values.set(
       column,
-      `(SELECT CASE ${cases.join(' ')} ELSE NEW.${quoteName(column)} END FROM (SELECT ${row}) AS NEW)`,
+      sql`(SELECT CASE ${cases.join(' ')} ELSE NEW.${quoteName(column)} END FROM ${listed(from)})`,
     );
   }
   return values;

@@ -9,7 +9,7 @@ export interface GeneratedId {
   readonly column: string;
   /** The same as the plan's `ids`. */
   readonly sources: readonly IdSource[];
-  /** True if a query's rows report the first id themselves, since their count does not tell it. */
+  /** True if the rows report the first id themselves, since their count does not tell it. */
   readonly isReported?: true;
 }
 
@@ -23,14 +23,12 @@ export const mayBeMixed = ({ sources }: GeneratedId): boolean =>
   !areMade(sources.slice(sources.findIndex(source => source !== 'given') + 1)) &&
   sources.some(source => source !== 'given');
 
-/**
- * The value of an expression or query is unknown. If it were NULL but counted as supplied, LAST_INSERT_ID()
- * would keep the id of an older row.
- */
-function sourceOf(value: WrittenValue, keepsZero: boolean): IdSource {
+/** Undefined for an expression, which may or may not leave the id to the table. */
+function sourceOf(value: WrittenValue, keepsZero: boolean): IdSource | undefined {
   if (value.kind === 'parameter') return value.index;
-  const isLiteral = value.kind === 'string' || value.kind === 'number' || value.kind === 'bytes';
-  return isLiteral && (keepsZero || !isZero(value)) ? 'given' : 'made';
+  if (value.kind === 'null' || value.kind === 'default') return 'made';
+  if (value.kind !== 'string' && value.kind !== 'number' && value.kind !== 'bytes') return undefined;
+  return keepsZero || !isZero(value) ? 'given' : 'made';
 }
 
 /**
@@ -38,7 +36,7 @@ function sourceOf(value: WrittenValue, keepsZero: boolean): IdSource {
  * SQLite fills when the statement does not. `names`: the columns of the rows' values.
  */
 export function generatedId(
-  { source, resolution }: Insert,
+  { source, resolution, onDuplicate }: Insert,
   shape: TableShape | null,
   names: readonly string[],
   keepsZero: boolean,
@@ -48,17 +46,22 @@ export function generatedId(
   const column = generated ?? (shape === null ? undefined : rowIdKey(shape));
   if (column === undefined) return undefined;
   const at = names.findIndex(name => name.toLowerCase() === column.toLowerCase());
+  const reported: GeneratedId = { column, sources: ['given'], isReported: true };
   if (source.kind === 'query') {
     if (generated === undefined && at >= 0) return undefined;
-    const isReported = canReport && (at >= 0 || resolution === 'REPLACE');
-    return isReported ? { column, sources: ['given'], isReported } : { column, sources: [] };
+    return canReport && (at >= 0 || resolution === 'REPLACE') ? reported : { column, sources: [] };
   }
   // Without sources the session counts affected rows, which for REPLACE is not the number inserted.
   if (at < 0 && resolution !== 'REPLACE') return { column, sources: [] };
-  const sources = source.rows.map(({ [at]: value }) =>
+  const known = source.rows.map(({ [at]: value }) =>
     value === undefined ? 'made' : generated === undefined ? 'given' : sourceOf(value, keepsZero),
   );
-  return generated === undefined && !areMade(sources) ? undefined : { column, sources };
+  // If a generated id counted as supplied, LAST_INSERT_ID() would keep the id of an older row.
+  const sources = known.map(each => each ?? 'made');
+  if (generated === undefined && !areMade(sources)) return undefined;
+  const isUncertain =
+    known.includes(undefined) || (onDuplicate.length > 0 && known.length > 1 && !areMade(sources));
+  return canReport && isUncertain ? reported : { column, sources };
 }
 
 /**

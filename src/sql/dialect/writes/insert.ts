@@ -14,11 +14,20 @@ import { unknown } from '../bind/types.ts';
 import { notSupported } from '../lex/statement-text.ts';
 import type { Insert, Query, WrittenValue } from '../parse/tree.ts';
 import { omittedValue, typedColumns } from '../print/column-values.ts';
-import { called, type Fragment, joined, listed, quoteName, quoteText, sql } from '../print/fragment.ts';
+import {
+  called,
+  type Fragment,
+  joined,
+  listed,
+  quoteName,
+  quoteText,
+  sql,
+  textOf,
+} from '../print/fragment.ts';
 import type { Printer } from '../print/printer.ts';
 import { columnsOf, printQuery, reading } from '../print/queries.ts';
 import { raising } from '../print/type-checks.ts';
-import { countingReplaced, countsRows } from './affected-rows.ts';
+import { countingReplaced } from './affected-rows.ts';
 import { checkingLateParents } from '../differences/foreign-keys.ts';
 import { checkingRows } from '../differences/row-checks.ts';
 import { contextFor, refuseLateKeys } from './fired-triggers.ts';
@@ -31,6 +40,7 @@ import {
   mayBeMixed,
 } from './generated-ids.ts';
 import {
+  computedDefault,
   convertedValue,
   defaultOf,
   type Destination,
@@ -97,16 +107,23 @@ function targetOf(printer: Printer, insert: Insert, shape: TableShape | null): T
     const fills = printer.binder.options.isLenient === true && defaultSql === null;
     const filled = destinationOf(printer, shape, name, ignores || fills);
     if (fills && filled.zero !== undefined) printer.warn('OBS_SQL_NO_DEFAULT', { column: name });
-    const value = implicitValue(shape, filled);
+    const value = implicitValue(printer, shape, filled);
     return value === undefined ? [] : [{ name, value }];
   });
   return { printer, insert, shape, destinations, omitted };
 }
 
 /** The value for an omitted column, or undefined if SQLite's default is right. Throws OBS_SQL_NO_DEFAULT. */
-function implicitValue(shape: TableShape | null, { column, typed, zero }: Destination): string | undefined {
+function implicitValue(
+  printer: Printer,
+  shape: TableShape | null,
+  destination: Destination,
+): string | undefined {
+  const { column, typed, zero } = destination;
   if (zero !== undefined && column?.defaultSql === null) return zero;
-  return shape === null || typed === undefined ? undefined : omittedValue(shape, typed);
+  if (shape === null || typed === undefined) return undefined;
+  const computed = computedDefault(printer, destination);
+  return computed === undefined ? omittedValue(shape, typed) : textOf(computed);
 }
 
 /**
@@ -153,6 +170,15 @@ function refuseOwnColumns(shape: TableShape, value: WrittenValue): void {
 
 function rowValue(target: Target, written: WrittenValue, destination: Destination, scope: Scope): Fragment {
   if (generatesForZero(target, destination) && isZero(written)) return ['NULL'];
+  if (
+    written.kind === 'default' &&
+    destination.column?.autoIncrement === true &&
+    !generatesForZero(target, destination)
+  )
+    target.printer.binder.statement.differs(
+      'DEFAULT generates an id under NO_AUTO_VALUE_ON_ZERO',
+      'write NULL',
+    );
   if (target.shape !== null) refuseOwnColumns(target.shape, written);
   const value = writtenValue(target.printer, written, destination, scope);
   if (written.kind === 'string' || written.kind === 'number' || written.kind === 'bytes') return value;
@@ -171,7 +197,7 @@ function listedRows(
   const { destinations, shape } = target;
   const end = `${omittedValues(target)})`;
   const defaultValue = (destination: Destination): Fragment => {
-    const value = implicitValue(shape, destination);
+    const value = implicitValue(target.printer, shape, destination);
     return value === undefined ? orZero(defaultOf(destination.column), destination) : [value];
   };
   const row = (values: readonly WrittenValue[], index: number): Fragment => [
@@ -257,7 +283,7 @@ export function translateInsert(printer: Printer, given: Insert, scope: Scope, r
   const reported = maySkipIds || id?.isReported === true ? id : undefined;
   const defaulted =
     shape?.columns.filter(each => each.autoIncrement || !/^null$/i.test(each.defaultSql ?? 'null')) ?? [];
-  const lateParents = isOneRow || hasTail || shape === null ? [] : checkingLateParents(printer, shape);
+  const lateParents = isOneRow || shape === null ? [] : checkingLateParents(printer, shape, insert);
   const tail = checkingRows(printer, shape, {
     filled: [...names, ...defaulted.map(({ name }) => name)],
     ignores,
@@ -285,6 +311,6 @@ export function translateInsert(printer: Printer, given: Insert, scope: Scope, r
     return written([columns, origin.kind === 'rows' ? rows : sql`SELECT * FROM (${rows}) WHERE true`]);
   // A `vec0` table replaces no row, and the count would strip a vector of its type.
   const isVec0 = target.destinations.some(({ vec0 }) => vec0 !== undefined);
-  const countsTwice = insert.verb === 'replace' && shape !== null && !isVec0 && countsRows(printer.binder);
-  return written([columns, countsTwice ? countingReplaced(printer, rows, shape, names) : rows]);
+  const countsTwice = insert.verb === 'replace' && shape !== null && !isVec0;
+  return written([columns, countsTwice ? countingReplaced(printer, rows, shape, names, isOneRow) : rows]);
 }

@@ -1,17 +1,35 @@
 /** Interprets INSERT and UPDATE values for a column: DEFAULT, an id-generating zero and type conversion. */
 import type { Cell } from '../../../base/cell.ts';
+import { doubleText } from '../../../base/decimal.ts';
 import { type Vec0Column, vec0Columns } from '../../../base/virtual-table.ts';
-import { storedValue } from '../../../builtins/values/coercion.ts';
-import { nonzeroDateFunction, refuseZeros, zeros } from '../../../builtins/values/value-functions.ts';
-import { isSingle, isString, type ValueType } from '../../../builtins/values/value-type.ts';
+import { nearestEven, numberOfBytes, storedValue } from '../../../builtins/values/coercion.ts';
+import {
+  forbiddenZeros,
+  nonzeroDateFunction,
+  refuseZeros,
+  textFunction,
+} from '../../../builtins/values/value-functions.ts';
+import {
+  hasDay,
+  holdsNumbers,
+  isSingle,
+  isString,
+  type ValueType,
+  valueType,
+} from '../../../builtins/values/value-type.ts';
 import { holdsBytes } from '../../../tenant/dump-check.ts';
 import type { TableColumn, TableShape } from '../../plan.ts';
-import type { Scope } from '../bind/scope.ts';
-import { asDoubleLiteral, isDouble, type Value } from '../bind/typed-tree.ts';
-import { double, isNumeric, isTemporal, type SqlType, text, unknown } from '../bind/types.ts';
+import { emptyScope, type Scope } from '../bind/scope.ts';
+import { asDoubleLiteral, inDoubles, isDouble, printed, type Value } from '../bind/typed-tree.ts';
+import { double, isExact, isNumeric, isTemporal, type SqlType, text, unknown } from '../bind/types.ts';
+import { defaultMode } from '../lex/portable-text.ts';
+import { StatementText } from '../lex/statement-text.ts';
+import { parseExpression } from '../parse/expressions.ts';
+import { Parser } from '../parse/parser.ts';
 import type { WrittenValue } from '../parse/tree.ts';
 import {
   inZone,
+  storedConstant,
   storedDefault,
   storing,
   strictColumn,
@@ -32,6 +50,7 @@ import { lenientValue } from '../print/lenient-columns.ts';
 import type { Printer } from '../print/printer.ts';
 import { implicitDefault } from '../schema/column-definition.ts';
 import { withCheckedBytes } from '../differences/operands.ts';
+import { isOff } from './fired-triggers.ts';
 import { vec0Value } from './vec0-values.ts';
 
 /** A column that a statement writes. */
@@ -47,6 +66,14 @@ export interface Destination {
   readonly vec0?: Vec0Column | undefined;
 }
 
+/** A stored column may have characters that its set lacks, and its dump must load. */
+function forDump({ binder }: Printer, typed: TypedColumn): TypedColumn {
+  const { column, type, typeText } = typed;
+  if (!('characterSet' in type) || type.characterSet === 'utf8mb4' || !isOff(binder, 'unique_checks'))
+    return typed;
+  return { ...typed, column: { ...column, collation: 'utf8mb4_bin' }, type: valueType(typeText) };
+}
+
 export function destinationOf(
   printer: Printer,
   shape: TableShape | null,
@@ -58,7 +85,7 @@ export function destinationOf(
   return {
     name,
     column,
-    typed: typed && inZone(typed, printer.zone),
+    typed: typed && inZone(forDump(printer, typed), printer.zone),
     zero: ignores ? zeroOf(column, shape) : undefined,
     vec0: shape?.fullText === true ? vec0Columns(shape.sql).get(name.toLowerCase()) : undefined,
   };
@@ -86,7 +113,10 @@ export function writtenValue(
   scope: Scope,
 ): Fragment {
   const { typed, column } = destination;
-  if (written.kind === 'default') return typed === undefined ? defaultOf(column) : storedDefault(typed);
+  if (written.kind === 'default')
+    return typed === undefined
+      ? defaultOf(column)
+      : (computedDefault(printer, destination) ?? storedDefault(typed));
   if (
     holdsBytes(column?.mysqlType ?? column?.declaredType ?? '') &&
     (written.kind === 'string' || written.kind === 'parameter')
@@ -123,32 +153,45 @@ export function writtenValue(
   } catch (error) {
     // An assignment fails only if it reaches a row.
     if (typed.adjusts === true || (scope.assigned !== undefined && !printer.isPortable))
-      return withoutZeroDate(printer, storing([quoteCell(literal)], typed), typed);
+      return withoutZeroDate(
+        storing([quoteCell(literal)], typed),
+        refusedZeros(printer, typed),
+        typed.type,
+        typed.column.name,
+      );
     throw error;
   }
 }
 
-/** The `zeros` that the session's sql_mode keeps out of the column. */
-function refusedZeros({ binder }: Printer, { type, adjusts }: TypedColumn): number {
-  if (!/^(date|datetime|timestamp)$/.test(type.kind) || adjusts === true || binder.options.isLenient === true)
-    return 0;
-  return (
-    (binder.hasMode(/NO_ZERO_DATE|TRADITIONAL/) ? zeros.wholeDate : 0) |
-    (binder.hasMode(/NO_ZERO_IN_DATE|TRADITIONAL/) ? zeros.monthOrDay : 0)
-  );
+/**
+ * Translates a default that is more than a plain literal or the clock, since the table has it in SQLite's
+ * functions and for no type. Undefined for any other.
+ */
+export function computedDefault(printer: Printer, destination: Destination): Fragment | undefined {
+  const { defaultExpression = '', column } = destination.typed ?? {};
+  const text = defaultExpression.startsWith('(')
+    ? defaultExpression
+    : /^(x'|-?[\d.]+e).*/i.exec(column?.defaultSql ?? '')?.[0];
+  if (text === undefined) return undefined;
+  const expression = parseExpression(new Parser(new StatementText(text, defaultMode)));
+  return writtenValue(printer, expression, destination, emptyScope);
 }
 
-function withoutZeroDate(printer: Printer, stored: Fragment, typed: TypedColumn): Fragment {
-  const refused = refusedZeros(printer, typed);
-  if (refused === 0) return stored;
-  return called(
-    nonzeroDateFunction,
-    stored,
-    String(refused),
-    quoteText(typed.type.kind),
-    quoteText(typed.column.name),
-  );
+/** The zeros that the session's sql_mode keeps out of the column. */
+function refusedZeros({ binder }: Printer, { type, adjusts }: TypedColumn): number {
+  if (!hasDay(type.kind) || adjusts === true || binder.options.isLenient === true) return 0;
+  return forbiddenZeros(binder.sqlMode);
 }
+
+export const withoutZeroDate = (
+  stored: Fragment,
+  refused: number,
+  { kind }: ValueType,
+  column: string,
+): Fragment =>
+  refused === 0 || !hasDay(kind)
+    ? stored
+    : called(nonzeroDateFunction, stored, String(refused), quoteText(kind), quoteText(column));
 
 /** SQLite's own functions round the nearest double, and do not normalise a document. */
 function isStoredExactly(from: SqlType, to: ValueType): boolean {
@@ -170,35 +213,67 @@ export function convertedValue(printer: Printer, value: Value, { typed, column }
     printer.with({ checksOperands: !printer.isPortable }, () => forType(printer, value, typed.type)),
     typed,
     // A bound DECIMAL arrives as text.
-    value.kind === 'parameter' || isDouble(value),
+    value.kind === 'parameter' || value.type.kind === 'json' || isDouble(value),
   );
   // As in MySQL, `SET d = d` keeps whatever the column has.
   const isOwnValue = value.kind === 'column' && value.field?.output.origin?.typed.column === typed.column;
-  return isOwnValue ? stored : withoutZeroDate(printer, stored, typed);
+  return isOwnValue
+    ? stored
+    : withoutZeroDate(stored, refusedZeros(printer, typed), typed.type, typed.column.name);
 }
 
-/** A text is left to the store function, which says what is wrong with it. */
-function forType(printer: Printer, value: Value, { kind }: ValueType): Fragment {
+/** Refuses a value that MySQL rejects for such a column, or converts by a rule of its own. */
+function checkConversion({ binder }: Printer, value: Value, to: ValueType): void {
   const { type } = value;
-  const isText = kind === 'chars' || kind === 'text' || kind === 'blob';
-  if (isText && type.unrounded === true && printer.binder.options.triggerTable === undefined)
-    printer.binder.statement.differs(
+  const isText = isString(to) || to.kind === 'blob';
+  if (isText && type.unrounded === true && binder.options.triggerTable === undefined)
+    binder.statement.differs(
       'a quotient or an average is stored in a text column with fewer digits than in MySQL',
       'ROUND it to the digits that you want',
     );
-  if (kind === 'blob')
-    return asText(
-      printer,
-      withCheckedBytes(printer.binder, type.name === 'float' ? { ...value, type: double } : value),
+  if (isText && type.hasMixedScales === true)
+    binder.statement.differs(
+      'a choice among decimals is stored in a text column with the digits of the longest',
+      'ROUND it to the digits that you want',
     );
-  // MySQL stores a FLOAT in a text with the digits of a DOUBLE.
-  if (isText) return asText(printer, type.name === 'float' ? { ...value, type: double } : value);
+  const isOwnRule =
+    to.kind === 'json'
+      ? isExact(type) || type.kind === 'double' || isTemporal(type)
+      : isTemporal(type)
+        ? holdsNumbers(to) || 'members' in to || (type.kind === 'time' && hasDay(to.kind))
+        : type.kind === 'json' && /^(time|year|bit|enum|set)$/.test(to.kind);
+  if (isOwnRule)
+    binder.statement.differs(
+      `a value of the type ${type.kind} is stored as ${to.kind} by its text`,
+      'CAST it',
+    );
+}
+
+/** A text is left to the store function, which says what is wrong with it. */
+function forType(printer: Printer, value: Value, to: ValueType): Fragment {
+  const [{ type }, { kind }] = [value, to];
+  checkConversion(printer, value, to);
+  if (isString(to) || kind === 'blob') {
+    // MySQL stores a FLOAT in a CHAR or a VARCHAR with the digits of a DOUBLE.
+    const isFloat = type.name === 'float' || type.ofColumn?.kind === 'float';
+    if (isFloat && kind !== 'chars')
+      printer.binder.statement.differs(
+        'a FLOAT is stored in a TEXT or a binary column with the digits of a DOUBLE',
+        'use CONCAT',
+      );
+    const given = isFloat ? printed(asNumber(printer, value), double) : value;
+    return asText(printer, kind === 'blob' ? withCheckedBytes(printer.binder, given) : given);
+  }
   const rounded = kind === 'integer' ? roundedBound(printer, value, ['0']) : null;
   if (rounded !== null) return rounded;
   if (kind === 'json') return asDocument(printer, value);
   if (/^(date|datetime|timestamp|time)$/.test(kind)) return printer.value(unquoted(printer, value));
   if (kind === 'float' && type.kind === 'double') return asNumber(printer, value);
+  // The errors of floating point decide a half, and the store function would remove those of a number.
+  if (kind === 'decimal' && value.kind === 'call' && isDouble(value) && !printer.isPortable)
+    return called(textFunction, asNumber(printer, inDoubles(value)));
   if (kind === 'decimal' && isNumeric(type)) return asExact(printer, value);
+
   const isCounted = type.members !== undefined || type.kind === 'json' || isTemporal(type);
   return isCounted && /^(integer|decimal|float)$/.test(kind)
     ? asNumber(printer, value)
@@ -209,15 +284,16 @@ function forType(printer: Printer, value: Value, { kind }: ValueType): Fragment 
 function cellOf(value: WrittenValue, type: ValueType): Cell | undefined {
   switch (value.kind) {
     case 'number':
-      if (isString(type) && /e/i.test(value.text)) return Number(value.text);
-      if (type.kind === 'integer' && /e/i.test(value.text) && Math.abs(Number(value.text) % 1) === 0.5)
-        return 2 * Math.round(Number(value.text) / 2);
-      return /^-?\d{1,65}$/.test(value.text) ? BigInt(value.text) : value.text;
+      if (/^-?\d{1,65}$/.test(value.text)) return BigInt(value.text);
+      if (type.kind === 'bit' || 'members' in type) return Number(value.text);
+      if (!/e/i.test(value.text)) return value.text;
+      if (type.kind === 'integer') return nearestEven(Number(value.text));
+      return isString(type) || type.kind === 'blob' ? doubleText(Number(value.text)) : value.text;
     case 'string':
       return value.text;
     case 'bytes':
-      return type.kind === 'integer' || (value.isHexadecimal && /^(decimal|float|year)$/.test(type.kind))
-        ? BigInt(`0x0${Buffer.from(value.bytes).toString('hex')}`)
+      return type.kind === 'integer' || (value.isHexadecimal && holdsNumbers(type))
+        ? numberOfBytes(value.bytes)
         : value.bytes;
     case 'null':
       return null;
@@ -241,8 +317,9 @@ function zeroOf(column: TableColumn | undefined, shape: TableShape | null): stri
   const isFilled = column.mysqlType === undefined || column.fillsKey === true;
   if (isFilled && rowIdKey(shape) === column.name) return undefined;
   // An ENUM uses its first value.
-  const type = typedColumns(shape).get(column.name.toLowerCase())?.type;
-  return type?.kind === 'enum' ? quoteText(type.members[0] ?? '') : implicitDefault(column.declaredType);
+  const { type, typeText } = typedColumns(shape).get(column.name.toLowerCase()) ?? {};
+  if (type?.kind === 'enum') return quoteText(type.members[0] ?? '');
+  return storedConstant(implicitDefault(column.declaredType), typeText, column.name);
 }
 
 /** The primary key that is the row id itself: SQLite keeps an index for every other one. */

@@ -1,16 +1,19 @@
 /** Translates ON DUPLICATE KEY UPDATE, and SQLite's own ON CONFLICT. */
+import { isWithoutRowid } from '../../../base/stored-schema.ts';
 import { Binder } from '../bind/binder.ts';
 import { emptyScope, lower, type Scope, sourceOf } from '../bind/scope.ts';
 import type { Source } from '../bind/typed-tree.ts';
 import type { ConflictClause, Insert } from '../parse/tree.ts';
-import { type Fragment, sql } from '../print/fragment.ts';
+import { type Fragment, joined, quoteName, sql } from '../print/fragment.ts';
 import { sortKeys } from '../print/keys.ts';
 import { Printer } from '../print/printer.ts';
 import { clause } from '../print/queries.ts';
-import { countingChanged, countsRows } from './affected-rows.ts';
-import { assignmentList, changesRow, translateAssignments, withStamps } from './assignments.ts';
+import { countingChanged, countsRows, hasKey, rowChange } from './affected-rows.ts';
+import { assignmentList, translateAssignments, withStamps } from './assignments.ts';
 import { checkingParents } from '../differences/foreign-keys.ts';
-import { assignedBeforeInsert } from './fired-triggers.ts';
+import { refusing } from '../differences/row-checks.ts';
+import { assignedByTrigger, uniqueKeys } from './fired-triggers.ts';
+import { rowIdKey } from './stored-values.ts';
 import { foundId, type GeneratedId } from './generated-ids.ts';
 import { printCondition } from '../print/filters.ts';
 
@@ -26,21 +29,54 @@ export function upsertClauses(
   if (onDuplicate.length + onConflict.length === 0) return [];
   const inserted = insert.columns?.map(({ text }) => text) ?? target.outputs.list.map(({ name }) => name);
   const renamed = new Map(newRow?.columns.map((name, at) => [lower(name), inserted[at] ?? '']));
+  const assigned = assignedByTrigger(printer, target.shape, { NEW: name => [`excluded.${quoteName(name)}`] });
   const scope: Scope = {
     outer,
     sources: [target],
     newRow: {
       source: sourceOf(newRow?.name ?? null, target.outputs),
       renamed,
-      assigned: assignedBeforeInsert(printer, target.shape),
+      assigned,
     },
   };
   if (onDuplicate.length === 0) return onConflict.map(each => conflictClause(printer, each, target, scope));
   const assignments = translateAssignments(printer, onDuplicate, { target, scope, ignores: false });
-  const conditions = countsRows(printer.binder)
-    ? sql` WHERE ${countingChanged(printer.binder, assignments)}${foundId(id, changesRow(assignments))}`
-    : [];
+  // The BEFORE INSERT trigger may fail over a value, although the row is not inserted.
+  const tests = [...assigned.values()].map(value => sql`typeof(${value}) NOT NULL`);
+  tests.push(...checkingOtherRows(printer, target));
+  if (countsRows(printer.binder)) {
+    const change = rowChange(printer, target.shape, assignments);
+    tests.push([countingChanged(printer.binder, change), foundId(id, change.isWritten)]);
+  }
+  const conditions = clause('WHERE', joined(tests, ' AND '));
   return sql` ON CONFLICT DO UPDATE SET ${assignmentList(withStamps(printer, target.shape, checkingParents(printer, target.shape, assignments, '')))}${conditions}`;
+}
+
+/**
+ * A condition that fails if the new row meets a second row in another key. Both SQLite and MySQL prefer an
+ * integer primary key, but among the others MySQL's order depends on the table's history.
+ */
+function checkingOtherRows(printer: Printer, { shape, name }: Source): Fragment[] {
+  const isInTrigger = printer.binder.options.triggerTable !== undefined;
+  if (
+    shape === null ||
+    isWithoutRowid(shape.sql) ||
+    !(isInTrigger || printer.binder.statement.refusesDifferences)
+  )
+    return [];
+  const [id, found] = [rowIdKey(shape), `${quoteName(name?.text ?? '')}._rowid_`];
+  const keys = uniqueKeys(shape).filter(key => key.join() !== id && !key.includes(''));
+  if (keys.length < 2) return [];
+  const meets = hasKey(printer, shape, keys, column => `excluded.${quoteName(column)}`);
+  const isById = id === undefined ? '' : ` WHEN ${found} = excluded.${quoteName(id)} THEN 1`;
+  const refused = refusing(
+    `an upsert may update another of two rows of '${shape.name}' that have its keys`,
+    'update the row by one key',
+    isInTrigger,
+  );
+  return [
+    sql`CASE${isById} WHEN EXISTS (SELECT 1 FROM ${quoteName(shape.name)} AS old WHERE old._rowid_ <> ${found} AND (${meets})) THEN ${refused} ELSE 1 END`,
+  ];
 }
 
 /** Its assignments all read the old row, but obey strict mode like any other. */

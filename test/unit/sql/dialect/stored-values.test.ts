@@ -37,10 +37,12 @@ test.each([
   ['DATETIME(3) NOT NULL', '0000-00-00 00:00:00.000'],
   ['JSON NOT NULL', 'null'],
 ])('a new column %s is filled in its stored form', async (column, stored) => {
-  for (const position of ['', 'FIRST'])
-    expect(
-      await rowAfter([...oneRow('n INT'), `ALTER TABLE t ADD c ${column} ${position}`, 'SELECT c FROM t']),
-    ).toEqual([stored]);
+  for (const position of ['', 'FIRST']) {
+    const session = new DialectSession();
+    session.variables.set('sql_mode', 'STRICT_TRANS_TABLES');
+    const statements = [...oneRow('n INT'), `ALTER TABLE t ADD c ${column} ${position}`, 'SELECT c FROM t'];
+    expect(await rowAfter(statements, session)).toEqual([stored]);
+  }
 });
 
 test.each(['TINYINT DEFAULT 300', "VARCHAR(2) DEFAULT 'abc'", "DATE DEFAULT 'x'"])(

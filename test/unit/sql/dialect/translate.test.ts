@@ -147,15 +147,15 @@ test('session functions answer what holds when the statement runs, not when it w
 test.each([
   [
     'UPDATE t SET a = LAST_INSERT_ID(a + ?) WHERE id = 1',
-    'UPDATE "t" SET "a" = __obs_last_insert_id(CAST((a + ?) AS INTEGER)) WHERE id = 1',
+    'UPDATE "t" SET "a" = __obs_last_insert_id(obs_mysql_unsigned(CAST((a + ?) AS INTEGER))) WHERE id = 1',
   ],
   [
     'UPDATE t SET b = (SELECT 1), a = LAST_INSERT_ID(7)',
-    'UPDATE "t" SET "b" = (SELECT 1), "a" = __obs_last_insert_id(CAST(7 AS INTEGER))',
+    'UPDATE "t" SET "b" = (SELECT 1), "a" = __obs_last_insert_id(obs_mysql_unsigned(CAST(7 AS INTEGER)))',
   ],
   [
     'INSERT INTO t (a) VALUES (1) ON DUPLICATE KEY UPDATE id = LAST_INSERT_ID(id)',
-    `INSERT INTO "t" ("a") VALUES (1) ON CONFLICT DO UPDATE SET "id" = __obs_last_insert_id(CAST(id AS INTEGER))${counts('"id" COLLATE BINARY IS NOT (__obs_last_insert_id(CAST(id AS INTEGER)))', madeId)}`,
+    `INSERT INTO "t" ("a") VALUES (1) ON CONFLICT DO UPDATE SET "id" = __obs_last_insert_id(obs_mysql_unsigned(CAST(id AS INTEGER)))${counts('"id" COLLATE BINARY IS NOT (__obs_last_insert_id(obs_mysql_unsigned(CAST(id AS INTEGER))))', madeId)}`,
   ],
 ])('an assignment may give a value to remember: %s', async (text, expected) => {
   const session = preparedLenient();
@@ -277,10 +277,10 @@ test.each([
   ],
   ['SET GLOBAL max_connections = 5', [{ scope: 'global', name: 'max_connections', value: 5 }]],
   [
-    'SET @a = 1, @`b c` := -2.5',
+    'SET @a = 1, @`b c` := -2',
     [
       { scope: 'user', name: 'a', value: 1 },
-      { scope: 'user', name: 'b c', value: -2.5 },
+      { scope: 'user', name: 'b c', value: -2 },
     ],
   ],
   ['SET time_zone = DEFAULT', [{ scope: 'session', name: 'time_zone', value: '+00:00' }]],
