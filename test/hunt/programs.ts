@@ -5,7 +5,7 @@
  *   node test/hunt/programs.ts --from 1000 --seconds 300
  *   node test/hunt/programs.ts --file case.sql    # one step on each line
  *
- * `--all` also draws what is known to differ. The exit code is 1 if anything differed.
+ * The exit code is 1 if anything differed.
  */
 import { readFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
@@ -16,7 +16,7 @@ import { caseText, shrunk } from '../support/programs/shrinker.ts';
 
 const text = { type: 'string' } as const;
 const { values } = parseArgs({
-  options: { seed: text, from: text, seconds: text, file: text, all: { type: 'boolean' } },
+  options: { seed: text, from: text, seconds: text, file: text },
 });
 
 /** Shrinking takes seconds, so only the first difference is shown of those that begin alike. */
@@ -38,9 +38,7 @@ let seed = Number(values.seed ?? values.from ?? 0);
 do {
   console.log(`begins seed ${seed}`);
   const program =
-    values.file === undefined
-      ? programOf(seed, values.all)
-      : readFileSync(values.file, 'utf8').trim().split('\n');
+    values.file === undefined ? programOf(seed) : readFileSync(values.file, 'utf8').trim().split('\n');
   const { findings, refusals, compared } = await runProgram(sides, program);
   totals.compared += compared;
   totals.refused += refusals.length;
@@ -50,7 +48,7 @@ do {
     shown.add(likeness(finding));
     console.log(caseText(await shrunk(sides, finding)));
     console.log(
-      `replay: node test/hunt/programs.ts ${values.file ? `--file ${values.file}` : `--seed ${seed}`}${values.all ? ' --all' : ''}\n`,
+      `replay: node test/hunt/programs.ts ${values.file ? `--file ${values.file}` : `--seed ${seed}`}\n`,
     );
   }
   seed++;

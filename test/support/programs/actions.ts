@@ -5,7 +5,27 @@ import { statementGrammar } from '../differential/statements.ts';
 export const actionRules: Rules = {
   step: alternatives(`
     {insert} ¦ {insert} ¦ {insert} ¦ {update} ¦ {update} ¦ {update} ¦ {delete} ¦ {query} ¦ {query} ¦ {query} ¦ {single} ¦ {change} ¦ {change} ¦ {transaction} ¦
-    {transaction} ¦ {session}`),
+    {transaction} ¦ {session} ¦ {prepared} ¦ {beside}`),
+  beside: alternatives('{byAnother} ¦ {byAnother} ¦ {tree}'),
+  byAnother: alternatives(`
+    {fillT} -- by another client ¦ {fillM} -- by another client ¦ ALTER TABLE m {changeOfM} -- by another client ¶ {prepared} ¦
+    BEGIN ¶ {write} ¶ SELECT t.id, t.k, t.p, u.id FROM t LEFT JOIN u ON u.t_id = t.id -- by another client ¶ {end}`),
+  prepared: alternatives(`
+    INSERT INTO m (code, z) VALUES (?, ?) -- with {person} and {ownConstant} ¦ UPDATE m SET z = ? WHERE id = ? -- with {ownConstant} and {id} ¦
+    UPDATE m SET n = n + 1 WHERE z {compares} ? -- with {ownConstant} ¦ DELETE FROM m WHERE code = ? -- with {person} ¦
+    UPDATE t SET p = p + ?, ci = ? WHERE k = ? -- with {price} and {person} and {group} ¦
+    INSERT INTO t (id, k, dt) VALUES (?, ?, ?) ON DUPLICATE KEY UPDATE k = VALUES(k) -- with {id} and {group} and {instant}`),
+  tree: [
+    `CREATE TABLE IF NOT EXISTS tag (name VARCHAR(8) COLLATE {tagCollation} PRIMARY KEY) ¶
+      CREATE TABLE IF NOT EXISTS node (id INT PRIMARY KEY, parent INT, name VARCHAR(8) COLLATE {tagCollation},
+        FOREIGN KEY (parent) REFERENCES node (id) ON DELETE {action}, FOREIGN KEY (name) REFERENCES tag (name) ON DELETE {action} ON UPDATE {action}) ¶
+      INSERT INTO tag VALUES ('Émile'), ('apple'), ('Zoë') ¶ INSERT INTO node VALUES (1, NULL, 'apple'), (2, 1, 'Émile'), (3, 2, NULL) ¶
+      {treeWrite} ¶ {treeWrite} ¶ {treeWrite}`,
+  ],
+  treeWrite: alternatives(`
+    INSERT INTO node VALUES ({id}, {id}, {person}) ¦ INSERT INTO node (id, parent) VALUES (5, {id}), (4, {id}) ON DUPLICATE KEY UPDATE name = NULL ¦
+    UPDATE node SET parent = {id}, name = {person} WHERE id = {id} ¦ UPDATE node SET id = id + 10 WHERE id = {id} ¦ DELETE FROM node WHERE id = {id} ¦
+    DELETE FROM node ORDER BY id {direction} ¦ UPDATE tag SET name = {person} WHERE name = {person} ¦ DELETE FROM tag WHERE name = {person}`),
   write: alternatives('{insert} ¦ {insert} ¦ {update} ¦ {update} ¦ {delete}'),
   // The others insert in an order, or delete from two tables, as a plan decides.
   single: [
@@ -34,7 +54,6 @@ export const actionRules: Rules = {
 
   newId: alternatives("NULL ¦ NULL ¦ 0 ¦ '0' ¦ DEFAULT ¦ 1 - 1 ¦ {id} ¦ 20"),
   priority: alternatives('¦ ¦ ¦ ¦ LOW_PRIORITY'),
-  // An upsert meets only one unique key, since MySQL does not define which of two rows it updates.
   insert: alternatives(`
     {fillT} ¦ {fillU} ¦ {fillM} ¦ {fillM} ¦ INSERT {priority} INTO t (id, k, p) VALUES ({newId}, {group}, {price}), ({newId}, {group}, {price}) ¦
     INSERT HIGH_PRIORITY t (k) VALUE ({group}); SELECT ROW_COUNT() ¦ INSERT DELAYED INTO m (id, z) VALUES ROW({newId}, {ownValue}) ¦
@@ -46,6 +65,7 @@ export const actionRules: Rules = {
     INSERT INTO t (id, k, p) VALUES ({id}, {group}, {price}) ON DUPLICATE KEY UPDATE p = p + VALUES(p), i = p ¦
     INSERT INTO t (id, k) VALUES ({id}, {group}), ({id}, {group}) AS given ON DUPLICATE KEY UPDATE k = given.k ¦
     INSERT INTO m (code, n) VALUES ({person}, {count}) AS given (a, b) ON DUPLICATE KEY UPDATE n = b ¦
+    INSERT INTO m (id, code) VALUES ({id}, {person}) ON DUPLICATE KEY UPDATE n = n + 1 ¦
     INSERT INTO m (code) VALUES ({person}) ON DUPLICATE KEY UPDATE id = LAST_INSERT_ID(id), z = {ownValue} ¦
     INSERT INTO total (k, amount) SELECT t.k, {exact} FROM t ORDER BY t.id ON DUPLICATE KEY UPDATE amount = total.amount + VALUES(amount) ¦
     INSERT INTO t (k, p, ci) SELECT u.id, u.v, u.w FROM u ORDER BY u.id DESC LIMIT 2 ¦ INSERT INTO m (n, z) SELECT n, z FROM m ORDER BY id LIMIT 2 ¦
@@ -92,7 +112,7 @@ export const actionRules: Rules = {
     SELECT t.id, u.id FROM t {anyJoin} u ON u.t_id = t.id ¦ SELECT total.k, t.id, u.id FROM total, t {join} u ON u.t_id = t.id ¦ SELECT * FROM u NATURAL JOIN m ¦
     SELECT SQL_CALC_FOUND_ROWS id FROM t ORDER BY id LIMIT 1, 2; SELECT FOUND_ROWS() ¦ (SELECT id FROM t) UNION DISTINCT (SELECT k FROM total) ORDER BY 1 LIMIT 3 OFFSET 1 ¦
     WITH RECURSIVE r (n) AS (SELECT 1 FROM DUAL UNION ALL SELECT n + 1 FROM r WHERE n < 4) SELECT r.n, t.k FROM r LEFT JOIN t ON t.id = r.n ¦
-    SELECT id FROM shown WHERE y IS NOT NULL ¦ SET @given := {ownValue} ¶ SELECT @given ¦
+    SELECT * FROM t ORDER BY RAND({whole}) LIMIT 3 ¦ SELECT id FROM shown WHERE y IS NOT NULL ¦ SET @given := {ownValue} ¶ SELECT @given ¦
     SELECT GET_LOCK('a', 0), IS_FREE_LOCK('a'), IS_USED_LOCK('b') ¶ SELECT RELEASE_LOCK('a'), RELEASE_ALL_LOCKS() ¦ {refused}`),
   // They are drawn so that they are compared if the dialect ever accepts them.
   refused: alternatives(`
@@ -112,7 +132,7 @@ export const actionRules: Rules = {
     {begin} ¶ {write} ¶ {write} ¶ {end} ¦ {begin} ¶ {write} ¶ {query} ¶ {end} ¦ {begin} ¶ {write} ¶ {change} ¶ ROLLBACK ¦ BEGIN ¶ {write} ¶ {rareChange} ¶ ROLLBACK ¦
     {begin} ¶ {write} ¶ SAVEPOINT a ¶ {write} ¶ ROLLBACK TO SAVEPOINT a ¶ {write} ¶ RELEASE SAVEPOINT a ¶ {end} ¦
     BEGIN ¶ {write} ¶ COMMIT AND CHAIN ¶ {write} ¶ BEGIN ¶ {write} ¶ ROLLBACK ¦ SET autocommit = 0 ¶ {write} ¶ {end} ¶ {write} ¶ SET autocommit = 1 ¦
-    START TRANSACTION READ ONLY ¶ {query} ¶ {write} ¶ COMMIT ¦ LOCK TABLES t READ LOCAL; SELECT id FROM t; UNLOCK TABLES ¦
+    {begin} ¶ SET TRANSACTION READ ONLY ¶ {write} ¶ {end} ¦ START TRANSACTION READ ONLY ¶ {query} ¶ {write} ¶ COMMIT ¦ LOCK TABLES t READ LOCAL; SELECT id FROM t; UNLOCK TABLES ¦
     BEGIN ¶ {write} ¶ LOCK TABLE m WRITE; {fillM}; UNLOCK TABLES ¶ ROLLBACK`),
 
   client: alternatives(`

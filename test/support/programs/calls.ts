@@ -10,7 +10,7 @@ export const callRules: Rules = {
   // The last digit of these depends on the library, so no text is made of them.
   realCall: alternatives(`
     EXP(t.k) ¦ LN({number}) ¦ LOG({number}) ¦ LOG(2, {number}) ¦ LOG2({number}) ¦ LOG10({number}) ¦ SIN(t.k) ¦ COS(t.k) ¦ TAN(t.k) ¦ COT(t.q) ¦ ASIN(t.q) ¦ ACOS(t.q) ¦
-    ATAN({number}) ¦ ATAN2(t.k, t.q) ¦ DEGREES({number}) ¦ RADIANS({number}) ¦ POWER(t.q, t.k) ¦ PI() * 1e0 ¦ CAST({exact} AS FLOAT) ¦ CAST({exact} AS REAL) ¦ RAND(7)`),
+    ATAN({number}) ¦ ATAN2(t.k, t.q) ¦ DEGREES({number}) ¦ RADIANS({number}) ¦ POWER(t.q, t.k) ¦ PI() * 1e0 ¦ CAST({exact} AS FLOAT) ¦ CAST({exact} AS REAL)`),
   textCall: alternatives(`
     UCASE({text}) ¦ LCASE({text}) ¦ SUBSTR({text} FROM 2 FOR 3) ¦ MID({text}, 2, 2) ¦ LTRIM({text}) ¦ RTRIM({text}) ¦ TRIM(BOTH 'a' FROM {text}) ¦
     TRIM(TRAILING 'le' FROM {text}) ¦ INSERT({text}, {small}, {count}, 'é') ¦ SPACE(t.k) ¦ QUOTE({text}) ¦ FORMAT({exact}, {count}) ¦ OCTET_LENGTH({text}) ¦

@@ -60,7 +60,7 @@ export const families: readonly Rules[] = [
 export const typeRules: Rules = {
   collated: alternatives(`
     ¦ COLLATE {caselessCollation} ¦ COLLATE {caselessCollation} ¦ COLLATE utf8mb4_bin ¦ COLLATE utf8mb4_0900_bin ¦ BINARY ¦ CHARACTER SET utf8mb3 ¦
-    CHARSET ascii ¦ CHARACTER SET latin1 COLLATE latin1_bin ¦ CHARACTER SET utf16`),
+    CHARSET ascii ¦ CHARACTER SET latin1 COLLATE latin1_bin`),
   caselessCollation: alternatives(
     'utf8mb4_0900_ai_ci ¦ utf8mb4_0900_as_ci ¦ utf8mb4_general_ci ¦ utf8mb4_unicode_ci ¦ utf8mb4_unicode_520_ci',
   ),
@@ -71,5 +71,5 @@ export const typeRules: Rules = {
   // A table with one of these may be refused, so only ALTER TABLE draws them.
   rareType: alternatives(`
     INT(5) ZEROFILL ¦ VARCHAR(6) CHARACTER SET latin1 ¦ VARCHAR(6) COLLATE utf8mb4_0900_as_cs ¦ VARCHAR(6) COLLATE utf8mb4_swedish_ci ¦
-    CHAR(6) CHARACTER SET binary ¦ CHAR(6) BYTE ¦ VARCHAR(6) ASCII ¦ VARCHAR(6) UNICODE ¦ LONG VARCHAR ¦ LONG VARBINARY ¦ LONG NOT NULL ¦ INT INVISIBLE`),
+    VARCHAR(6) CHARACTER SET utf16 ¦ CHAR(6) CHARACTER SET binary ¦ CHAR(6) BYTE ¦ VARCHAR(6) ASCII ¦ VARCHAR(6) UNICODE ¦ LONG VARCHAR ¦ LONG VARBINARY ¦ LONG NOT NULL ¦ INT INVISIBLE`),
 };

@@ -1,7 +1,7 @@
 /**
  * Generates a whole program from a seed. In the grammar, `¶` separates steps, and `NEW«…»` makes the columns of
  * `t` those of `NEW`, or without a word, of the table that is being defined. A step that begins with `--` is
- * for the runner.
+ * for the runner, and one that ends with such a comment has parameters, or is that of another client.
  */
 import { expand, type Grammar } from '../differential/grammar.ts';
 import { statementGrammar } from '../differential/statements.ts';
@@ -10,10 +10,8 @@ import { actionRules } from './actions.ts';
 import { callRules } from './calls.ts';
 import { families, typeRules } from './column-types.ts';
 import { definitionRules, relations, tables } from './definitions.ts';
-import { isUndrawn } from './known.ts';
 
 const actionCount = 30;
-const attemptsMax = 20;
 
 const namesBeyondAscii: Readonly<Record<string, string>> = {
   t: 'töpfe',
@@ -41,8 +39,7 @@ export const drawnForms: readonly string[] = [
   ...relations,
 ]
   .flatMap(rules => Object.values(rules).flat())
-  .concat(tables)
-  .filter(form => !isUndrawn(form));
+  .concat(tables);
 
 function grammarOf(random: SimRandom): Grammar {
   const choices = {
@@ -52,6 +49,7 @@ function grammarOf(random: SimRandom): Grammar {
     // MySQL compares no two binary collations, and a foreign key needs the type of its parent.
     bytewise: [random.pick(['utf8mb4_0900_bin', 'utf8mb4_bin'])],
     idType: [random.pick(['INT', 'BIGINT', 'MEDIUMINT'])],
+    tagCollation: [random.pick(['utf8mb4_0900_ai_ci', 'utf8mb4_general_ci', 'utf8mb4_bin'])],
   };
   return { ...statementGrammar, choices };
 }
@@ -65,18 +63,13 @@ const stepsIn = (text: string): string[] =>
     .map(step => step.trim().replaceAll(/\s+/g, ' '))
     .filter(step => step !== '');
 
-/** With `drawsAll`, the program may have what `known.ts` leaves out. */
-export function programOf(seed: number, drawsAll = false): string[] {
+export function programOf(seed: number): string[] {
   const random = new SimRandom(seed);
   const grammar = grammarOf(random);
   const draw = (text: string): string[] => {
-    // Another attempt does not change the later steps.
+    // A change of one rule leaves the other steps as they were.
     const own = random.fork();
-    for (let attempt = 0; attempt < attemptsMax; attempt++) {
-      const steps = stepsIn(expand(grammar, own, text, own.between(0, 1)));
-      if (drawsAll || !steps.some(isUndrawn)) return steps;
-    }
-    return [];
+    return stepsIn(expand(grammar, own, text, own.between(0, 1)));
   };
   const times = (count: number, text: string): string[] => Array.from({ length: count }, () => text);
   const shuffled = tables.map(text => ({ text, at: random.next() })).toSorted((a, b) => a.at - b.at);

@@ -5,7 +5,7 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import { comparableRows, type Difference, hasOrder } from '../differential/comparison.ts';
-import { documentedAs } from './known.ts';
+import { documentedAs, isFaultOfMysql } from './known.ts';
 import type { Sides } from './servers.ts';
 import { isWrite, type Outcome } from './side.ts';
 
@@ -24,6 +24,9 @@ interface Report {
 }
 
 const isQuery = (step: string): boolean => /^(\(?SELECT|WITH)/.test(step) && !isWrite(step);
+/** Reading the tables costs more than most steps. If one of these did change a table, the next read shows it. */
+const leavesTables = (step: string): boolean =>
+  isQuery(step) || /^(BEGIN|START|SAVEPOINT|RELEASE|SET @|(CREATE|DROP) (.* )?(TRIGGER|VIEW) )/.test(step);
 const mayLeaveGaps = (step: string): boolean =>
   isWrite(step) && /IGNORE|DUPLICATE|REPLACE|SELECT|\), \(|SET id = id/.test(step);
 
@@ -66,14 +69,14 @@ class Run {
   /** False if the two sides no longer have the same state. */
   async take(step: string): Promise<boolean> {
     const { difference: inResult, hasFailed } = await this.#compare(step);
-    const difference = inResult ?? (await this.#compareTables(step));
+    const difference = inResult ?? (leavesTables(step) ? undefined : await this.#compareTables(step));
     if (difference === undefined) {
       this.#steps.push(step);
       if (hasFailed ? !isQuery(step) : mayLeaveGaps(step) || step.startsWith('--')) await this.#alignIds();
       return true;
     }
     const finding = { ...difference, steps: [...this.#steps, step] };
-    if (documentedAs(finding) === undefined) this.report.findings.push(finding);
+    if (documentedAs(finding) === undefined && !isFaultOfMysql(finding)) this.report.findings.push(finding);
     return isQuery(step) && inResult !== undefined;
   }
 
@@ -103,11 +106,13 @@ class Run {
 
   /** The tenant loads its own dump or MySQL's, which must change no table. */
   async #failsToLoad(dumped: string): Promise<boolean> {
-    const { ours } = this.#sides;
+    const { mysql, ours } = this.#sides;
     await this.#runOnBoth('COMMIT');
     const position = ours.position;
     const { error } = await ours.run(await this.#sides[dumped].dump());
     if (error === undefined) {
+      // No dump says that a column which may be NULL has no default.
+      if (this.#steps.some(step => step.includes('DROP DEFAULT'))) await mysql.run(await mysql.dump());
       this.report.compared++;
       return false;
     }
@@ -129,6 +134,8 @@ class Run {
       ...this.#tables.map(name => `SELECT * FROM ${name} LIMIT 1000`),
     ];
     const states = await this.#readOnBoth(reads);
+    if (states[0].error !== undefined && states[1].error === undefined)
+      return differenceOf('accepted', step, states[0].error, null);
     const columnsOf = ({ results, error }: Outcome) =>
       // A client cannot name a table in a character set that lacks its letters.
       error?.slice(0, 4) ?? results.map(({ columns }) => columns.map(({ name }) => name).join());

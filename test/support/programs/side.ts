@@ -1,4 +1,4 @@
-/** One of the two servers that run a program, with its one client. It can go back to an earlier step. */
+/** One of the two servers that run a program, with its client. It can go back to an earlier step. */
 import { isUtf8 } from 'node:buffer';
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
@@ -40,6 +40,37 @@ const typeCast: ConnectionOptions['typeCast'] = field => {
   return isNow ? 'now' : text;
 };
 
+/** The value that a driver would bind for a literal. */
+function boundValue(literal: string): Buffer | string | number | boolean | null {
+  const [, prefix = '', quoted] = /^(\w*)'(.*)'$/.exec(literal.replace(/^0x(.*)/, "x'$1'")) ?? [];
+  if (quoted === undefined) return literal === 'NULL' ? null : literal === 'TRUE' || Number(literal);
+  if (prefix === 'b') return Buffer.of(Number.parseInt(quoted, 2));
+  return /^(x|_binary)$/.test(prefix) ? Buffer.from(quoted, prefix === 'x' ? 'hex' : 'utf8') : quoted;
+}
+
+async function outcomeOf(client: Connection, sql: string): Promise<Outcome> {
+  const [, prepared, literals] = /^(.*) -- with (.*)$/.exec(sql) ?? [];
+  const values = literals?.split(' and ').map(boundValue);
+  try {
+    // Once MySQL has seen a number, it converts a later text for that parameter. So each has its own statement.
+    const [answer, fields] = await (prepared === undefined
+      ? client.query(sql)
+      : client.execute(`${prepared} /* ${values.map(value => typeof value).join()} */`, values));
+    const statements = /^CREATE .*TRIGGER/.test(sql) ? [sql] : sql.split('; ');
+    const [answers, columns] = statements.length > 1 ? [answer, fields] : [[answer], [fields]];
+    const results = statements.map((statement, at) => {
+      if (columns?.[at] !== undefined) return { statement, rows: answers[at], columns: columns[at] };
+      const { affectedRows, insertId } = answers[at];
+      const rows = isWrite(statement) ? [[`${affectedRows} affected`, `id ${insertId}`]] : [];
+      return { statement, rows, columns: [] };
+    });
+    return { results };
+  } catch (error) {
+    if (!(error.errno >= 1000) || error.fatal === true) throw error;
+    return { results: [], error: `${error.errno} ${error.message}` };
+  }
+}
+
 export class Side {
   readonly #login: Login;
   #client: Connection | undefined;
@@ -67,6 +98,7 @@ export class Side {
   async run(step: string | Buffer): Promise<Outcome> {
     this.#history.push(step);
     if (typeof step !== 'string') return this.#load(step);
+    if (step.endsWith(' -- by another client')) return this.#runAsAnother(step);
     const [, collation, counted] = /^-- connect with (\w+), counting (\w+) rows$/.exec(step) ?? [];
     if (collation === undefined) return this.read(step);
     await this.#connect(collation, counted === 'matched');
@@ -74,22 +106,8 @@ export class Side {
   }
 
   /** As `run`, for statements that need not be repeated. */
-  async read(sql: string): Promise<Outcome> {
-    try {
-      const [answer, fields] = await this.#client.query(sql);
-      const statements = /^CREATE .*TRIGGER/.test(sql) ? [sql] : sql.split('; ');
-      const [answers, columns] = statements.length > 1 ? [answer, fields] : [[answer], [fields]];
-      const results = statements.map((statement, at) => {
-        if (columns?.[at] !== undefined) return { statement, rows: answers[at], columns: columns[at] };
-        const { affectedRows, insertId } = answers[at];
-        const rows = isWrite(statement) ? [[`${affectedRows} affected`, `id ${insertId}`]] : [];
-        return { statement, rows, columns: [] };
-      });
-      return { results };
-    } catch (error) {
-      if (!(error.errno >= 1000) || error.fatal === true) throw error;
-      return { results: [], error: `${error.errno} ${error.message}` };
-    }
+  read(sql: string): Promise<Outcome> {
+    return outcomeOf(this.#client, sql);
   }
 
   /** The quoted names of the tables, without the views. */
@@ -110,10 +128,25 @@ export class Side {
     this.#client = undefined;
   }
 
+  async #runAsAnother(sql: string): Promise<Outcome> {
+    const client = await this.#newClient('utf8mb4_general_ci', true);
+    try {
+      // A shrunk program may have left a transaction open.
+      await client.query('SET innodb_lock_wait_timeout = 1, lock_wait_timeout = 1');
+      return await outcomeOf(client, sql);
+    } finally {
+      await client.end();
+    }
+  }
+
   async #connect(collation: string, countsMatches: boolean): Promise<void> {
     await this.close();
+    this.#client = await this.#newClient(collation, countsMatches);
+  }
+
+  async #newClient(collation: string, countsMatches: boolean): Promise<Connection> {
     const { settings, ...login } = this.#login;
-    this.#client = await createConnection({
+    const client = await createConnection({
       ...login,
       host: '127.0.0.1',
       database: 'acme',
@@ -126,7 +159,8 @@ export class Side {
       disableEval: true,
       typeCast,
     });
-    await this.#client.query(settings);
+    await client.query(settings);
+    return client;
   }
 
   async #load(dump: Buffer): Promise<Outcome> {
