@@ -3,6 +3,7 @@ import { isUtf8 } from 'node:buffer';
 import { createHash } from 'node:crypto';
 import { isIPv4 } from 'node:net';
 import { crc32 } from 'node:zlib';
+import { ObError } from '../../base/errors.ts';
 import { paddedLengthMax } from '../limits.ts';
 import {
   asBytes,
@@ -138,6 +139,11 @@ export const stringVersions: ClientFunctions = {
 export const stringFunctions: ClientFunctions = {
   insert: strict((value, position, length, added) => {
     const [all, at, count] = [characters(value), asInteger(position) - 1, asInteger(length)];
+    // MySQL compares the position with the bytes, so it appends in some character sets.
+    if (at === all.length && typeof value === 'string' && Buffer.byteLength(value) > at)
+      throw new ObError('OBS_SQL_NOT_SUPPORTED', {
+        what: 'INSERT() just after the end of a text that is not ASCII; use CONCAT',
+      });
     if (at < 0 || at >= all.length) return value;
     return like(
       value,

@@ -25,6 +25,7 @@ test.each([
 
 test.each([
   ['SELECT CAST(24 AS YEAR)', 'anything but a date'],
+  ["SELECT INSERT('é', 2, 0, 'a')", 'use CONCAT'],
   ["CREATE TABLE t (s TEXT); INSERT INTO t VALUES (CAST('abc' AS CHAR(2)))", 'incorrect CHAR'],
   ["CREATE TABLE t (b BLOB); INSERT INTO t VALUES (CAST('é' AS BINARY(1)))", 'incorrect CHAR'],
   ["CREATE TABLE t (b BLOB); INSERT INTO t VALUES (UNHEX('a-b'))", 'function unhex'],
