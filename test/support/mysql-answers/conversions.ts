@@ -60,6 +60,12 @@ export const conversionCases: Cases = {
       '3,3,2,5,4|2,3,2,5,4',
     ],
   ],
+  "a TIMESTAMP's default without a time of day serves in any zone": [
+    "CREATE TABLE t (n INT, at TIMESTAMP NULL DEFAULT '2001-06-01')",
+    "SET time_zone = '+05:30'; INSERT INTO t (n) VALUES (1); INSERT IGNORE INTO t (n) VALUES (2)",
+    ['SELECT CONCAT(at) FROM t', '2001-06-01 05:30:00|2001-06-01 05:30:00'],
+    "SET time_zone = '+00:00'",
+  ],
   'TRUE is 1 for <=>': [['SELECT 2 <=> TRUE, 1 <=> TRUE, NULL <=> FALSE, 0 <=> FALSE', '0,1,0,1']],
   'arrays and objects sort by their lengths': [
     `CREATE TABLE t (id INT, j JSON); INSERT INTO t VALUES (1, '[1, 1]'), (2, '[9]'), (3, '[2]'), (4, '{"a": 1}')`,

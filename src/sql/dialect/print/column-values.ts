@@ -194,7 +194,10 @@ const needsValue = ({ column, lacksDefault, adjusts }: TypedColumn): boolean =>
 export function storedDefault(typed: TypedColumn): Fragment {
   const { column, zone, type } = typed;
   if (needsValue(typed) && !column.notNull) throw new ObError('OBS_SQL_NO_DEFAULT', { column: column.name });
-  const value = column.autoIncrement ? 'NULL' : `(${column.defaultSql ?? 'NULL'})`;
+  // A TIMESTAMP's literal needs its time of day to take a zone.
+  const zonedType = type.kind === 'timestamp' && zone !== undefined ? typed.typeText : undefined;
+  const declared = storedConstant(column.defaultSql ?? 'NULL', zonedType, column.name);
+  const value = column.autoIncrement ? 'NULL' : `(${declared})`;
   const isUtc = type.kind === 'timestamp' || readsClock(value);
   if (zone === firingZone) return storing(isUtc ? zoned(localFunction, [value], zone) : [value], typed);
   return storing([zone !== undefined && isUtc ? `${value} || 'Z'` : value], typed);
