@@ -198,8 +198,8 @@ export interface TenantInfo {
     /** When the newest usable base backup completed. Null if there is none, absent if unknown here. */
     readonly lastBackupTime?: WallMicros | null;
     /**
-     * Every later SCN up to `checkpointScn` can be restored, unless there is a fault. Null if unknown. A stored
-     * status may have 0 if the archive has the whole log.
+     * Every later SCN up to `checkpointScn` can be restored, unless there is a fault. Null if unknown.
+     * A stored status may have 0 if the archive has the whole log.
      */
     readonly restorableFromScn?: Scn | null;
     /**

@@ -5,7 +5,7 @@
 import { countText } from '../../base/quantities.ts';
 import type { TenantInfo } from '../tenant-types.ts';
 import { cannotReadArchive } from './archive-sources.ts';
-import { archiveTrouble, storageStep } from './archive-trouble.ts';
+import { archiveTrouble, storageStep } from '../../base/archive-trouble.ts';
 import type { Finding } from './findings.ts';
 import { isPrimary, latest, namesText, type Outage, type OutageFacts, restartRisk } from './outage.ts';
 import { isSameArchive, type UnreadyTenant } from './readiness.ts';
@@ -48,13 +48,8 @@ function wording(
   { dest, comment, fault }: Archive,
 ): Pick<Outage, 'problem' | 'detail'> & { readonly risk: string } {
   const whom = namesText(group);
-  const risk = 'New commits cannot be restored from it.';
-  if (dest === 'none')
-    return {
-      problem: `Archiving has not started for ${whom}`,
-      detail: comment,
-      risk: 'New commits cannot be restored.',
-    };
+  const risk = 'New commits cannot be restored.';
+  if (dest === 'none') return { problem: `Archiving has not started for ${whom}`, detail: comment, risk };
   if (group.every(awaitsBackup)) return { problem: `${dest} has no usable base backup of ${whom} yet`, risk };
   const detail = comment.includes(dest) ? comment : `${dest}: ${comment}`;
   return fault === 'unavailable' && archiveTrouble(comment) === 'absent'
@@ -67,8 +62,12 @@ function wording(
 }
 
 function failingArchivers({ tenants, site }: OutageFacts): Outage[] {
+  // After a failover the archive starts by itself, and the lost site is the cause.
+  const hasLostSite = site?.findings.some(({ cause }) => cause === 'site') === true;
   const groups = Map.groupBy(
-    tenants.filter(hasFailingArchive),
+    tenants.filter(
+      info => hasFailingArchive(info) && !(hasLostSite && info.nextStepCode === 'wait-for-pairing'),
+    ),
     info => `${info.archive?.fault} ${info.archive?.dest} ${awaitsBackup(info)}`,
   );
   const restartsWithout = ({ followers }: TenantInfo): boolean =>

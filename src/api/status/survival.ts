@@ -8,7 +8,7 @@ import type { ArchiveStandbyInfo } from '../site/site-types.ts';
 import { failureOf, serverOf } from '../cluster/cluster-lookup.ts';
 import type { ClusterInfo, ReplicaInfo } from '../cluster/cluster-types.ts';
 import type { JobInfo, JobList } from '../cluster/job-types.ts';
-import { archiveTrouble } from './archive-trouble.ts';
+import { archiveTrouble } from '../../base/archive-trouble.ts';
 import { failoverVerdict } from './failover-verdict.ts';
 import { atRiskWarningSeconds, isOnServer, lagsOf } from './lags.ts';
 import type { Lag } from './overview-types.ts';
@@ -348,6 +348,7 @@ function mistakeAnswer(info: TenantInfo, jobs: readonly JobInfo[] | null, site: 
       'A standby repeats the DELETE, and only the primary knows the state of the archive.',
       'Run obstandby status at the primary site.',
     );
+  if (info.nextStepCode === 'wait-for-pairing') return unknown('Archiving has not started yet.', see);
   if (archive === null || archive.dest === 'none')
     return no(
       'There is no archive, and replicas and standbys repeat the DELETE.',

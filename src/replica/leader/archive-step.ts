@@ -1,6 +1,6 @@
 /** The next step that `status` suggests for a primary whose archive needs an operator. Pure. */
 import type { Advice } from '../../api/status/advice.ts';
-import { archiveTrouble, storageStep } from '../../api/status/archive-trouble.ts';
+import { archiveTrouble, storageStep } from '../../base/archive-trouble.ts';
 import type { TenantInfo } from '../../api/tenant-types.ts';
 import type { ArchiveFault } from '../../archive/archiver/language.ts';
 import { unreachable } from '../../base/assert.ts';

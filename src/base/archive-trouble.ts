@@ -2,7 +2,7 @@
  * Tells from the text of an archive's error what an operator must do. A tenant's status has only that text.
  * Pure.
  */
-import { shellWord } from '../../base/shell-word.ts';
+import { shellWord } from './shell-word.ts';
 
 /** `absent`: the store responds, but the location is empty or holds another archive. */
 export function archiveTrouble(error: string): 'absent' | 'full' | 'unreachable' {
