@@ -199,3 +199,5 @@ export const budgetTiming = {
   /** `status` reports a refusal for this long. */
   reportMs: 10_000,
 } as const;
+/** The running statements, and the slow ones, that a tenant's page lists. */
+export const shownStatementsMax = 10;

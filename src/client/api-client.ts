@@ -9,6 +9,7 @@ import type {
   LagChart,
   Overview,
   SiteLoad,
+  TenantActivity,
   TenantDetail,
   TenantSelection,
 } from '../api/status/overview-types.ts';
@@ -154,6 +155,10 @@ export class ApiClient {
 
   load(): Promise<SiteLoad> {
     return this.#get('/dashboard/load');
+  }
+
+  tenantActivity(name: string): Promise<TenantActivity> {
+    return this.#get(`/dashboard/activity/${encodeURIComponent(name)}`);
   }
 
   siteLag(range: HistoryRange): Promise<LagChart> {

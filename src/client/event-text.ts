@@ -1,5 +1,6 @@
 /** Describes a cluster event in words, for the command line and the dashboard. */
-import type { ClusterEvent } from '../api/cluster/event-types.ts';
+import { type ClusterEvent, ownTokenName } from '../api/cluster/event-types.ts';
+import { batchParallelDefault } from '../api/tenant-batch.ts';
 import { secondsText } from '../base/quantities.ts';
 
 export interface EventText {
@@ -14,15 +15,14 @@ export interface EventText {
 
 export function eventText({ module, event, tenant, address, detail }: ClusterEvent): EventText {
   const field = (key: string): string => String(detail[key] ?? '');
-  const subject = 'tenants' in detail ? `${field('tenants')} tenants` : (tenant ?? '');
+  const subject = 'tenants' in detail ? `${field('tenants')} tenants` : tenantText(tenant ?? '');
   const text = (what: string, note = ''): EventText => ({ subject, what, note, error: null });
   if (module === 'AUDIT' || event === 'COMMAND') {
-    const caller = { sql: 'SQL user', dashboard: 'a dashboard session of token' }[field('via')] ?? 'token';
     const [site, operation] =
       module === 'AUDIT' ? ['', event] : [`at ${field('site')}, `, field('operation')];
-    const note = `${site}by ${caller} ${field('caller')} from ${field('from')}`;
+    const note = `${site}by ${callerText(field('via'), field('caller'))} from ${field('from')}`;
     const error = field('outcome') === 'OK' ? null : field('outcome');
-    return { ...text(`${operation} ${field('arguments')}`.trim(), note), error };
+    return { ...text(commandText(operation, field('arguments')), note), error };
   }
   if (module === 'DRILL')
     return text(`Drill ${event.toLowerCase()}`, `first write after ${field('firstWriteMs')} ms`);
@@ -65,6 +65,31 @@ export function eventText({ module, event, tenant, address, detail }: ClusterEve
     default:
       return text(`${module} ${event}`, JSON.stringify(detail));
   }
+}
+
+/** `reinstate` builds a tenant's new replicas under a name that no user can give. */
+export const tenantText = (name: string): string =>
+  name.startsWith('~reinstate-') ? 'a copy for reinstate' : name;
+
+function callerText(via: string, name: string): string {
+  if (via === 'sql') return `SQL user ${name}`;
+  const token = name === ownTokenName ? "the server's own token" : `token ${name}`;
+  return via === 'dashboard' ? `a dashboard session of ${token}` : token;
+}
+
+const defaultOrHash = new RegExp(
+  `(?<=^| )\\w+=(false|[\\da-f-]{24,})(?= |$)|(?<=^| )parallel=${batchParallelDefault}(?= |$)`,
+  'g',
+);
+
+/** A call as an operator would name it: without defaults and ids, which the JSON of the event keeps. */
+function commandText(operation: string, given: string): string {
+  const words = given.replaceAll(defaultOrHash, '').replaceAll(/ {2,}/g, ' ').trim();
+  return `${operation} ${words}`
+    .replace(/^site-role-change kind=(\w+) pattern=(\S+)/, (_, kind: string, pattern: string) =>
+      pattern === '*' ? `${kind} --all` : `${kind} ${pattern}`,
+    )
+    .trim();
 }
 
 /** What happened and its evidence; null for other events. */

@@ -40,7 +40,8 @@ export function countsText({ counts }: SiteAnswer): string {
 }
 
 /** Each reason with its fix, and with its tenants unless it applies to all. */
-export function reasonTexts({ reasons }: SiteAnswer): string[] {
+export function reasonTexts({ reasons: all }: SiteAnswer, hasFixes = true): string[] {
+  const reasons = hasFixes ? all : all.map(each => ({ ...each, fix: null }));
   if (reasons.length === 1) return reasons.map(answerText);
   return reasons
     .filter(({ verdict }) => verdict !== 'yes')

@@ -11,7 +11,7 @@ import {
   type Verdict,
 } from '../api/status/survival-types.ts';
 import { answerText, countsText, figureTexts, reasonTexts } from '../client/survival-text.ts';
-import { AdviceList, sentence } from './widgets.tsx';
+import { AdviceList, More, sentence } from './widgets.tsx';
 
 const tones: Readonly<Record<Verdict, string>> = {
   yes: 'ok',
@@ -29,10 +29,12 @@ function AnswerCard(props: {
   verdict: Verdict;
   scope?: string;
   texts: readonly string[];
+  /** These are behind a click. */
+  more?: readonly string[];
   isStale: boolean;
   children?: ComponentChildren;
 }): JSX.Element {
-  const { question, scope, texts, isStale, children } = props;
+  const { question, scope, texts, more = [], isStale, children } = props;
   const verdict = isStale ? 'unknown' : props.verdict;
   return (
     <section class={`card answer ${tones[verdict]}`}>
@@ -41,6 +43,7 @@ function AnswerCard(props: {
         <VerdictMark verdict={verdict} /> {!isStale && <span class="muted">{scope}</span>}
       </p>
       {!isStale && <AdviceList texts={texts} />}
+      {!isStale && <More label="More" texts={more} />}
       {!isStale && children}
     </section>
   );
@@ -64,18 +67,19 @@ function AutoFailoverCard({
   summary: AutoFailoverSummary;
   isStale: boolean;
 }): JSX.Element {
-  const { state, staying, headline, details } = summary;
+  const { state, staying, headline, details, isChanging } = summary;
   const isPartial = state === 'ready' && staying > 0;
-  const [tone, label] = isStale
-    ? ['unknown', 'unknown']
-    : [isPartial ? 'warning' : failoverTones[state], stateText(summary)];
+  const steady = isPartial ? 'warning' : failoverTones[state];
+  const [tone, label] = isStale ? ['unknown', 'unknown'] : [isChanging ? 'busy' : steady, stateText(summary)];
+  const texts = state === 'ready' && !isChanging ? details : [headline, ...details];
   return (
     <section class={`card answer ${tone}`}>
       <h2>Automatic failover</h2>
       <p class="verdict">
         <span class={`status ${tone}`}>{sentence(label)}</span>
       </p>
-      {!isStale && <AdviceList texts={state === 'ready' ? details : [headline, ...details]} />}
+      {!isStale && <AdviceList texts={texts.slice(0, 1)} />}
+      {!isStale && <More label="More" texts={texts.slice(1)} />}
     </section>
   );
 }
@@ -83,19 +87,28 @@ function AutoFailoverCard({
 export const SiteAnswers = (props: {
   survival: SiteSurvival;
   autoFailover: AutoFailoverSummary | undefined;
+  /** False while a banner has the one step to take. */
+  hasFixes: boolean;
   isStale: boolean;
   onList: (question: Question) => void;
 }): JSX.Element => (
   <div class="answers">
     {questions.map(question => {
       const answer = props.survival[question];
+      const [reasons, figures] = [reasonTexts(answer, props.hasFixes), figureTexts(answer, null)];
+      // The reason for a yes says less than its figure.
+      const texts =
+        answer.verdict === 'yes' && question === 'mistake'
+          ? [...figures, ...reasons]
+          : [...reasons, ...figures];
       return (
         <AnswerCard
           key={question}
           question={question}
           verdict={answer.verdict}
           scope={countsText(answer)}
-          texts={[...reasonTexts(answer), ...figureTexts(answer, null)]}
+          texts={texts.slice(0, 1)}
+          more={texts.slice(1)}
           isStale={props.isStale}
         >
           {answer.verdict !== 'yes' && answer.counts.yes > 0 && (
@@ -110,7 +123,12 @@ export const SiteAnswers = (props: {
   </div>
 );
 
-export const TenantAnswers = (props: { name: string; survival: Survival; isStale: boolean }): JSX.Element => (
+export const TenantAnswers = (props: {
+  name: string;
+  survival: Survival;
+  hasFixes: boolean;
+  isStale: boolean;
+}): JSX.Element => (
   <div class="answers">
     {questions.map(question => {
       const answer = props.survival[question];
@@ -119,7 +137,7 @@ export const TenantAnswers = (props: { name: string; survival: Survival; isStale
           key={question}
           question={question}
           verdict={answer.verdict}
-          texts={[answerText(answer), ...figureTexts(answer, props.name)]}
+          texts={[props.hasFixes ? answerText(answer) : answer.reason, ...figureTexts(answer, props.name)]}
           isStale={props.isStale}
         />
       );

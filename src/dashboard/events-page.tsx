@@ -1,15 +1,15 @@
 /** The cluster's event history, newest first. */
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
-import { type ClusterEvent, type EventModule, isRoleCommand } from '../api/cluster/event-types.ts';
+import type { ClusterEvent, EventModule } from '../api/cluster/event-types.ts';
 import type { Overview } from '../api/status/overview-types.ts';
 import { eventText } from '../client/event-text.ts';
 import { momentText } from '../client/survival-text.ts';
 import { api, useLoaded, useParameter } from './live.ts';
+import { isReportedCommand, loadRoleCommands } from './role-commands.ts';
 import { ErrorNotice, Named, Table, TenantFilter } from './widgets.tsx';
 
 const rowsMax = 200;
-const auditedMax = 1_000;
 const reloadMs = 5_000;
 
 const filters: readonly (readonly [EventModule | null, string])[] = [
@@ -28,18 +28,10 @@ async function loadEvents(
 ): Promise<readonly ClusterEvent[]> {
   const events = await api.call('event-list', { module, tenant, limit: rowsMax });
   if (module !== 'ROLE') return events;
-  // A command for many tenants is recorded under none of them, also if another site has reported it.
-  const [audited, untargeted] = await Promise.all([
-    api.call('event-list', { module: 'AUDIT', limit: auditedMax }),
-    tenant === null ? [] : api.call('event-list', { module, limit: auditedMax }),
-  ]);
-  const commands = [
-    ...audited.filter(
-      each => isRoleCommand(each.event) && (tenant === null || (each.tenant ?? tenant) === tenant),
-    ),
-    ...untargeted.filter(each => each.event === 'COMMAND' && each.tenant === null),
-  ];
-  return [...events, ...commands].sort((one, other) => one.time - other.time).slice(-rowsMax);
+  const changes = events.filter(each => !isReportedCommand(each));
+  return [...changes, ...(await loadRoleCommands(tenant))]
+    .sort((one, other) => one.time - other.time)
+    .slice(-rowsMax);
 }
 
 export function EventsPage({ overview }: { overview: Overview }): JSX.Element {

@@ -3,6 +3,7 @@ import type { JSX } from 'preact';
 import type { SiteRoleChange } from '../api/site/site-types.ts';
 import { needsPrimaryDown, twoPrimariesRisk } from '../base/catalogue/failover.ts';
 import { parseDuration } from '../base/duration.ts';
+import { Named } from './widgets.tsx';
 
 export type Guards = Pick<SiteRoleChange, 'force' | 'overrides' | 'maxLagMs'>;
 type GuardForm = Omit<Guards, 'maxLagMs'> & { readonly maxLag: string };
@@ -10,9 +11,28 @@ type GuardForm = Omit<Guards, 'maxLagMs'> & { readonly maxLag: string };
 export const noGuards: GuardForm = { force: false, overrides: [], maxLag: '' };
 
 export function guardsOf({ maxLag, ...rest }: GuardForm): Guards & { readonly isValid: boolean } {
+  // A forced failover has no limit, and its field is disabled.
+  if (rest.force) return { ...rest, maxLagMs: null, isValid: true };
   const maxLagMs = parseDuration(maxLag);
   return { ...rest, maxLagMs, isValid: maxLag.trim() === '' || maxLagMs !== null };
 }
+
+/** Every override that `--force` implies, but one. A plan with them is refused if the primary is alive. */
+export const unforced: Guards = {
+  force: false,
+  overrides: ['primary', 'archive', 'unapplied'],
+  maxLagMs: null,
+};
+
+/** `refusal`: why the failover would be refused without `--force`. */
+export const ForceWarning = ({ refusal }: { refusal: string }): JSX.Element => (
+  <div class="notice critical" role="alert">
+    <strong>
+      Only --force gets past this: <Named text={refusal} />
+    </strong>
+    <p>If the primary is alive, both sites will accept writes, and those of one are lost.</p>
+  </div>
+);
 
 /** Whether a plan says that the failover would be refused until the operator vouches for the stop. */
 export const lacksProof = (details: readonly string[]): boolean =>

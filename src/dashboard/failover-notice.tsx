@@ -13,7 +13,7 @@ export function FailoverNotice({ failover, now }: { failover: FailoverSummary; n
   const isWhole = losing === 0 && keptUntil === null;
   const verdict = uncounted === 0 ? ' Nothing was lost.' : ' No acknowledged commit was lost.';
   return (
-    <section class={`notice failover ${isWhole ? 'ok' : 'warning'}`}>
+    <section class={`notice brief failover ${isWhole ? 'ok' : 'warning'}`}>
       <h2>
         {countText(tenants, 'tenant')} failed over to this site at {toSecond(time)} (
         {ageText(Math.max(0, now / 1_000 - time / 1e6))}).{isWhole && verdict}
@@ -35,7 +35,7 @@ export function FailoverNotice({ failover, now }: { failover: FailoverSummary; n
           ))}
           {losing > worst.length && ` and ${losing - worst.length} more`}.{' '}
           {unreinstated > 0 && (
-            <Advice text="If you have not saved them as SQL yet, run obstandby reinstate --all at the old primary's site." />
+            <Advice text="Unless they are already saved as SQL, use Reinstate at the old primary's site, or run obstandby reinstate --all there." />
           )}
         </p>
       )}

@@ -21,6 +21,10 @@ const runHealth: Readonly<Record<JobRun['state'], string>> = {
   failed: 'critical',
 };
 
+/** `obstandby jobs history` has the id of a backup. */
+const withoutId = (detail: string): string =>
+  detail.replace(/^backup \S+?(, |$)/, '').replace(/^because/, 'taken because');
+
 export function JobsPage({ overview }: { overview: Overview }): JSX.Element {
   const [tenant, setTenant] = useParameter('tenant');
   const tick = String(Math.floor(overview.time / reloadMs));
@@ -29,8 +33,19 @@ export function JobsPage({ overview }: { overview: Overview }): JSX.Element {
     () => api.call('job-history', { tenant: tenant || null, limit: runsMax }),
     `${tenant} ${tick}`,
   );
+  const own = useLoaded(
+    async () => (tenant === '' ? null : api.call('jobs', { tenant })),
+    `${tenant} ${tick}`,
+  );
   if (list === null) return <Pending error={error} />;
   const runs = (history.value ?? []).filter(run => tenant === '' || run.tenant === tenant);
+  const ofTenant = tenant !== '' && own.error === null ? own.value?.jobs : undefined;
+  const pausedText = (kind: JobRun['kind']): string => {
+    const { first, count = 0 } = list.paused?.find(each => each.kind === kind) ?? {};
+    return count === 0 || ofTenant
+      ? ''
+      : ` (paused for ${first}${count > 1 ? ` and ${count - 1} more` : ''})`;
+  };
   const steps = jobSteps(list).slice(0, stepsMax);
   return (
     <>
@@ -42,15 +57,15 @@ export function JobsPage({ overview }: { overview: Overview }): JSX.Element {
       )}
       <section class="card">
         <h1>
-          Jobs <span class="muted">Site defaults · {list.queue.backend} queue</span>
+          Jobs <span class="muted">{ofTenant ? `Schedules of ${tenant}` : 'Default schedules'}</span>
         </h1>
         <dl class="properties">
-          {list.defaults.map(({ kind, schedule, paused }) => (
+          {(ofTenant ?? list.defaults).map(({ kind, schedule, paused }) => (
             <>
               <dt>{kind}</dt>
               <dd>
                 {scheduleText(schedule)}
-                {paused && ' (paused)'}
+                {paused ? ' (paused)' : pausedText(kind)}
               </dd>
             </>
           ))}
@@ -76,7 +91,7 @@ export function JobsPage({ overview }: { overview: Overview }): JSX.Element {
                 {startTime === null || endTime === null ? '–' : secondsText((endTime - startTime) / 1e6)}
               </td>
               <td class="grow">
-                {sentence(state)} <span class="muted">{failure?.message ?? detail}</span>
+                {sentence(state)} <span class="muted">{failure?.message ?? withoutId(detail)}</span>
               </td>
             </tr>
           ))}

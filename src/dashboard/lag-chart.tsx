@@ -8,10 +8,11 @@ import {
   type LagChart,
   type LagSeries,
 } from '../api/status/overview-types.ts';
+import { atRiskWarningSeconds } from '../api/status/lags.ts';
 import { secondsText } from '../base/quantities.ts';
 
-/** The top of the axis is at least this, so that noise does not look like trouble. */
-const topSecondsMin = 0.1;
+/** The archive's line appears by itself above this. A standby lets the archive wait for up to a minute. */
+const archiveShownSeconds = 60 + atRiskWarningSeconds;
 
 const lines: readonly { series: LagSeries; label: string; dash?: number[] }[] = [
   { series: 'apply', label: 'Apply' },
@@ -22,6 +23,8 @@ const lines: readonly { series: LagSeries; label: string; dash?: number[] }[] = 
 
 /** Read at each redraw, so that the chart follows the colour scheme. */
 const colour = (name: string) => (): string => getComputedStyle(document.body).getPropertyValue(`--${name}`);
+
+const archiveIndex = 1 + lines.findIndex(({ series }) => series === 'archive');
 
 function optionsFor(width: number, height: number): uPlot.Options {
   const axis = {
@@ -36,7 +39,8 @@ function optionsFor(width: number, height: number): uPlot.Options {
     height,
     cursor: { y: false, drag: { x: false, y: false } },
     tzDate: seconds => uPlot.tzDate(new Date(seconds * 1_000), 'Etc/UTC'),
-    scales: { y: { range: (_plot, _min, max) => [0, Math.max(topSecondsMin, (max ?? 0) * 1.1)] } },
+    // A lag that raises no warning stays low on the axis, so that it does not look like trouble.
+    scales: { y: { range: (_plot, _min, max) => [0, Math.max(atRiskWarningSeconds, (max ?? 0) * 1.1)] } },
     axes: [
       {
         ...axis,
@@ -115,5 +119,9 @@ function LagPlot({ lag, height }: { lag: LagChart; height: number }): JSX.Elemen
     const times = lag.series.apply.map((_, index) => (lag.startTime + index * lag.stepMs) / 1_000);
     plot.current?.setData([times, ...lines.map(({ series }) => [...lag.series[series]])]);
   }, [lag]);
+  const { flush, archive } = lag.series;
+  const showsArchive =
+    flush.every(each => each === null) || archive.some(each => (each ?? 0) > archiveShownSeconds);
+  useEffect(() => plot.current?.setSeries(archiveIndex, { show: showsArchive }), [showsArchive]);
   return <div ref={container} class="chart" role="img" aria-label="Lag over time" />;
 }

@@ -47,8 +47,9 @@ export function useLive(): Live {
 
   useEffect(() => {
     let timer: number | undefined;
+    let isAsking = false;
     const poll = async (): Promise<void> => {
-      timer = undefined;
+      isAsking = true;
       const signal = AbortSignal.timeout(requestMsMax);
       try {
         const overview = await new ApiClient({ url, token: null, signal }).overview({ limit: pageRows });
@@ -58,15 +59,18 @@ export function useLive(): Live {
       } catch (cause) {
         setError(cause);
         if (!isObError(cause, 'OBS_API_UNAUTHORIZED')) timer = window.setTimeout(() => void poll(), retryMs);
+      } finally {
+        isAsking = false;
       }
     };
-    // A browser slows the timers of a hidden tab.
+    // A browser slows the timers of a hidden tab. Another tab may also have logged in meanwhile.
     const catchUp = (): void => {
-      if (document.hidden || timer === undefined) return;
+      if (document.hidden || isAsking) return;
       clearTimeout(timer);
       void poll();
     };
     document.addEventListener('visibilitychange', catchUp);
+    addEventListener('focus', catchUp);
     void poll();
   }, []);
 
@@ -76,11 +80,11 @@ export function useLive(): Live {
   return { overview: received.overview, ageSeconds: ageMs / 1_000, isStale, error };
 }
 
-/** The time, renewed every second. */
-export function useNow(): number {
+/** The time, renewed at this interval. */
+export function useNow(intervalMs = 1_000): number {
   const [now, setNow] = useState(Date.now());
   useEffect(() => {
-    const ticker = window.setInterval(() => setNow(Date.now()), 1_000);
+    const ticker = window.setInterval(() => setNow(Date.now()), intervalMs);
     return () => clearInterval(ticker);
   }, []);
   return now;
@@ -104,7 +108,7 @@ export function useLoaded<Value>(load: () => Promise<Value>, key: string): Loade
   useEffect(() => {
     if (isLoading || state.key === key) return;
     setLoading(true);
-    const error = new Error('this is out of date, because the server is slow to respond');
+    const error = new Error('this is out of date, because the last request for it has had no response');
     const overdue = setTimeout(
       () => setState(last => (last.value === null ? last : { ...last, error })),
       refreshMsMax,

@@ -1,49 +1,29 @@
 /**
- * The first page: what is wrong, a recent failover, how standbys get their log, what the tenants survive, the
- * servers, the other sites, and the tenants.
+ * The first page. Its first screen has what is wrong, a recent failover, what the tenants survive, and the
+ * first tenants. Below are the log's path, the servers and the other sites.
  */
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
-import { type Cause, causeHarm, causeTitle } from '../api/status/cause.ts';
 import { atRiskWarningSeconds } from '../api/status/lags.ts';
-import type { Overview, RemoteSite } from '../api/status/overview-types.ts';
+import type { RemoteSite } from '../api/status/overview-types.ts';
 import type { Question } from '../api/status/survival-types.ts';
 import { countText } from '../base/quantities.ts';
 import { SiteAnswers } from './answers.tsx';
+import { Banners } from './banners.tsx';
 import { FailoverNotice } from './failover-notice.tsx';
 import { ProxyCard } from './proxy-card.tsx';
 import { Replication } from './replication.tsx';
 import { Servers } from './servers.tsx';
+import { SiteActions } from './site-actions.tsx';
 import { SitePanel } from './site-panel.tsx';
 import { TenantTable } from './tenant-table.tsx';
-import { AdviceList, Named, type PageProps } from './widgets.tsx';
-
-/** Nothing is broken. A layout that survives less, such as one server, is grey: the operator chose it. */
-function CalmNotice({ headline, nextSteps, survival }: Overview): JSX.Element {
-  const isProtected = survival !== null && Object.values(survival).every(({ verdict }) => verdict === 'yes');
-  return (
-    <section class={`notice ${isProtected ? 'ok' : 'idle'}`}>
-      <h1>
-        <Named text={headline} />
-      </h1>
-      <AdviceList texts={nextSteps} />
-    </section>
-  );
-}
-
-const CauseNotice = ({ cause, time }: { cause: Cause; time: number }): JSX.Element => (
-  <section class={`notice ${cause.severity}`}>
-    <h1>
-      <Named text={causeTitle(cause, time * 1_000)} />
-    </h1>
-    <AdviceList texts={[causeHarm(cause).join(' '), cause.nextStep ?? ''].filter(text => text !== '')} />
-  </section>
-);
+import type { PageProps } from './widgets.tsx';
 
 export function OverviewPage({ overview, isStale }: PageProps): JSX.Element {
   const {
     time,
     causes = [],
+    inProgress,
     survival,
     autoFailover,
     remoteSites,
@@ -57,22 +37,32 @@ export function OverviewPage({ overview, isStale }: PageProps): JSX.Element {
     setLacking(question);
     document.getElementById('tenants')?.scrollIntoView();
   };
-  // At a standby site, the tenants' lag matters more than the load of the servers.
-  const isStandby = logPaths.length > 0;
-  const servers = <Servers overview={overview} isStale={isStale} />;
   return (
     <>
-      {!isStale && causes.length === 0 && <CalmNotice {...overview} />}
-      {!isStale && causes.map(cause => <CauseNotice key={cause.problem} cause={cause} time={time} />)}
+      {!isStale && <Banners overview={overview} />}
       {failover !== undefined && <FailoverNotice failover={failover} now={time} />}
+      {survival !== null && (
+        <SiteAnswers
+          survival={survival}
+          autoFailover={autoFailover}
+          hasFixes={causes.length === 0 && inProgress === undefined}
+          isStale={isStale}
+          onList={list}
+        />
+      )}
+      <TenantTable
+        overview={overview}
+        isStale={isStale}
+        lacking={lacking}
+        onListAll={() => setLacking(undefined)}
+      >
+        <SiteActions overview={overview} />
+      </TenantTable>
       {earlierFailovers.map(each => (
         <FailoverNotice key={each.time} failover={each} now={time} />
       ))}
-      {isStandby && <Replication overview={overview} isStale={isStale} />}
-      {survival !== null && (
-        <SiteAnswers survival={survival} autoFailover={autoFailover} isStale={isStale} onList={list} />
-      )}
-      {!isStandby && servers}
+      {logPaths.length > 0 && <Replication overview={overview} isStale={isStale} />}
+      <Servers overview={overview} isStale={isStale} />
       <div class="sites">
         {remoteSites
           .filter(({ addresses, role }) => role !== 'primary' || addresses.length > 0)
@@ -84,13 +74,6 @@ export function OverviewPage({ overview, isStale }: PageProps): JSX.Element {
         ))}
         <SitePanel overview={overview} />
       </div>
-      <TenantTable
-        overview={overview}
-        isStale={isStale}
-        lacking={lacking}
-        onListAll={() => setLacking(undefined)}
-      />
-      {isStandby && servers}
     </>
   );
 }

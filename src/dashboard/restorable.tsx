@@ -36,10 +36,13 @@ export function Restorable({
   time: number;
 }): JSX.Element {
   const { name, archive } = info;
-  const { value: listing, error } = useLoaded(
-    async () => ({ ...(await api.call('archive-list', { name })), time }),
-    `${archive?.lastBackupTime} ${answer.verdict} ${answer.restorableFrom} ${Math.floor(time / reloadMs)}`,
+  // A request to a failing store would only time out.
+  const isFailing = archive?.fault === 'unavailable';
+  const { value, error } = useLoaded(
+    async () => (isFailing ? null : { ...(await api.call('archive-list', { name })), time }),
+    `${isFailing} ${archive?.lastBackupTime} ${answer.verdict} ${answer.restorableFrom} ${Math.floor(time / reloadMs)}`,
   );
+  const listing = isFailing ? null : value;
   return (
     <section class="card">
       <h2>
@@ -49,7 +52,10 @@ export function Restorable({
       {error === null && listing !== null ? (
         <Listing name={name} {...listing} />
       ) : (
-        <Pending error={error} text="Reading the archive…" />
+        <Pending
+          error={isFailing ? null : error}
+          text={isFailing ? 'Unknown while the archive fails.' : 'Reading the archive…'}
+        />
       )}
     </section>
   );

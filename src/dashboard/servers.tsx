@@ -1,9 +1,8 @@
 /** The servers of this site with their load, and the busiest tenants. */
 import type { JSX } from 'preact';
-import { useEffect, useState } from 'preact/hooks';
 import type { ServerLoad, ServerSummary } from '../api/status/overview-types.ts';
 import { bytesText, countText } from '../base/quantities.ts';
-import { api, useLoaded } from './live.ts';
+import { api, useLoaded, useNow } from './live.ts';
 import { type PageProps, sentence, Sparkline } from './widgets.tsx';
 
 /** The load has its own interval, because its cost does not grow with the number of tenants. */
@@ -16,7 +15,8 @@ const loopback = /^(127\.|localhost:|\[::1\])/;
 
 const serverHealth = { up: 'ok', stopped: 'warning', down: 'critical' } as const;
 
-const rateText = (rate: number): string => `${rate < 10 ? rate : Math.round(rate).toLocaleString('en')}/s`;
+export const rateText = (rate: number): string =>
+  `${rate < 10 ? rate : Math.round(rate).toLocaleString('en')}/s`;
 const msText = (ms: number): string => `${ms.toFixed(ms < 100 ? 1 : 0)} ms`;
 
 const series = [
@@ -32,12 +32,7 @@ const rolesText = (primaries: number, standbys: number): string =>
   ].join(', ');
 
 export function Servers({ overview: { site, servers, counts }, isStale }: PageProps): JSX.Element {
-  const [tick, setTick] = useState(0);
-  useEffect(() => {
-    const timer = setInterval(() => setTick(Date.now()), reloadMs);
-    return () => clearInterval(timer);
-  }, []);
-  const { value, error } = useLoaded(() => api.load(), String(tick));
+  const { value, error } = useLoaded(() => api.load(), String(useNow(reloadMs)));
   const load = isStale || error !== null ? null : value;
   return (
     <section class="card">

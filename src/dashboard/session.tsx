@@ -1,6 +1,7 @@
 /** Who is logged in, what they may do, and the way out. */
 import { createContext, type JSX } from 'preact';
 import { useContext } from 'preact/hooks';
+import { ownTokenName } from '../api/cluster/event-types.ts';
 import type { ApiClient } from '../client/api-client.ts';
 import { api } from './live.ts';
 import { postNotice } from './notices.tsx';
@@ -22,7 +23,7 @@ function logOut(): void {
 export const Account = ({ name, scope }: SessionInfo): JSX.Element => (
   <span class="account">
     <span class="muted" title="The API token that asked for the login URL">
-      {name}
+      {name === ownTokenName ? "Server's token" : name}
       {scope !== 'operate' && ', read-only'}
     </span>
     <button type="button" class="link" onClick={logOut}>

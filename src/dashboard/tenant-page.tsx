@@ -1,8 +1,10 @@
-/** One tenant: its lag now and over time, its replication, its replicas, and its role changes. */
+/** One tenant: its load, its lag now and over time, its replication, its replicas, and its role changes. */
 
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import type { HistoryRange, TenantDetail, TenantSummary } from '../api/status/overview-types.ts';
+import { sourceAddresses, sourceArchive } from '../api/status/source-site.ts';
+import { syncStatusText } from '../api/status/tenant-attention.ts';
 import type { TenantInfo } from '../api/tenant-types.ts';
 import { isObError } from '../base/errors.ts';
 import { bytesText } from '../base/quantities.ts';
@@ -10,17 +12,20 @@ import { columnstoreText } from '../client/columnstore-text.ts';
 import { protectionText } from '../client/protection-text.ts';
 import { momentText } from '../client/survival-text.ts';
 import { TenantAnswers } from './answers.tsx';
+import { CauseBanner, ProgressBanner } from './banners.tsx';
 import { DrillTrend } from './drill-trend.tsx';
 import { LagCard } from './lag-chart.tsx';
 import { api, useLoaded } from './live.ts';
 import { Restorable } from './restorable.tsx';
 import { RoleChanges } from './role-change.tsx';
 import { RoleHistory } from './role-history.tsx';
+import { TenantLoad } from './tenant-load.tsx';
 import {
   AdviceList,
   dataAtRisk,
   ErrorNotice,
   LagValue,
+  More,
   Named,
   type PageProps,
   Pending,
@@ -35,14 +40,16 @@ export function TenantPage({ name, overview, isStale }: PageProps & { name: stri
     `${overview.time} ${range}`,
   );
   if (detail === null || isObError(error, 'OBS_SERVER_NO_SUCH_TENANT')) return <Pending error={error} />;
-  const { info, summary, replicas, lag, lags } = detail;
+  const { info, summary, cause, replicas, lag, lags } = detail;
   const isPrimary = summary.role === 'PRIMARY';
+  // A standby that follows the archive is not among the followers.
+  const isAlone = info.followers.length === 0 && !overview.remoteSites.some(({ role }) => role === 'standby');
   const figures = [
     { label: 'Data at risk', ...dataAtRisk(summary) },
     {
       label: 'Apply lag',
       lag: lags.apply,
-      absent: isPrimary && info.followers.length === 0 ? 'no standby' : 'unknown',
+      absent: isPrimary && isAlone ? 'no standby' : 'unknown',
     },
     isPrimary
       ? { label: 'Archive lag', lag: lags.archive, absent: info.archive === null ? 'no archive' : 'unknown' }
@@ -54,18 +61,17 @@ export function TenantPage({ name, overview, isStale }: PageProps & { name: stri
         <h1>
           {name} <RoleBadge role={summary.role} />
         </h1>
-        <RoleChanges info={info} site={overview.site} />
+        <RoleChanges info={info} actions={summary.actions} site={overview.site} />
       </div>
       {error !== null && !isStale && <ErrorNotice error={error} />}
-      {summary.problem !== null && !isStale && error === null && (
-        <section class={`notice ${summary.health}`}>
-          <h2>
-            <Named text={sentence(summary.problem)} />
-          </h2>
-          {summary.nextStep !== null && <AdviceList texts={[summary.nextStep]} />}
-        </section>
-      )}
-      <TenantAnswers name={name} survival={summary.survival} isStale={isStale || error !== null} />
+      {!isStale && error === null && <Banner summary={summary} cause={cause} time={overview.time} />}
+      <TenantAnswers
+        name={name}
+        survival={summary.survival}
+        hasFixes={cause === undefined && summary.health !== 'critical'}
+        isStale={isStale || error !== null}
+      />
+      <TenantLoad name={name} isStale={isStale} />
       <dl class="figures">
         {figures.map(figure => (
           <div class="card" key={figure.label}>
@@ -93,7 +99,45 @@ export function TenantPage({ name, overview, isStale }: PageProps & { name: stri
   );
 }
 
+function Banner({
+  summary,
+  cause,
+  time,
+}: Pick<TenantDetail, 'summary' | 'cause'> & { time: number }): JSX.Element | null {
+  const { problem, nextStep, health, isPassing } = summary;
+  if (cause !== undefined) return <CauseBanner cause={cause} time={time} />;
+  if (problem === null) return null;
+  if (isPassing) return <ProgressBanner text={sentence(problem)} />;
+  return (
+    <section class={`notice ${health}`}>
+      <h2>
+        <Named text={sentence(summary.summary ?? problem)} />
+      </h2>
+      {nextStep !== null && <AdviceList texts={[nextStep]} />}
+      {summary.summary !== undefined && <More label="Show the error" texts={[problem]} />}
+    </section>
+  );
+}
+
+const archiveStateText: Readonly<Record<string, string>> = {
+  PREPARE: 'starting',
+  BEGINNING: 'starting',
+  DOING: 'running',
+  INTERRUPTED: 'interrupted',
+  SUSPENDING: 'pausing',
+  SUSPEND: 'paused',
+  STOPPING: 'stopping',
+  STOP: 'stopped',
+};
+
+function archiveText({ role, archive }: Pick<TenantInfo, 'role' | 'archive'>): string {
+  if (archive === null || archive.dest === 'none') return 'none at this site';
+  const isIdle = role !== 'PRIMARY' && archive.state === 'PREPARE';
+  return `${archive.dest}: ${isIdle ? 'used while this site is primary' : archiveStateText[archive.state]}`;
+}
+
 function Replication({
+  role,
   roleEpoch,
   log,
   standby,
@@ -115,10 +159,15 @@ function Replication({
       `${momentText(degraded.from)} until ${degraded.to === null ? 'now' : momentText(degraded.to)}`,
     ]);
   if (standby !== null) {
-    const { source, transport, syncStatus, lag } = standby;
+    const { transport, syncStatus, lag } = standby;
+    const source = [sourceAddresses(standby), sourceArchive(standby)].filter(each => each !== undefined);
+    const state = sentence(syncStatusText[syncStatus]);
     rows.push(
-      ['Source', source ?? 'none'],
-      ['Sync status', transport === null ? syncStatus : `${syncStatus}, over the ${transport}`],
+      ['Source', source.join(' and ') || 'none'],
+      [
+        'Sync status',
+        transport === null || syncStatus !== 'NORMAL' ? state : `${state}, over the ${transport}`,
+      ],
     );
     rows.push(['Last contact', lag.datumTime === null ? 'never' : momentText(lag.datumTime)]);
   }
@@ -127,7 +176,7 @@ function Replication({
       'Standby',
       `${site}: ${connected ? `${bytesText(Math.max(0, log.endLsn - ackedLsn))} behind` : 'not connected'}`,
     ]);
-  rows.push(['Archive', archive === null ? 'none at this site' : `${archive.dest}: ${archive.state}`]);
+  rows.push(['Archive', archiveText({ role, archive })]);
   return (
     <section class="card">
       <h2>Replication</h2>

@@ -1,9 +1,10 @@
 /** The tenants, worst first. The server selects rows, so page and response size do not grow with tenants. */
-import type { JSX } from 'preact';
+import type { ComponentChildren, JSX } from 'preact';
 import { useState } from 'preact/hooks';
-import type { TenantSummary } from '../api/status/overview-types.ts';
+import type { Overview, TenantSummary } from '../api/status/overview-types.ts';
 import { type Question, questions, questionText } from '../api/status/survival-types.ts';
 import { ageText, bytesText, secondsText } from '../base/quantities.ts';
+import { tenantText } from '../client/event-text.ts';
 import { VerdictMark } from './answers.tsx';
 import { api, pageRows, useLoaded, useParameter } from './live.ts';
 import {
@@ -19,23 +20,28 @@ import {
   Table,
 } from './widgets.tsx';
 
+/** Few enough that the rest of the page stays near. */
+const firstRows = 8;
 const rowsMax = 500;
 
 interface TableProps extends PageProps {
   /** Only the tenants that may not survive this are listed. */
   readonly lacking: Question | undefined;
   readonly onListAll: () => void;
+  /** The buttons beside the search. */
+  readonly children: ComponentChildren;
 }
 
-export function TenantTable({ overview, isStale, lacking, onListAll }: TableProps): JSX.Element {
+export function TenantTable({ overview, isStale, lacking, onListAll, children }: TableProps): JSX.Element {
   const [search, setSearch] = useParameter('search');
-  const [limit, setLimit] = useState(pageRows);
+  const [limit, setLimit] = useState(firstRows);
   const isSelected = search !== '' || limit > pageRows || lacking !== undefined;
   const { value, error } = useLoaded(
     async () => (isSelected ? api.overview({ search, limit, lacking }) : null),
     isSelected ? JSON.stringify([search, limit, lacking, overview.time]) : '',
   );
-  const { tenants, counts } = (isSelected ? value : null) ?? overview;
+  const { tenants: listed, counts, causes } = (isSelected ? value : null) ?? overview;
+  const tenants = listed.slice(0, limit);
   const left = counts.matching - tenants.length;
   return (
     <section class="card tenants" id="tenants">
@@ -43,6 +49,7 @@ export function TenantTable({ overview, isStale, lacking, onListAll }: TableProp
         <h2>
           Tenants <span class="muted">{overview.counts.all}</span>
         </h2>
+        {children}
         <input
           type="search"
           placeholder="Search"
@@ -75,7 +82,7 @@ export function TenantTable({ overview, isStale, lacking, onListAll }: TableProp
         }}
       >
         {tenants.map(tenant => (
-          <Row key={tenant.name} tenant={tenant} isStale={isStale || error !== null} />
+          <Row key={tenant.name} tenant={tenant} causes={causes} isStale={isStale || error !== null} />
         ))}
       </Table>
       {counts.all === 0 && (
@@ -86,7 +93,7 @@ export function TenantTable({ overview, isStale, lacking, onListAll }: TableProp
       {search !== '' && counts.matching === 0 && <p class="muted">No tenant matches “{search}”.</p>}
       {left > 0 &&
         (limit < rowsMax ? (
-          <button type="button" onClick={() => setLimit(Math.min(rowsMax, limit * 2))}>
+          <button type="button" onClick={() => setLimit(Math.min(rowsMax, Math.max(pageRows, limit * 2)))}>
             Show more ({left} left)
           </button>
         ) : (
@@ -96,15 +103,32 @@ export function TenantTable({ overview, isStale, lacking, onListAll }: TableProp
   );
 }
 
-function Row({ tenant, isStale }: { tenant: TenantSummary; isStale: boolean }): JSX.Element {
-  const { name, role, health, problem, survival, backupAgeSeconds, databaseBytes, trend } = tenant;
+/** A row does not repeat a banner, and only has the mark of its cause. */
+function Row(props: { tenant: TenantSummary; causes: Overview['causes']; isStale: boolean }): JSX.Element {
+  const { tenant, causes, isStale } = props;
+  const {
+    name,
+    role,
+    health,
+    problem,
+    summary,
+    cause,
+    isPassing,
+    survival,
+    backupAgeSeconds,
+    databaseBytes,
+    trend,
+  } = tenant;
+  const mark = isStale ? undefined : isPassing ? 'busy' : causes?.[cause ?? -1]?.severity;
   return (
     <tr>
       <th class="grow">
-        <a href={`#/tenants/${name}`}>{name}</a>
-        {problem !== null && !isStale && (
+        <a href={`#/tenants/${name}`} class={mark && `status ${mark}`}>
+          {tenantText(name)}
+        </a>
+        {problem !== null && !isStale && mark === undefined && (
           <small class={`status symptom ${health}`}>
-            <Named text={sentence(problem)} />
+            <Named text={sentence(summary ?? problem)} />
           </small>
         )}
       </th>

@@ -32,9 +32,24 @@ export const AdviceList = ({ texts }: { texts: readonly string[] }): JSX.Element
     </p>
   ));
 
+/** Texts behind a click. */
+export const More = ({ label, texts }: { label: string; texts: readonly string[] }): JSX.Element | null =>
+  texts.length === 0 ? null : (
+    <details class="more">
+      <summary>{label}</summary>
+      <AdviceList texts={texts} />
+    </details>
+  );
+
 /** Takes the place of a value that has not been loaded. */
 export const Pending = ({ error, text = 'Loading…' }: { error: unknown; text?: string }): JSX.Element =>
   error === null ? <p class="muted">{text}</p> : <ErrorNotice error={error} />;
+
+const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error));
+
+/** These quote the words of the library that checks a request. */
+const isBadInput = (error: unknown): boolean =>
+  isObError(error, 'OBS_API_ARGUMENTS') || isObError(error, 'OBS_API_BAD_REQUEST');
 
 export const ErrorNotice = ({
   error,
@@ -48,9 +63,12 @@ export const ErrorNotice = ({
   <div class="notice critical" role="alert">
     {title !== undefined && <h2>{title}</h2>}
     <strong>
-      <Named text={sentence(error instanceof Error ? error.message : String(error))} />
+      <Named
+        text={isBadInput(error) ? 'The server does not accept this input.' : sentence(messageOf(error))}
+      />
     </strong>
-    {isObError(error) && (
+    {isBadInput(error) && <More label="Show the error" texts={[messageOf(error)]} />}
+    {isObError(error) && !isBadInput(error) && (
       <p>
         <Advice text={error.hint} /> <span class="muted">{error.code}</span>
       </p>

@@ -4,7 +4,7 @@ import type { ReplicaInfo } from '../api/cluster/cluster-types.ts';
 import { jobOutcomes } from '../api/cluster/job-types.ts';
 import { fleetSyncWaitMs, syncRequestSchema } from '../api/proxy/fleet-protocol.ts';
 import { watchRequestSchema, watchResponseSchema } from '../api/proxy/route-protocol.ts';
-import type { ServerLoad, SiteLoad } from '../api/status/overview-types.ts';
+import type { ServerLoad, SiteLoad, TenantLoad, TenantSessions } from '../api/status/overview-types.ts';
 import type { TenantInfo } from '../api/tenant-types.ts';
 import { tenantRecord } from '../archive/catalogue/records.ts';
 import { netAddress } from '../base/address.ts';
@@ -61,7 +61,8 @@ const jobReport = z.object({
 const time = z.int().transform(wallMicros);
 const backup = z.object({
   tenant: text,
-  backupId: text,
+  backupId: text.optional(),
+  error: jobReport.shape.error.optional(),
   isManual: z.boolean(),
   startTime: time,
   endTime: time,
@@ -103,6 +104,11 @@ export const opsCalls = new CallTable({
   'node.lags': atServer(rootCallMs, pageRequest, trusted<Page<Omit<TenantLags, 'name'>>>()),
   'node.replicas': atServer(rootCallMs, pageRequest, trusted<Page<ReplicaInfo>>()),
   'node.load': atServer(loadCallMs, anything, trusted<ServerLoad & Pick<SiteLoad, 'busiest'>>()),
+  'node.activity': atServer(
+    loadCallMs,
+    z.object({ tenant: text }),
+    trusted<TenantSessions & { load: Partial<TenantLoad> & Pick<TenantLoad, 'name'> }>(),
+  ),
   'node.accept-clock': atServer(rootCallMs, anything, anything),
   'node.refreshTokens': atServer(rootCallMs, anything, anything),
   'tenant.users': atLeader(

@@ -5,6 +5,7 @@
  * the cookie too, whatever their port.
  */
 import type { IncomingHttpHeaders } from 'node:http';
+import { ownTokenName } from '../api/cluster/event-types.ts';
 import type { TokenInfo, TokenScope } from '../api/cluster/token-types.ts';
 import type { SignUpRequest } from '../api/sign-up.ts';
 import { ObError } from '../base/errors.ts';
@@ -31,9 +32,6 @@ export interface Credential {
 /** Cookies are not separated by port, so each server on a host needs a name of its own. */
 const cookieName = ({ headers }: HttpRequest): string =>
   `obstandby_session_${/:(\d+)$/.exec(headers.host ?? '')?.[1] ?? 'default'}`;
-
-/** The name of the data directory's token in messages and audit records. No named token can have it. */
-export const ownTokenName = '(http.token)';
 
 export class HttpAccess {
   readonly #secret: string;

@@ -14,7 +14,7 @@ import type { Server as HttpsServer } from 'node:https';
 import type { Socket } from 'node:net';
 import { PassThrough } from 'node:stream';
 import fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from 'fastify';
-import type { Caller } from '../api/cluster/event-types.ts';
+import { type Caller, ownTokenName } from '../api/cluster/event-types.ts';
 import { openApiDocument } from '../api/openapi.ts';
 import { isOperationName, operations, runOperation, type ServerOperations } from '../api/operations.ts';
 import { fleetOperations } from '../api/proxy/fleet-operations.ts';
@@ -35,7 +35,7 @@ import type { ConfigServer } from './config-server/config-server.ts';
 import { addConfigServerRoutes } from './config-server/http-routes.ts';
 import type { Monitor } from './dashboard/monitor.ts';
 import { addDashboardRoutes } from './dashboard/routes.ts';
-import { checkSignUp, HttpAccess, ownTokenName } from './http-access.ts';
+import { checkSignUp, HttpAccess } from './http-access.ts';
 import { HttpAdmission } from './http-admission.ts';
 import { started } from './http-checks.ts';
 import { apiAliveMs, httpHandshakeMs, httpRequestMs } from './limits.ts';
@@ -82,13 +82,20 @@ export interface HttpApiOptions {
 /** The operations with `changes` that a dashboard session may run. */
 const sessionChanges: ReadonlySet<string> = new Set([
   'switchover',
+  'switchover-to-standby',
+  'switchover-to-primary',
   'failover',
+  'reinstate',
   'resume',
   'rollback',
   'site-role-change',
   'group-role-change',
   ...Object.keys(fleetOperations),
 ]);
+
+/** A session may not choose the source from which `reinstate` replaces a tenant's data. */
+const isSessionChange = (verb: string, body: unknown): boolean =>
+  sessionChanges.has(verb) && !(verb === 'reinstate' && Object.hasOwn(Object(body), 'source'));
 
 /**
  * HTTP statuses of the errors that a route throws. Any other `ObError` is 400 if its kind is `invalid`, and
@@ -251,7 +258,7 @@ export class HttpApi {
       return this.#refuse(reply, new ObError('OBS_API_NO_SUCH_VERB', { verb }), 404);
     }
     const { changes } = operations[verb];
-    const needs = !changes || sessionChanges.has(verb) ? 'session' : 'token';
+    const needs = !changes || isSessionChange(verb, request.body) ? 'session' : 'token';
     const isSignUp = verb === 'tenant-sign-up';
     const scope = changes ? 'operate' : 'read';
     const { kind, token } = this.#access.check(request, needs, isSignUp ? 'sign-up' : scope);

@@ -25,7 +25,7 @@ interface BackupRequest {
   readonly location: string;
   readonly reuse: BackupReuse | undefined;
   readonly progress: Progress;
-  /** Called for a new backup that no job has asked for. */
+  /** Called for a new or failed backup that no job has asked for. */
   readonly onBackup: (backup: UnscheduledBackup) => void;
 }
 
@@ -47,7 +47,7 @@ export function backUpTenant(
 ): Promise<BackupOutcome> {
   const run = async (): Promise<BackupOutcome> => {
     const { archive } = userTenant;
-    const backup = (): Promise<BackupOutcome> => backUp(host, userTenant, request);
+    const backup = (): Promise<BackupOutcome> => recorded(host, userTenant, request);
     return archive.dest?.location === request.location ? archive.whileBackingUp(backup) : backup();
   };
   if (request.reuse === undefined) return run();
@@ -83,13 +83,34 @@ export async function backUpIfRecycled(
   }
 }
 
+/** A job records its own runs. It reuses only the backups since its run was queued. */
+async function recorded(
+  host: TenantHost,
+  userTenant: UserTenant,
+  request: BackupRequest,
+): Promise<BackupOutcome> {
+  const { reuse, onBackup } = request;
+  if ((reuse?.since ?? 0) !== 0) return backUp(host, userTenant, request);
+  const run = { tenant: userTenant.record.name, isManual: reuse === undefined, startTime: host.clock.wall() };
+  try {
+    const outcome = await backUp(host, userTenant, request);
+    if (outcome.reusedFrom === undefined)
+      onBackup({ ...run, backupId: outcome.backupId, endTime: host.clock.wall() });
+    return outcome;
+  } catch (error) {
+    if (!isSurvivable(error)) throw error;
+    const { code, message, hint } = error;
+    onBackup({ ...run, error: { code, message, hint }, endTime: host.clock.wall() });
+    throw error;
+  }
+}
+
 async function backUp(
   host: TenantHost,
   userTenant: UserTenant,
   request: BackupRequest,
 ): Promise<BackupOutcome> {
-  const { location, reuse, progress, onBackup } = request;
-  const startTime = host.clock.wall();
+  const { location, reuse, progress } = request;
   const { name, incarnation } = userTenant.record;
   const { row } = userTenant.role.view();
   mustKeepEncryption(userTenant, row, location);
@@ -121,14 +142,8 @@ async function backUp(
     const record = found ?? (await write(host, userTenant, { ...archive, head }, progress));
     if (isOwnDest) userTenant.leadership?.archive.noteBackup(record.wall);
     const outcome = { backupId: record.backupId, startLsn: record.start.lsn, minimumScn: record.minimum.scn };
-    if (found !== undefined)
-      return { ...outcome, reusedFrom: found.siteId === host.siteId ? 'this-site' : 'other-site' };
-    // A job reuses only the backups since its run was queued.
-    if ((reuse?.since ?? 0) === 0) {
-      const times = { startTime, endTime: host.clock.wall() };
-      onBackup({ tenant: name, backupId: record.backupId, isManual: reuse === undefined, ...times });
-    }
-    return outcome;
+    if (found === undefined) return outcome;
+    return { ...outcome, reusedFrom: found.siteId === host.siteId ? 'this-site' : 'other-site' };
   });
 }
 

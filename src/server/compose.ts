@@ -565,6 +565,7 @@ async function createHttpBackend(
     instruments,
     identity: { version, cluster_name: config.clusterName, zone: config.zone },
     connections: () => ({ open: frontEnd.connectionCount, max: frontEnd.limits.connectionsMax }),
+    sessionsOf: tenant => frontEnd.sessionsOf(tenant),
   });
   context.shutdown.add('monitor', () => monitor.close());
   const notifier = startNotifier(parts, monitor);

@@ -7,9 +7,10 @@ import { createServer, type Server, type Socket } from 'node:net';
 import { createSecureContext, type SecureContext } from 'node:tls';
 import type { Caller } from '../api/cluster/event-types.ts';
 import type { ServerOperations } from '../api/operations.ts';
+import type { TenantSessions } from '../api/status/overview-types.ts';
 import { must } from '../base/assert.ts';
 import { ObError } from '../base/errors.ts';
-import { connectionsAlwaysAdmitted } from '../base/limits.ts';
+import { connectionsAlwaysAdmitted, shownStatementsMax } from '../base/limits.ts';
 import type { MonoMs } from '../base/scalars.ts';
 import { encodeEarlyError } from '../mysql/answers.ts';
 import type { AuthenticationPlugin } from '../mysql/handshake.ts';
@@ -30,6 +31,7 @@ import type { TenantAccess, TenantDirectory } from './directory.ts';
 import { type FrontEndLimits, frontEndLimits } from './front-end-limits.ts';
 import type { SessionRow, StatementServices } from './plan.ts';
 import { SlowLog } from './running-statement.ts';
+import { loggedText } from './shown-text.ts';
 import type { SqlObserver } from './session-host.ts';
 
 export interface MysqlFrontEndOptions extends ServicePorts {
@@ -173,6 +175,28 @@ export class MysqlFrontEnd implements ConnectionHost {
   sessions(): readonly SessionRow[] {
     const now = this.clock.now();
     return [...this.#connections.values()].flatMap(connection => connection.row(now) ?? []);
+  }
+
+  /** For the dashboard, so without values. */
+  sessionsOf(tenant: string): TenantSessions {
+    const rows = this.sessions().filter(row => row.tenant === tenant);
+    const running = rows
+      .filter(row => row.statement !== undefined || (row.inTransaction && row.seconds > 0))
+      .sort((one, other) => other.seconds - one.seconds)
+      .slice(0, shownStatementsMax)
+      .map(({ seconds, user, connectionId: connection, statement }) => ({
+        ms: seconds * 1_000,
+        user,
+        connection,
+        statement: statement === undefined ? null : loggedText(statement, false, undefined),
+      }));
+    const inTransaction = rows.filter(row => row.inTransaction).length;
+    return {
+      sessions: rows.length,
+      inTransaction,
+      running,
+      slow: this.slowLog.recent(tenant, this.clock.now()),
+    };
   }
 
   /** A proxy chooses the ids of its sessions, so they are not the keys of `#connections`. */

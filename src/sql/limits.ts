@@ -144,3 +144,6 @@ export const slowStatementMs = 1_000;
 export const slowLogWindowMs = 60_000;
 export const slowLinesMax = 60;
 export const slowLinesPerTenantMax = 6;
+/** A server keeps this many of those lines for the dashboard, for this long. */
+export const keptSlowLinesMax = 1_000;
+export const keptSlowLineMs = 3_600_000;

@@ -1,8 +1,17 @@
 /** Tracks the statement that a connection runs, for the process list, and logs it if it was slow. */
+import type { StatementInfo } from '../api/status/overview-types.ts';
 import { isObError } from '../base/errors.ts';
+import { shownStatementsMax } from '../base/limits.ts';
 import type { Clock } from '../platform/clock.ts';
 import type { Logger } from '../platform/logger.ts';
-import { slowLinesMax, slowLinesPerTenantMax, slowLogWindowMs, slowStatementMs } from './limits.ts';
+import {
+  keptSlowLineMs,
+  keptSlowLinesMax,
+  slowLinesMax,
+  slowLinesPerTenantMax,
+  slowLogWindowMs,
+  slowStatementMs,
+} from './limits.ts';
 import type { Session } from './session.ts';
 import { loggedText } from './shown-text.ts';
 
@@ -13,12 +22,14 @@ export class SlowLog {
   #tenants: string[] = [];
   #windowEndMs = Number.NEGATIVE_INFINITY;
   #omitted = 0;
+  /** Oldest first. */
+  readonly #kept: { readonly tenant: string; readonly atMs: number; readonly line: StatementInfo }[] = [];
 
   constructor(logger: Logger) {
     this.#logger = logger;
   }
 
-  add(tenant: string, nowMs: number, fields: () => object): void {
+  add(tenant: string, nowMs: number, fields: () => StatementInfo): void {
     if (nowMs >= this.#windowEndMs) [this.#tenants, this.#windowEndMs] = [[], nowMs + slowLogWindowMs];
     const own = this.#tenants.filter(each => each === tenant);
     if (this.#tenants.length >= slowLinesMax || own.length >= slowLinesPerTenantMax) {
@@ -26,8 +37,21 @@ export class SlowLog {
       return;
     }
     this.#tenants.push(tenant);
-    this.#logger.info({ tenant, ...fields(), omitted: this.#omitted || undefined }, 'slow statement');
+    const line = fields();
+    if (this.#kept.push({ tenant, atMs: nowMs, line }) > keptSlowLinesMax) this.#kept.shift();
+    // The logger adds its own time.
+    const { time: _time, ...logged } = line;
+    this.#logger.info({ tenant, ...logged, omitted: this.#omitted || undefined }, 'slow statement');
     this.#omitted = 0;
+  }
+
+  /** The newest first. */
+  recent(tenant: string, nowMs: number): StatementInfo[] {
+    return this.#kept
+      .filter(each => each.tenant === tenant && nowMs - each.atMs < keptSlowLineMs)
+      .slice(-shownStatementsMax)
+      .map(({ line }) => line)
+      .reverse();
   }
 }
 
@@ -67,6 +91,7 @@ export class RunningStatement {
   #logSlow(text: string, ms: number, error: unknown): void {
     const { owner, settings } = this.#session;
     this.#log.add(owner.tenant.name, this.#clock.now(), () => ({
+      time: this.#clock.wall(),
       user: owner.user,
       connection: owner.connectionId,
       ms: Math.round(ms),

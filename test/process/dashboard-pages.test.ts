@@ -9,7 +9,7 @@ import { tenantInfo } from '../support/tenant-info.ts';
 
 const longName = 'n'.repeat(62);
 const noLag = { seconds: 0, bytes: 0 };
-const standbyOf = (source: string) => ({
+const standbyOf = (source: string, more = {}) => ({
   tenants: async () => [
     tenantInfo({
       name: longName,
@@ -20,6 +20,7 @@ const standbyOf = (source: string) => ({
         syncStatus: 'NORMAL',
         comment: '',
         lag: { transport: noLag, flush: noLag, apply: noLag, datumTime: null },
+        ...more,
       },
     }),
   ],
@@ -69,7 +70,7 @@ describe.runIf(isPresent('the dashboard test', ['chromium']))("the dashboard's p
   test('a value that is not renewed is shown as unknown', async () => {
     await using site = await open(paired);
     await site.page.getByRole('link', { name: longName }).click();
-    await site.shows(/site\?\s+Yes/);
+    await site.shows(/site\?\s+Yes.*Role epoch/s);
     await site.page.route('**/dashboard/tenants/*', () => {});
     await site.shows(/out of date.*site\?\s+Unknown.*Data at risk\s*unknown/s);
   });
@@ -90,7 +91,7 @@ describe.runIf(isPresent('the dashboard test', ['chromium']))("the dashboard's p
     await page.getByLabel('to confirm').fill('rome');
     expect(await button('Start failover').isDisabled()).toBe(true);
     lagMs = 37_500;
-    await shows('The largest possible loss of a tenant is 37.5 s');
+    await shows('a tenant loses at most 37.5 s');
     await page.getByLabel('--max-lag').fill('5');
     await shows('Give a time with its unit');
     await page.getByLabel('--max-lag').fill('');
@@ -103,11 +104,52 @@ describe.runIf(isPresent('the dashboard test', ['chromium']))("the dashboard's p
     await expect.poll(() => page.getByRole('alert').count()).toBe(0);
   });
 
-  test('a site that shares only an archive gets the commands of a switchover', async () => {
-    await using site = await open(standbyOf('LOCATION=file:///mnt/archive'));
-    await site.shows('obstandby switchover --all --to-primary');
-    await site.button('Failover all…').waitFor();
-    expect(await site.button('Switchover all…').count()).toBe(0);
+  test('--force does not hide a living primary, and without it the failover cannot start', async () => {
+    const changeRoles = async ({ force }) => [
+      { tenant: longName, state: force ? 'planned' : 'failed', detail: force ? '' : 'it is alive', ms: 0 },
+    ];
+    await using site = await open({ ...paired, changeRoles });
+    const { page, shows, button } = site;
+    await button('Failover all…').click();
+    await page.getByLabel('to confirm').fill('rome');
+    await shows('1 failed');
+    expect(await button('Start failover').isDisabled()).toBe(true);
+    await page.getByLabel('Skip every check').check();
+    await shows(/Only --force gets past this: it is alive.*1 planned/s);
+  });
+
+  test('a site that shares only an archive finishes a switchover once the primary is sealed', async () => {
+    const primaryLife = { isSealed: false };
+    const verifies = [];
+    await using site = await open({
+      ...standbyOf('LOCATION=file:///mnt/archive', { primaryLife }),
+      switchoverToPrimary: async (_name, { verify }) => {
+        verifies.push(verify);
+        return [];
+      },
+    });
+    const { page, shows, button } = site;
+    await button('Failover all…').waitFor();
+    expect(await button('switchover').count()).toBe(0);
+    primaryLife.isSealed = true;
+    await button('Finish switchover of all…').click();
+    await page.getByLabel('to confirm').fill('rome');
+    await button('Start second half').click();
+    await shows('1 done');
+    expect([verifies[0], verifies.filter(verify => !verify)]).toEqual([true, [false]]);
+  });
+
+  test('the first screen has a cause, the answers and a tenant, whose page shows its load', async () => {
+    const source = 'SERVICE=oslo:2882 USER=root@t';
+    await using site = await open(standbyOf(source, { syncStatus: 'CHECK NETWORK', comment: 'refused' }));
+    const { page, shows } = site;
+    await page.setViewportSize({ width: 1280, height: 800 });
+    await page.locator('.banners').waitFor();
+    const link = page.locator('#tenants').getByRole('link', { name: longName });
+    const { y, height } = await link.boundingBox();
+    expect(y + height).toBeLessThan(800);
+    await link.click();
+    await shows(/Sessions: 2, 1 in a transaction.*Now\s+4\.0 s.*UPDATE orders SET paid = \?/s);
   });
 
   test('a reader is named, is offered no change, and logs out', async () => {
@@ -131,7 +173,18 @@ describe.runIf(isPresent('the dashboard test', ['chromium']))("the dashboard's p
     });
     const events = [
       event('ROLE', 'ROLE_CHANGE', 'shop-1', { from: 'STANDBY', to: 'PRIMARY', epoch: 2 }),
-      event('AUDIT', 'site-role-change', null, { caller: 'alice', via: 'token', outcome: 'OK' }),
+      event('AUDIT', 'site-role-change', null, {
+        caller: 'alice',
+        via: 'token',
+        outcome: 'OK',
+        changed: 'shop-1',
+      }),
+      event('AUDIT', 'site-role-change', null, {
+        caller: 'bob',
+        via: 'token',
+        outcome: 'OK',
+        changed: 'shop-0',
+      }),
       event('AUDIT', 'failover', 'shop-2', { caller: 'bob', via: 'token', outcome: 'OK' }),
     ];
     const run = { id: 1, kind: 'restore-test', state: 'succeeded', startTime: null, error: null };

@@ -92,7 +92,7 @@ describe.runIf(isPresent('the dashboard test', ['chromium']))('the dashboard', (
     await using phone = await browser.newPage({ viewport: { width: 390, height: 844 } });
     phone.setDefaultTimeout(60_000);
     await phone.goto((await site.api.loginUrl()).url);
-    await phone.getByRole('button', { name: 'Show more (4950 left)' }).waitFor();
+    await phone.getByRole('button', { name: 'Show more (4992 left)' }).waitFor();
     expect(phone.url()).toBe(`${site.api.url}/`);
     expect(await phone.locator('*').count()).toBeLessThan(2_000);
     expect(await phone.evaluate('document.documentElement.scrollWidth')).toBe(390);

@@ -11,6 +11,16 @@ import { silentLogger } from '../../src/platform/logger.ts';
 import { clusterInfo } from './cluster-info.ts';
 import { tenantInfo } from './tenant-info.ts';
 
+const activity = {
+  sessions: 2,
+  inTransaction: 1,
+  statementsPerSecond: 3,
+  busyPercent: 40,
+  running: [{ ms: 4_000, user: 'app', connection: 7, statement: 'UPDATE orders SET paid = ?' }],
+  slow: [],
+  silentServers: 0,
+};
+
 /** `more` adds operations, or replaces some. The token `reader` may only read. */
 export async function startStubbedSite(count: number, prefix: string, more: object = {}) {
   const ids = Array.from({ length: count }, (_, index) => 1002 + index);
@@ -34,7 +44,7 @@ export async function startStubbedSite(count: number, prefix: string, more: obje
     registered: () => [],
     pastFailovers: { read: async () => [] },
     siteNames: () => ({}),
-    meter: { site: async () => ({ servers: {}, busiest: [] }), stop: () => {} },
+    meter: { site: async () => ({ servers: {}, busiest: [] }), tenant: async () => activity, stop: () => {} },
     history: new LagHistory(),
     save: async () => {},
   });

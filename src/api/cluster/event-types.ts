@@ -21,6 +21,9 @@ export interface EventFilter {
   readonly limit: number;
 }
 
+/** The name of the data directory's token in messages and audit records. No named token can have it. */
+export const ownTokenName = '(http.token)';
+
 export interface Caller {
   readonly via: 'token' | 'dashboard' | 'sql' | 'peer';
   /** The name of the token, user@tenant, an invitation or a paired site. */

@@ -89,6 +89,8 @@ export interface JobList {
   readonly restoreTestTimes?: Readonly<Record<number, WallMicros>>;
   /** With `problemsOnly`. */
   readonly checks?: CheckAges;
+  /** With `problemsOnly`: the jobs that single tenants have paused, and the first of these tenants. */
+  readonly paused?: readonly { readonly kind: JobKind; readonly count: number; readonly first: string }[];
 }
 
 /** A tenant's check is its last successful `verify`, `archive-verify` or `restore-test` job at this site. */

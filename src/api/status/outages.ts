@@ -67,14 +67,22 @@ export const isRefused = (info: TenantInfo): boolean =>
     info.switchoverStatus !== 'NORMAL' ||
     holdsCommits(info));
 
-function lease({ tenants, findings }: OutageFacts): Outage[] {
+function lease({ tenants, findings, site, autoFailover }: OutageFacts): Outage[] {
   const alarm = findings.find(({ cause }) => cause === 'lease');
   if (alarm === undefined) return [];
   const refused = tenants.filter(info => isPrimary(info) && isRefused(info));
+  const info = site?.autoFailover;
+  const waiting = tenants.filter(isCutOff);
+  const isStranded = autoFailover?.state === 'no-lease' && waiting.length > 0 && !tenants.some(isPrimary);
   return [
     {
       cause: 'lease',
       problem: alarm.problem,
+      // A site of standbys has no writes to stop.
+      ...(isStranded && {
+        problem: `This site reaches neither ${info?.site} nor the ${info?.usesArchive ? 'archive' : 'observer'}, so it has no lease to take over`,
+        refusal: `If ${info?.site} is down, no site takes writes for ${countText(waiting.length, 'tenant')}.`,
+      }),
       nextStep: alarm.nextStep,
       tenants: refused,
       refused,

@@ -7,6 +7,7 @@ import type { Cause } from './cause.ts';
 import type { ReplicaInfo } from '../cluster/cluster-types.ts';
 import type { Finding } from './findings.ts';
 import type { ProxyReport } from '../proxy/route-protocol.ts';
+import type { RoleAction } from './role-actions.ts';
 import type { Question, SiteSurvival, Survival } from './survival-types.ts';
 import type { TenantInfo } from '../tenant-types.ts';
 
@@ -37,6 +38,8 @@ export interface TenantSummary {
   readonly cause?: number;
   /** Present if the problem passes by itself. */
   readonly isPassing?: true;
+  /** The role changes that can succeed now. */
+  readonly actions: readonly RoleAction[];
   /** The log that would be lost with the primary's site. Null if unknown, or if no copy exists elsewhere. */
   readonly atRisk: Lag | null;
   readonly databaseBytes: number | null;
@@ -152,6 +155,8 @@ export interface Overview {
   /** That week's other failovers that have lost transactions, or may have. Newest first. */
   readonly earlierFailovers?: readonly FailoverSummary[];
   readonly proxies: readonly ProxySummary[];
+  /** The role changes that can succeed for at least one tenant. */
+  readonly actions?: readonly RoleAction[];
   /** Counts of all tenants, and of those that match the request's `TenantSelection`. */
   readonly counts: Readonly<Record<'all' | 'primaries' | 'standbys' | 'matching', number>>;
   /** The tenants, worst first. */
@@ -195,6 +200,34 @@ export interface TenantLoad {
   readonly busyPercent: number;
 }
 
+/** A client's statement, with `?` for each value. */
+export interface StatementInfo {
+  /** When it ended, in microseconds since 1970. Absent while it runs. */
+  readonly time?: number;
+  readonly ms: number;
+  readonly user: string;
+  readonly connection: number;
+  /** Null for a session that runs none, but keeps its transaction open. */
+  readonly statement: string | null;
+  /** The error, if it failed. */
+  readonly code?: string | undefined;
+}
+
+/** A tenant's clients, at one server or at the whole site. */
+export interface TenantSessions {
+  readonly sessions: number;
+  readonly inTransaction: number;
+  /** The longest first. */
+  readonly running: readonly StatementInfo[];
+  /** The newest first. */
+  readonly slow: readonly StatementInfo[];
+}
+
+export interface TenantActivity extends TenantSessions, Omit<TenantLoad, 'name'> {
+  /** The number of servers that are left out, because they have not responded. */
+  readonly silentServers: number;
+}
+
 export const lagSeries = ['atRisk', 'transport', 'flush', 'apply', 'archive'] as const;
 export type LagSeries = (typeof lagSeries)[number];
 
@@ -214,6 +247,8 @@ export interface LagChart {
 export interface TenantDetail {
   readonly info: TenantInfo;
   readonly summary: TenantSummary;
+  /** The cause that explains its problem, if one does. */
+  readonly cause?: Cause | undefined;
   readonly replicas: readonly {
     readonly address: string;
     readonly sqlAddress: string | null;

@@ -61,7 +61,7 @@ export function unwritableObserver(
   unwritable: ReadonlySet<string>,
   site: string,
 ): SiteFinding | null {
-  if (!unwritable.values().some(dest => isSameArchive(observer, dest))) return null;
+  if (![...unwritable].some(dest => isSameArchive(observer, dest))) return null;
   return {
     subject: 'automatic failover',
     problem: `${site} cannot write to the archive, which is the observer`,

@@ -4,6 +4,7 @@ import { whyNotFollowing } from '../../api/tenant-batch.ts';
 import type { TenantInfo } from '../../api/tenant-types.ts';
 import { isObError } from '../../base/errors.ts';
 import { bytesText } from '../../base/quantities.ts';
+import { isWhole, reinstateLines } from '../../client/reinstate-text.ts';
 import {
   forEachTenant,
   type ManyTenants,
@@ -147,24 +148,6 @@ export function drillMany(
     return { state: hasPassed(outcome) ? 'done' : 'incomplete', detail, ...outcome };
   });
 }
-
-function reinstateLines(outcome: ReinstateOutcome, isPlan: boolean): string[] {
-  const { action, primary, saved, lostTransactions } = outcome;
-  if (action === 'none') return ['already follows its source'];
-  if (action === 'follow') return [`${isPlan ? 'would follow' : 'follows'} ${primary}, and has lost nothing`];
-  const lost = `lost transactions: ${lostTransactions ?? 'unknown'}`;
-  if (saved === null)
-    return [`would save ${bytesText(outcome.databaseBytes)} (${lost}), rewind and follow ${primary}`];
-  const rows = saved.comparedWith === 'fork' ? 'changed rows' : 'rows that differ from the primary';
-  return [
-    `follows ${primary} after transferring ${bytesText(outcome.transferredBytes)}`,
-    `saved ${saved.database} (${lost})`,
-    `wrote ${saved.report} (${rows}: ${saved.changedRows})`,
-    ...(saved.differences ?? []).map(({ name, reason }) => `not restored: ${name} (${reason})`),
-  ];
-}
-
-const isWhole = ({ saved }: ReinstateOutcome): boolean => (saved?.differences ?? []).length === 0;
 
 const hasPassed = ({ checks }: DrillOutcome): boolean => checks.every(({ passed }) => passed);
 

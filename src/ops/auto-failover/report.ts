@@ -216,7 +216,7 @@ export function infoOf(
 
 /** The most important thing to know about the two sites. */
 function siteFinding(
-  { core, heard, now }: SiteView,
+  { core, heard, now, archive }: SiteView,
   { promote, stay }: FailoverPlan,
   hasReport: boolean,
 ): SiteFinding | null {
@@ -244,11 +244,11 @@ function siteFinding(
   if (core.remainingMs(now) === 0) {
     const takeOver =
       promote.length + stay.length > 0
-        ? ' To take over its tenants, then run obstandby failover --all --primary-down.'
+        ? ` To take over its tenants, then run obstandby failover --all --primary-down${archive ? ' --skip-archive' : ''}.`
         : '';
     return finding(
       `this site has no lease, so its primaries ${stops} nothing`,
-      `Restore the connection to the observer or to ${site}. If both are down and ${site} was not promoted, run obstandby auto-failover disable --force.${takeOver}`,
+      `Restore the connection to the ${archive ? 'archive' : 'observer'} or to ${site}. If both are down and ${site} was not promoted, run obstandby auto-failover disable --force.${takeOver}`,
     );
   }
   if (phase === 'ending') return finding('it is being disabled', `Bring the observer or ${site} back.`);

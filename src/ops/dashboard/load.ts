@@ -2,8 +2,15 @@
  * Measures the load of this server at a fixed interval, from the counters behind its metrics, and collects
  * that of the others on request. A sample reads one counter of each open replica, and wakes none.
  */
-import type { ServerLoad, SiteLoad, TenantLoad } from '../../api/status/overview-types.ts';
-import { isObError } from '../../base/errors.ts';
+import type {
+  ServerLoad,
+  SiteLoad,
+  TenantActivity,
+  TenantLoad,
+  TenantSessions,
+} from '../../api/status/overview-types.ts';
+import { isObError, unlessFailed } from '../../base/errors.ts';
+import { shownStatementsMax } from '../../base/limits.ts';
 import type { NodeId } from '../../base/scalars.ts';
 import { clusterCalls } from '../../cluster/calls.ts';
 import type { Clock } from '../../platform/clock.ts';
@@ -30,13 +37,15 @@ export interface LoadMeterOptions {
   readonly cores: number;
   /** NaN if the disk does not respond. */
   readonly freeBytes: () => Promise<number>;
+  /** This server's clients of a tenant. */
+  readonly sessionsOf: (tenant: string) => TenantSessions;
   readonly servers: () => readonly NodeId[];
   readonly calls: NodeCalls;
   readonly clock: Clock;
 }
 
 /** Adds up the loads of each tenant, and ranks the sums. A figure that is missing counts as 0. */
-function busiestOf(loads: readonly (Partial<TenantLoad> & Pick<TenantLoad, 'name'>)[]): TenantLoad[] {
+function ranked(loads: readonly (Partial<TenantLoad> & Pick<TenantLoad, 'name'>)[]): TenantLoad[] {
   const sums = new Map<string, TenantLoad>();
   for (const { name, statementsPerSecond = 0, busyPercent = 0 } of loads) {
     const sum = sums.get(name);
@@ -46,12 +55,10 @@ function busiestOf(loads: readonly (Partial<TenantLoad> & Pick<TenantLoad, 'name
       busyPercent: tenths(busyPercent + (sum?.busyPercent ?? 0)),
     });
   }
-  return [...sums.values()]
-    .sort(
-      (one, other) =>
-        other.busyPercent - one.busyPercent || other.statementsPerSecond - one.statementsPerSecond,
-    )
-    .slice(0, busiestTenantsMax);
+  return [...sums.values()].sort(
+    (one, other) =>
+      other.busyPercent - one.busyPercent || other.statementsPerSecond - one.statementsPerSecond,
+  );
 }
 
 const tenths = (value: number): number => Math.round(value * 10) / 10;
@@ -59,7 +66,8 @@ const tenths = (value: number): number => Math.round(value * 10) / 10;
 export class LoadMeter {
   readonly #options: LoadMeterOptions;
   #samples: ServerLoad['samples'] = [];
-  #busiest: SiteLoad['busiest'] = [];
+  /** The tenants that did any work in the last sample, the busiest first. */
+  #loads: readonly TenantLoad[] = [];
   /** The tenants that ran at least one statement a second in the last sample. */
   #busy: readonly string[] = [];
   readonly #sampler: Periodic;
@@ -72,8 +80,13 @@ export class LoadMeter {
       'node.load': async () => {
         const free = await options.freeBytes();
         const freeBytes = Number.isNaN(free) ? null : free;
-        return { samples: this.#samples, busiest: this.#busiest, cores: options.cores, freeBytes };
+        const busiest = this.#loads.slice(0, busiestTenantsMax);
+        return { samples: this.#samples, busiest, cores: options.cores, freeBytes };
       },
+      'node.activity': ({ tenant }) => ({
+        ...options.sessionsOf(tenant),
+        load: this.#loads.find(({ name }) => name === tenant) ?? { name: tenant },
+      }),
     });
   }
 
@@ -92,7 +105,28 @@ export class LoadMeter {
       }
     };
     await Promise.all(servers().map(ask));
-    return { servers: loads, busiest: busiestOf(tenants) };
+    return { servers: loads, busiest: ranked(tenants).slice(0, busiestTenantsMax) };
+  }
+
+  /** Wakes no tenant. */
+  async tenant(tenant: string): Promise<TenantActivity> {
+    const { calls, servers } = this.#options;
+    const responses = await Promise.all(
+      servers().map(node => unlessFailed(opsCalls.ask(toServer(calls, node), 'node.activity', { tenant }))),
+    );
+    const reports = responses.filter(each => each !== undefined);
+    const [load] = ranked(reports.map(each => each.load));
+    const running = reports.flatMap(each => each.running).sort((one, other) => other.ms - one.ms);
+    const slow = reports.flatMap(each => each.slow).sort((one, other) => (other.time ?? 0) - (one.time ?? 0));
+    return {
+      statementsPerSecond: load?.statementsPerSecond ?? 0,
+      busyPercent: load?.busyPercent ?? 0,
+      sessions: reports.reduce((sum, each) => sum + each.sessions, 0),
+      inTransaction: reports.reduce((sum, each) => sum + each.inTransaction, 0),
+      running: running.slice(0, shownStatementsMax),
+      slow: slow.slice(0, shownStatementsMax),
+      silentServers: responses.length - reports.length,
+    };
   }
 
   stop(): void {
@@ -119,7 +153,7 @@ export class LoadMeter {
         // The count of a replica that has reopened began again at 0.
         return { name, busyPercent: ((total < before ? total : total - before) / ms) * 100 };
       });
-      this.#busiest = busiestOf([
+      this.#loads = ranked([
         ...times.filter(({ name, busyPercent }) => busyPercent >= busyPercentMin || statements.has(name)),
         ...[...statements].map(([name, count]) => ({ name, statementsPerSecond: perSecond(count) })),
       ]);

@@ -11,6 +11,7 @@ import type {
   LagChart,
   Overview,
   SiteLoad,
+  TenantActivity,
   TenantDetail,
 } from '../../api/status/overview-types.ts';
 import type { TenantInfo } from '../../api/tenant-types.ts';
@@ -40,7 +41,7 @@ export interface MonitorOptions {
   readonly proxies: () => Overview['proxies'];
   readonly registered: () => SiteStatus['registered'];
   readonly pastFailovers: Pick<PastFailovers, 'read'>;
-  readonly meter: Pick<LoadMeter, 'site' | 'stop'>;
+  readonly meter: Pick<LoadMeter, 'site' | 'tenant' | 'stop'>;
   readonly history: LagHistory;
   readonly save: (history: LagHistory) => Promise<void>;
   readonly clock: Clock;
@@ -94,6 +95,7 @@ export class Monitor {
     return {
       info,
       summary,
+      cause: overview.causes?.[summary.cause ?? -1],
       replicas: replicasOf(status.cluster, info),
       lags: { ...lagsOf(info), atRisk: summary.atRisk },
       // The history counts any archive, also one that is lost with this site.
@@ -116,6 +118,10 @@ export class Monitor {
 
   load(): Promise<SiteLoad> {
     return this.#options.meter.site();
+  }
+
+  activity(name: string): Promise<TenantActivity> {
+    return this.#options.meter.tenant(name);
   }
 
   async close(): Promise<void> {

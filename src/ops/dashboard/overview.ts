@@ -22,6 +22,7 @@ import type {
   TenantSummary,
 } from '../../api/status/overview-types.ts';
 import { problemText } from '../../api/status/problem.ts';
+import { roleActions, roleActionsAt } from '../../api/status/role-actions.ts';
 import type { RouteLink } from '../../api/proxy/route-protocol.ts';
 import type { SiteInfo } from '../../api/site/site-types.ts';
 import { type JobReport, siteSurvival, survivalIn } from '../../api/status/survival.ts';
@@ -90,7 +91,9 @@ export function overviewOf(
   const alarms = findings.filter(({ area }) => area === 'alarm');
   const others = findings.filter(({ area, transition }) => area !== 'alarm' && transition === undefined);
   const findingsOf = Map.groupBy([...replacedCopies(site).values(), ...findings], ({ tenant }) => tenant);
-  const survivalOf = survivalIn(cluster, jobs, site, tenantTransitions(findings));
+  const transitions = tenantTransitions(findings);
+  const survivalOf = survivalIn(cluster, jobs, site, transitions);
+  const actionsOf = roleActionsAt(tenants, site);
   const summaries = tenants
     .map(info =>
       summarize(info, {
@@ -98,6 +101,7 @@ export function overviewOf(
         trend: trendOf(info),
         survival: survivalOf(info),
         findings: findingsOf.get(info.name) ?? [],
+        actions: transitions.has(info.name) ? [] : actionsOf(info),
         cause: causeIndex.get(diagnosis.causeByTenant.get(info.name)),
       }),
     )
@@ -126,6 +130,11 @@ export function overviewOf(
     nextSteps: [...new Set([...alarmSteps, ...siteSteps, ...tenantSteps(others)])].slice(0, overviewStepsMax),
     servers: serversOf(cluster, summaries),
     proxies,
+    actions: roleActions.filter(
+      action =>
+        (Boolean(site?.interrupted) && (action === 'resume' || action === 'rollback')) ||
+        summaries.some(({ actions }) => actions.includes(action)),
+    ),
     counts: {
       all: summaries.length,
       primaries: withRole('PRIMARY'),

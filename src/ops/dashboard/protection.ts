@@ -16,11 +16,12 @@ export interface TenantContext {
   readonly findings: readonly Finding[];
   /** The index of the cause that explains its own finding. */
   readonly cause: number | undefined;
+  readonly actions: TenantSummary['actions'];
 }
 
 export function summarize(
   info: TenantInfo,
-  { time, trend, survival, findings, cause }: TenantContext,
+  { time, trend, survival, findings, cause, actions }: TenantContext,
 ): TenantSummary {
   const backupTime = info.archive?.lastBackupTime ?? null;
   const { archive } = lagsOf(info);
@@ -38,6 +39,7 @@ export function summarize(
     nextStep: finding?.nextStep ?? null,
     ...(finding?.area === 'tenant' && cause !== undefined && { cause }),
     ...(finding?.transition !== undefined && { isPassing: true }),
+    actions,
     atRisk,
     databaseBytes: info.databaseBytes ?? null,
     archiveLag: archive,

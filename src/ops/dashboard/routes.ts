@@ -88,6 +88,10 @@ export function addDashboardRoutes(app: FastifyInstance, access: HttpAccess, mon
     access.check(request, 'session');
     return monitor().load();
   });
+  app.get<{ Params: { name: string } }>('/dashboard/activity/:name', request => {
+    access.check(request, 'session');
+    return monitor().activity(request.params.name);
+  });
   app.get<{ Params: { name: string } }>('/dashboard/tenants/:name', request => {
     access.check(request, 'session');
     return monitor().tenant(request.params.name, parse(rangeQuery, request.query).range);

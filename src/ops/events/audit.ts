@@ -5,11 +5,15 @@
  * Must never record a secret. A source or destination is reduced to its address, and a failure to its code,
  * because the message may quote the input.
  */
+import { changedText } from '../../api/cluster/changed-tenants.ts';
 import type { Caller } from '../../api/cluster/event-types.ts';
 import { operations, type ServerOperations } from '../../api/operations.ts';
+import type { GroupOutcome } from '../../api/site/group-types.ts';
+import type { TenantOutcome } from '../../api/tenant-batch.ts';
 import { isObError } from '../../base/errors.ts';
 import type { Logger } from '../../platform/logger.ts';
 import type { NewEvent } from './event-log.ts';
+import { eventTextMax } from './limits.ts';
 
 export interface AuditOptions {
   readonly record: (event: NewEvent) => void;
@@ -46,15 +50,37 @@ export function audited(target: ServerOperations, caller: Caller, options: Audit
           wordsOf(each, index === 1 && takesLocation.has(method)),
         );
         const tenant = tenantOf(operation, parameters);
-        return auditedCall({ operation, tenant, words }, caller, options, () => run(...all));
+        const detailOf = (result: unknown): NewEvent['detail'] => changedBy(operation, parameters[0], result);
+        return auditedCall({ operation, tenant, words, detailOf }, caller, options, () => run(...all));
       };
     },
   });
 }
 
-/** Runs one call, and records it with its outcome. `words` are its arguments, without secrets. */
+/** The tenants whose roles a command for many has changed, or begun to change. */
+function changedBy(operation: string, request: unknown, result: unknown): NewEvent['detail'] {
+  if (operation === 'group-role-change')
+    return { changed: (result as GroupOutcome).members.map(({ tenant }) => tenant).join(' ') };
+  if (operation !== 'site-role-change') return {};
+  const outcomes = (result as readonly TenantOutcome[]).map(({ tenant, state, error }) => ({
+    tenant,
+    isChanged: state === 'done' || state === 'incomplete' || error?.details['stoppedAt'] !== undefined,
+  }));
+  return { changed: changedText(String((request as Fields)['pattern']), outcomes, eventTextMax) };
+}
+
+interface AuditedCall<Result> {
+  readonly operation: string;
+  readonly tenant: string | null;
+  /** Its arguments, without secrets. */
+  readonly words: readonly string[];
+  /** What the record says about its result. */
+  readonly detailOf?: (result: Result) => NewEvent['detail'];
+}
+
+/** Runs one call, and records it with its outcome. */
 export async function auditedCall<Result>(
-  { operation, tenant, words }: { operation: string; tenant: string | null; words: readonly string[] },
+  { operation, tenant, words, detailOf }: AuditedCall<Result>,
   caller: Caller,
   options: AuditOptions,
   run: () => Promise<Result>,
@@ -63,13 +89,16 @@ export async function auditedCall<Result>(
   // If the server dies during the operation, this line is the only trace of it.
   options.logger.info({ operation, ...call }, 'operation started');
   let outcome = 'OK';
+  let ofResult: NewEvent['detail'] | undefined;
   try {
-    return await run();
+    const result = await run();
+    ofResult = detailOf?.(result);
+    return result;
   } catch (error) {
     outcome = isObError(error) ? error.code : 'OBS_BUG';
     throw error;
   } finally {
-    options.record({ module: 'AUDIT', event: operation, tenant, detail: { ...call, outcome } });
+    options.record({ module: 'AUDIT', event: operation, tenant, detail: { ...call, outcome, ...ofResult } });
   }
 }
 

@@ -42,7 +42,9 @@ export interface RunReport {
 /** A base backup that no job has taken. */
 export interface UnscheduledBackup {
   readonly tenant: string;
-  readonly backupId: string;
+  /** Absent if it has failed. A root service of 0.8.0 then refuses the report, and records no success. */
+  readonly backupId?: string | undefined;
+  readonly error?: JobError | null | undefined;
   /** Otherwise the server took it, because the archive had none. */
   readonly isManual: boolean;
   readonly startTime: WallMicros;
@@ -51,21 +53,21 @@ export interface UnscheduledBackup {
 
 /** Such a backup as a run in the history. */
 export const runOfBackup = (
-  { tenant, backupId, isManual, startTime, endTime }: UnscheduledBackup,
+  { tenant, backupId, error, isManual, startTime, endTime }: UnscheduledBackup,
   worker: string,
 ): Omit<JobRun, 'id'> => ({
   tenant,
   kind: 'backup',
   trigger: isManual ? 'manual' : 'schedule',
-  state: 'succeeded',
+  state: error ? 'failed' : 'succeeded',
   dueTime: startTime,
   queueTime: startTime,
   startTime,
   endTime,
   attempts: 1,
   worker,
-  detail: `backup ${backupId}, ${isManual ? 'taken by hand' : 'because the archive had none'}`,
-  error: null,
+  detail: error ? '' : `backup ${backupId}, ${isManual ? 'taken by hand' : 'because the archive had none'}`,
+  error: error ? failed(error).error : null,
 });
 
 export const succeeded = (detail: string): RunReport => ({

@@ -409,6 +409,15 @@ export class ScheduleCore {
     });
   }
 
+  /** The jobs that these tenants have paused for themselves. */
+  pausedAmong(tenants: readonly { readonly id: number; readonly name: string }[]): JobList['paused'] {
+    const paused = jobKinds.flatMap(kind => {
+      const [first, ...others] = tenants.filter(({ id }) => this.#rows.get(keyOf(id, kind))?.paused);
+      return first === undefined ? [] : { kind, count: 1 + others.length, first: first.name };
+    });
+    return paused.length === 0 ? undefined : paused;
+  }
+
   /** The jobs that apply to a tenant, or that it has a run or a schedule for. */
   jobsOf(tenantId: number, archived: ReadonlySet<number>, now: WallMicros): JobInfo[] {
     return jobKinds.flatMap(kind => {

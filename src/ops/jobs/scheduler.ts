@@ -127,7 +127,8 @@ export class Scheduler {
       const time = core.resultsOf(id, 'restore-test').lastSuccessTime;
       if (time !== null) restoreTestTimes[id] = time;
     }
-    return { ...page, restoreTestTimes, checks: checkAges(core, tenants, now) };
+    const paused = core.pausedAmong(tenants);
+    return { ...page, restoreTestTimes, checks: checkAges(core, tenants, now), ...(paused && { paused }) };
   }
 
   /** Unfinished runs included, newest first. */

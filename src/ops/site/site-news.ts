@@ -30,6 +30,7 @@ const siteNews = z.discriminatedUnion('kind', [
       from: z.string(),
       arguments: z.string(),
       outcome: z.string(),
+      changed: z.string().exactOptional(),
     }),
   }),
 ]);

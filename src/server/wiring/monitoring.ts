@@ -6,7 +6,7 @@ import { withReadiness } from '../../api/status/readiness.ts';
 import { addColumnstoreMetrics } from '../../ops/columnstore-metrics.ts';
 import { addCauseMetrics } from '../../ops/dashboard/cause-metrics.ts';
 import { readHistory, writeHistory } from '../../ops/dashboard/history-file.ts';
-import { LoadMeter } from '../../ops/dashboard/load.ts';
+import { LoadMeter, type LoadMeterOptions } from '../../ops/dashboard/load.ts';
 import { PastFailovers } from '../../ops/dashboard/past-failovers.ts';
 import { Monitor } from '../../ops/dashboard/monitor.ts';
 import { addFailoverMetrics } from '../../ops/auto-failover/failover-metrics.ts';
@@ -34,6 +34,7 @@ interface MonitoringOptions extends Pick<ServerMetricSources, 'identity' | 'conn
   readonly dataDirectory: string;
   readonly metrics: Registry;
   readonly instruments: Instruments;
+  readonly sessionsOf: LoadMeterOptions['sessionsOf'];
 }
 
 export const busyTimes = ({ userTenants }: TenantComponents['registry']): BusyTimes =>
@@ -111,6 +112,7 @@ export async function startMonitoring(options: MonitoringOptions): Promise<Monit
       },
       cores: availableParallelism(),
       freeBytes,
+      sessionsOf: options.sessionsOf,
       servers: () => node.topology?.servers.map(({ nodeId }) => nodeId) ?? [self],
       calls: links ?? new LoneCalls(self),
       clock,

@@ -256,6 +256,21 @@ story('the first backup and one taken by hand are in the history of jobs', { isL
   ]);
 });
 
+story('a failed backup and a paused one are shown with the jobs', { isLone: true }, async world => {
+  const { a, archive, scheduler } = world;
+  await scheduler.sleep(10_000);
+  await succeed(a, 'jobs pause backup t1');
+  expect(await world.call(a, 'jobs', { problemsOnly: true })).toMatchObject({
+    paused: [{ kind: 'backup', count: 1, first: 't1' }],
+  });
+  archive.fail('denied', [a]);
+  await run(a, 'backup t0');
+  await scheduler.sleep(1_000);
+  expect(await world.call(a, 'job-history', { tenant: 't0', kind: 'backup', limit: 1 })).toMatchObject([
+    { trigger: 'manual', state: 'failed', error: { code: 'OBS_ARCHIVE_UNAVAILABLE' } },
+  ]);
+});
+
 story('both sites know who has switched over', { sizes: [1, 3], tenants: 1 }, async world => {
   servingAt(world.a)[0].parts.events.start();
   const [{ parts }] = servingAt(world.b).filter(each => each.parts.site.started === null);
@@ -271,7 +286,7 @@ story('both sites know who has switched over', { sizes: [1, 3], tenants: 1 }, as
   await world.scheduler.sleep(2_000);
   const events = await world.call<ClusterEvent[]>(world.a, 'event-list', { module: 'ROLE' });
   expect(events.map(eventText).at(-1)).toMatchObject({
-    what: expect.stringMatching(/^site-role-change kind=switchover/),
+    what: expect.stringMatching(/^switchover --all/),
     note: 'at b, by token alice from 192.0.2.1',
   });
 });

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { batchParallelDefault } from '../../../src/api/tenant-batch.ts';
 import { eventText } from '../../../src/client/event-text.ts';
 
 const text = (event: string, detail: object) =>
@@ -30,4 +31,20 @@ test('a role change says if it was automatic', () => {
   const detail = { from: 'STANDBY', to: 'PRIMARY', epoch: 2, operation: 'failover' };
   expect(text('ROLE_CHANGE', detail).note).toBe('failover, epoch 2');
   expect(text('ROLE_CHANGE', { ...detail, trigger: 'automatic' }).note).toBe('automatic failover, epoch 2');
+});
+
+test.each([
+  [
+    'site-role-change',
+    `kind=switchover pattern=* force=false parallel=${batchParallelDefault}`,
+    'switchover --all',
+  ],
+  ['site-role-change', 'kind=failover pattern=eu-* force=true', 'failover eu-* force=true'],
+  ['site-pair', `oslo pin=${'ab'.repeat(32)} force=false`, 'site-pair oslo'],
+])('the command %s %s is shown without defaults and hashes', (event, given, what) => {
+  const detail = { via: 'token', caller: '(http.token)', from: '::1', outcome: 'OK', arguments: given };
+  expect(eventText({ module: 'AUDIT', event, tenant: null, address: 'a:1', detail })).toMatchObject({
+    what,
+    note: "by the server's own token from ::1",
+  });
 });

@@ -7,6 +7,7 @@ import { tenantId } from '../../../src/base/scalars.ts';
 import { nodeClock } from '../../../src/platform/clock.ts';
 import { silentLogger } from '../../../src/platform/logger.ts';
 import {
+  keptSlowLineMs,
   shownStatementMax,
   slowLinesMax,
   slowLinesPerTenantMax,
@@ -81,6 +82,11 @@ describe('with clients', () => {
     for (const viewer of viewers) seen.push(await infoOf(ann, viewer));
     expect(seen).toEqual([waiting, waiting, null, null, undefined]);
     expect(await infoOf(root, root)).toBe('SHOW FULL PROCESSLIST');
+    expect(server.frontEnd.sessionsOf('acme')).toMatchObject({
+      sessions: 4,
+      running: [{ user: 'ann', connection: ann.threadId, statement: 'SELECT GET_LOCK(?)' }],
+    });
+    expect(server.frontEnd.sessionsOf('other')).toMatchObject({ sessions: 1, running: [] });
     await root.query("DO RELEASE_LOCK('held')");
     await running;
     expect(await infoOf(ann, root)).toBeNull();
@@ -151,7 +157,7 @@ function slowSessions() {
     }
     running.end(clock.now(), error);
   };
-  return { clock, lines, command };
+  return { clock, lines, log, command };
 }
 
 test('each statement of a query is timed alone, and a slow one is logged without its values', () => {
@@ -188,4 +194,15 @@ test('the lines are limited for each tenant and for the server, and the next lin
   expect(lines).toHaveLength(slowLinesMax);
   add('noisy', slowLogWindowMs);
   expect(lines).toHaveLength(slowLinesMax + 1);
+});
+
+test("the dashboard gets a tenant's own slow statements of the last hour, the newest first", () => {
+  const { clock, log, command } = slowSessions();
+  command(["SELECT 'secret'"]);
+  command(['SELECT a'], { tenant: 'other' });
+  command(['SELECT b']);
+  const recent = () => log.recent('acme', clock.now()).map(({ statement }) => statement);
+  expect(recent()).toEqual(['SELECT b', 'SELECT ?']);
+  clock.advance(keptSlowLineMs - 1);
+  expect(recent()).toEqual(['SELECT b']);
 });

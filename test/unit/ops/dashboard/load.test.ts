@@ -70,3 +70,36 @@ test('tenants rank by their time, and those of a server that reports no time by 
     { name: 'old', statementsPerSecond: 900, busyPercent: 0 },
   ]);
 });
+
+test("a tenant's activity is the sum over the servers that respond", async () => {
+  const clock = new ManualClock();
+  const calls = new LoneCalls('here');
+  const request = calls.request.bind(calls);
+  const sessions = (ms: number) => ({
+    sessions: 2,
+    inTransaction: 1,
+    running: [{ ms }],
+    slow: [{ time: ms }],
+  });
+  const other = { ...sessions(9), load: { name: 'shop', statementsPerSecond: 3 } };
+  calls.request = async (node, ...rest) => (node === 'other' ? other : request(node, ...rest));
+  const meter = new LoadMeter({
+    takeWork: () => ({ statements: new Map([['shop', 5]]), commits: 0, commitSeconds: 0 }),
+    busyMs: () => new Map(),
+    cpuMs: () => 0,
+    sessionsOf: () => sessions(1),
+    servers: () => ['here', 'other', 'down'],
+    calls,
+    clock,
+  });
+  clock.advance(loadSampleMs);
+  expect(await meter.tenant('shop')).toEqual({
+    statementsPerSecond: 4,
+    busyPercent: 0,
+    sessions: 4,
+    inTransaction: 2,
+    running: [{ ms: 9 }, { ms: 1 }],
+    slow: [{ time: 9 }, { time: 1 }],
+    silentServers: 1,
+  });
+});

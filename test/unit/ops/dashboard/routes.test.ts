@@ -27,12 +27,15 @@ beforeEach(async () => {
     jobs: () => new Promise(() => {}),
     site: () => new Promise(() => {}),
     resume: async () => ran.push('resume'),
+    reinstate: async () => ran.push('reinstate'),
+    switchoverToStandby: async () => ran.push('first half'),
+    switchoverToPrimary: async () => ran.push('second half'),
     dropTenant: async () => ran.push('drop'),
   };
   const common = { clock, logger: silentLogger };
   const monitor = new Monitor({
     proxies: () => [],
-    meter: { site: async () => ({}) },
+    meter: { site: async () => ({}), tenant: async () => ({}) },
     lags: async () => [],
     ...common,
     operations,
@@ -73,7 +76,7 @@ test('the page is public, has a strict policy, and all its files are served by t
   expect((await get('/assets/..%2F..%2Fpackage.json')).status).toBe(404);
 });
 
-test.each(['/dashboard/overview', '/dashboard/lag', '/dashboard/load', '/dashboard/tenants/t1'])(
+test.each(['overview', 'lag', 'load', 'tenants/t1', 'activity/t1'].map(path => `/dashboard/${path}`))(
   '%s needs a valid session',
   async path => {
     const { cookie } = await logIn();
@@ -132,8 +135,11 @@ test('a session changes roles from its own page, and nothing else', async () => 
   expect(await refusal(post('/dashboard/logins', {}, session))).toEqual(forbidden);
   for (const origin of ['http://127.0.0.1:1', 'null', ''])
     expect(await refusal(post('/api/v1/resume', { name: 't1' }, { ...session, origin }))).toEqual(forbidden);
-  await (await post('/api/v1/resume', { name: 't1' }, session)).text();
-  expect(ran).toEqual(['resume']);
+  const elsewhere = { name: 't1', source: 'LOCATION=file:///other' };
+  expect(await refusal(post('/api/v1/reinstate', elsewhere, session))).toEqual(forbidden);
+  for (const verb of ['resume', 'reinstate', 'switchover-to-standby', 'switchover-to-primary'])
+    await (await post(`/api/v1/${verb}`, { name: 't1' }, session)).text();
+  expect(ran).toEqual(['resume', 'reinstate', 'first half', 'second half']);
 });
 
 test('an unknown tenant, range or selection is refused', async () => {

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { concernsTenant } from '../../../../src/api/cluster/changed-tenants.ts';
 import {
   type OperationName,
   operations,
@@ -47,6 +48,19 @@ test('a record names the caller, the operation, its arguments and its outcome', 
     ],
   });
   expect((await run('token-create', { name: 'shop' })).events).toMatchObject([{ tenant: null }]);
+});
+
+test.each([
+  [2, 1],
+  [500, 1],
+  [1, 500],
+])('a role change of %i tenants does not concern the %i that it has skipped', async (done, skipped) => {
+  const outcomes = Object.entries({ done, skipped }).flatMap(([state, length]) =>
+    Array.from({ length }, (_, index) => ({ tenant: `${state}-${index}`, state })),
+  );
+  const { events } = await run('site-role-change', { kind: 'switchover' }, async () => outcomes);
+  const concerned = outcomes.filter(({ tenant }) => concernsTenant(events[0], tenant));
+  expect(concerned).toEqual(outcomes.slice(0, done));
 });
 
 test('a failure reaches the caller, and is recorded by its code alone', async () => {
