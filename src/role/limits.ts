@@ -42,7 +42,7 @@ export const standbyGraceMs = 5_000;
 export const ownStallMs = 500;
 /**
  * After an automatic failover, claims, archivers and notices wait until no promotion on their server has made
- * a step for `lullMs`, but at most for `msMax`. The lull leaves the CPU to the clients, which all log in then.
+ * a step for `lullMs`, but at most for `msMax`. The lull leaves the CPU to the clients' logins.
  */
 export const promotionBatch = { lullMs: 2_000, msMax: 5_000 } as const;
 /** A failover that begins this much later than it was due may have been overtaken, and reads the archive. */
