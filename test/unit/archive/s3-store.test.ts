@@ -62,10 +62,11 @@ test.for([
   const store = await open((await start()).endpoint, '&create=true');
   const turnsOfStarts = [];
   let [turn, ended] = [0, 0];
-  const { send } = S3Client.prototype;
+  const client: { send: (...call: never[]) => unknown } = S3Client.prototype;
+  const { send } = client;
   // No request ends before all have started.
   const allStarted = Promise.withResolvers();
-  using _ = vi.spyOn(S3Client.prototype, 'send').mockImplementation(function (...call) {
+  using _ = vi.spyOn(client, 'send').mockImplementation(function (...call) {
     if (turnsOfStarts.push(turn) === 8) allStarted.resolve();
     return allStarted.promise.then(() => send.apply(this, call));
   });
