@@ -79,7 +79,7 @@ async function failOver(world: SiteRoles): Promise<void> {
   const costs = await scheduler.costs.during(async () => {
     await world.untilAll(b, 'are promoted', ({ role }) => role === 'PRIMARY');
     for (const name of names) await mustKeep(world, b, name, 'X2');
-    await scheduler.sleep(1_000);
+    await scheduler.sleep(promotionBatch.lullMs + 600);
   });
   const tenants = await world.call<TenantInfo[]>(b, 'tenant-list');
   const decidedMicros = Math.max(...tenants.map(({ failover }) => failover?.time ?? 0));
