@@ -77,8 +77,11 @@ function callerText(via: string, name: string): string {
   return via === 'dashboard' ? `a dashboard session of ${token}` : token;
 }
 
+/** For these keys, `false` is the same as leaving them out. */
+const offByDefault =
+  'abandon|force|ifExists|ifNotExists|includeUncertain|observeOnly|once|planOnly|primaryDown|readOnly|reinstates|takeOver|verify';
 const defaultOrHash = new RegExp(
-  `(?<=^| )\\w+=(false|[\\da-f-]{24,})(?= |$)|(?<=^| )parallel=${batchParallelDefault}(?= |$)`,
+  `(?<=^| )((${offByDefault})=false|(pin|commandId)=[\\da-f-]{24,}|parallel=${batchParallelDefault})(?= |$)`,
   'g',
 );
 

@@ -114,6 +114,9 @@ export const failoverObstacles = ({ findings, takeovers }: AutoFailoverInfo): Si
   ...takeovers.flatMap(({ obstacles }) => obstacles),
 ];
 
+/** The step for a lost enrolment, which nothing else restores. */
+export const enableAgain = 'Run obstandby auto-failover enable again.';
+
 /** Whether one of the two sites depends on the other for its lease. */
 export const lacksObserver = ({ reachesObserver, observerFault }: AutoFailoverInfo): boolean =>
   !reachesObserver || observerFault !== undefined;

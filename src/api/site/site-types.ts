@@ -206,8 +206,8 @@ export interface SiteInfo {
   /** A bulk role change that was interrupted. */
   readonly interrupted: { readonly kind: SiteRoleChange['kind']; readonly tenants: number } | null;
   /**
-   * Present while a role change of many tenants runs here. Also for some seconds after that, after the root
-   * service has started, and after a paired site has returned.
+   * Present for some seconds after a role change of many tenants has begun here or finished a tenant, after
+   * the root service's server has started, and after a paired site has returned.
    */
   readonly transition?: Transition;
   /** Absent unless automatic failover is enabled. */

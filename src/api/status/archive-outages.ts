@@ -100,7 +100,7 @@ function failingArchivers({ tenants, site }: OutageFacts): Outage[] {
       risks: [
         risk,
         ...(isStorage && idle.length > 0
-          ? [`The same archive serves ${countText(idle.length, 'other tenant')}.`]
+          ? [`Expect the same for ${countText(idle.length, 'other tenant')} of this archive.`]
           : []),
         ...(isStorage && !isDecided ? restartRisk(group.filter(info => !restartsWithout(info))) : []),
       ],

@@ -26,7 +26,7 @@ import {
   withObserverFault,
   withReadiness,
 } from './readiness.ts';
-import type { AutoFailoverInfo } from '../site/auto-failover-types.ts';
+import { type AutoFailoverInfo, enableAgain } from '../site/auto-failover-types.ts';
 import type { SiteInfo } from '../site/site-types.ts';
 import { observesPeer, sourceSiteOf } from './source-site.ts';
 import { commandsIn, type StepCommand } from './step-commands.ts';
@@ -125,7 +125,8 @@ export function assessSite(facts: SiteFacts): {
   const start = transitions.isStarting ? 'start' : null;
   const steady = tenants.filter(info => !transitions.tenants.has(info));
   const ofFailover = (failover ? failoverProblems(failover) : []).map(each => {
-    const transition = each.cause === 'archive' ? null : transitions.failover;
+    const transition =
+      each.cause === 'archive' || each.nextStep === enableAgain ? null : transitions.failover;
     return passing(newFinding('warning', 'failover', each), transition);
   });
   const ofTenant = (info: TenantInfo): Finding | [] => {
@@ -138,7 +139,7 @@ export function assessSite(facts: SiteFacts): {
   };
   const findings = [
     ...alarms({ ...facts, tenants: steady }, autoFailover).map(each =>
-      passing(each, each.cause === 'lease' ? start : null),
+      passing(each, each.cause === 'lease' && failover?.replaced !== 'this' ? start : null),
     ),
     ...ofFailover,
     ...clusterProblems.map(each =>

@@ -55,7 +55,9 @@ export function transitionsOf(facts: TransitionFacts, failover: AutoFailoverInfo
   }
   const isStarting = isWhole && site?.transition === 'start';
   const [ofTenant = null] = explained.values();
-  const mayPass = isStarting || (isWhole && failover !== undefined && !lacksObserver(failover));
+  const isLasting = failover?.phase === 'ending' || failover?.replaced === 'this';
+  const mayPass =
+    !isLasting && (isStarting || (isWhole && failover !== undefined && !lacksObserver(failover)));
   return { tenants: explained, failover: mayPass ? (site?.transition ?? ofTenant) : null, isStarting };
 }
 

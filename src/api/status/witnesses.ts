@@ -25,7 +25,7 @@ export function unansweredProblem(tenants: readonly TenantInfo[]): Problem | nul
   const closed = tenants.filter(({ awaited, waking }) => awaited !== undefined && waking !== true);
   if (closed.length === 0) return null;
   return {
-    problem: `${countText(closed.length, 'tenant')} cannot open: the restart check has no response from ${witnessesText(awaitedBy(closed))}`,
+    problem: `${countText(closed.length, 'tenant')} cannot open: the restart check has no response from ${witnessesText(awaitedBy(closed)) || 'the standbys'}`,
     nextStep:
       'End that outage, and they open by themselves. If you are sure that no other site was promoted, run: obstandby tenant open --all',
   };

@@ -1,5 +1,5 @@
 /** Says whether an automatic failover could happen now, and if not, why. Pure. */
-import type { AutoFailoverInfo, Takeover } from '../../api/site/auto-failover-types.ts';
+import { type AutoFailoverInfo, enableAgain, type Takeover } from '../../api/site/auto-failover-types.ts';
 import type { SiteFinding } from '../../api/site/site-types.ts';
 import { unwritableObserver, withObserverFault } from '../../api/status/readiness.ts';
 import { ObError } from '../../base/errors.ts';
@@ -27,8 +27,6 @@ const finding = (problem: string, nextStep: string): SiteFinding => ({
   problem,
   nextStep,
 });
-
-const enableAgain = 'Run obstandby auto-failover enable again.';
 
 export function countsOf({ promote }: FailoverPlan): Pick<Takeover, 'synchronous' | 'bounded' | 'unbounded'> {
   const synchronous = promote.filter(({ maxLossMs }) => maxLossMs === 0).length;

@@ -13,6 +13,8 @@ export const lookMsMax = 30_000;
 export const settleMs = 10_000;
 /** Causes that keep changing are posted after this long. */
 export const settleMsMax = 60_000;
+/** How long a state in progress may hold back an all-clear and the heartbeat. */
+export const inProgressMsMax = 60_000;
 /** After this many messages about causes within `heartbeatMs`, the next one waits for `settleMsMax`. */
 export const quickMessagesMax = 5;
 /** A batch of role changes that is still running after this long is reported so far. */

@@ -14,6 +14,8 @@ export interface SiteLook {
   readonly time: number;
   /** The most harmful first. */
   readonly causes: readonly Cause[];
+  /** A state that passes by itself is under way, and may hide causes. */
+  readonly isInProgress?: boolean;
   /** `role` is null while it is unknown or changing. The list is null if the tenants could not be read. */
   readonly tenants:
     | readonly {

@@ -4,10 +4,12 @@
  *
  * Role changes are found by comparing looks, because a cold tenant changes its role without an event.
  */
-import type { Cause } from '../../api/status/cause.ts';
+import { type Cause, causeSeverities } from '../../api/status/cause.ts';
 import {
   heartbeatMs,
+  inProgressMsMax,
   lookMs,
+  messageCausesMax,
   outboxMax,
   postRetry,
   quickMessagesMax,
@@ -35,6 +37,14 @@ const keyOf = (causes: readonly Cause[]): string =>
     .sort()
     .join('\n');
 
+/** The look, with the causes in `told` that it lacks. */
+function withCauses(look: SiteLook, told: readonly Cause[]): SiteLook {
+  const found = new Set(look.causes.map(cause => keyOf([cause])));
+  const rank = ({ severity }: Cause): number => causeSeverities.indexOf(severity);
+  const causes = [...look.causes, ...told.filter(cause => !found.has(keyOf([cause])))];
+  return { ...look, causes: causes.sort((one, other) => rank(one) - rank(other)).slice(0, messageCausesMax) };
+}
+
 export class NotifyCore {
   readonly #site: string;
   readonly #outbox: Message[] = [];
@@ -49,6 +59,7 @@ export class NotifyCore {
   #batch: { readonly since: number; readonly changed: Map<string, { name: string; role: Role }> } | null =
     null;
   #heartbeatAt = Number.NEGATIVE_INFINITY;
+  #inProgressSince: number | null = null;
 
   constructor(site: string) {
     this.#site = site;
@@ -56,15 +67,17 @@ export class NotifyCore {
 
   /** Returns the pause before the next look. */
   looked(look: SiteLook, now: number): number {
-    this.#compareCauses(look, now);
+    this.#inProgressSince = look.isInProgress === true ? (this.#inProgressSince ?? now) : null;
+    const isHeld = this.#inProgressSince !== null && now - this.#inProgressSince < inProgressMsMax;
+    this.#compareCauses(isHeld ? withCauses(look, this.#toldCauses) : look, now);
     // A role change is found amid passing causes, which its message must not carry either.
     this.#compareRoles({ ...look, causes: this.#toldCauses }, now);
-    if (now >= this.#heartbeatAt && this.#change === null) {
+    if (now >= this.#heartbeatAt && this.#change === null && !isHeld) {
       this.#heartbeatAt = now + heartbeatMs;
       this.#enqueue(heartbeatMessage(this.#site, look));
     }
     const pauseMs = lookMs(look.tenants?.length ?? 0);
-    return this.#change !== null || this.#batch !== null
+    return isHeld || this.#change !== null || this.#batch !== null
       ? pauseMs / 2
       : Math.min(pauseMs, this.#heartbeatAt - now);
   }
@@ -73,6 +86,7 @@ export class NotifyCore {
   lookedAway(): void {
     this.#roles = new Map();
     this.#toldCauses = [];
+    this.#inProgressSince = null;
     this.#change = null;
     this.#heartbeatAt = Number.NEGATIVE_INFINITY;
   }

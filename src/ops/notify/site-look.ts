@@ -14,10 +14,11 @@ function settledRole(info: TenantInfo): Role | null {
 }
 
 export function siteLookOf(status: SiteStatus): SiteLook {
-  const { causes = [], autoFailover } = overviewOf(status, () => [], messageCausesMax);
+  const { causes = [], autoFailover, inProgress } = overviewOf(status, () => [], messageCausesMax);
   return {
     time: status.time * 1_000,
     causes,
+    isInProgress: inProgress !== undefined,
     tenants: status.tenants.map(info => ({
       incarnation: info.incarnation,
       name: info.name,

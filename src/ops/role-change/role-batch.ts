@@ -48,16 +48,20 @@ type StoredRoles = Awaited<ReturnType<SiteStore['roles']>>;
 export class RoleBatch {
   readonly #options: RoleBatchOptions;
   #running: SiteRoleChange['kind'] | null = null;
-  #endedAt = Number.NEGATIVE_INFINITY;
+  #advancedAt = Number.NEGATIVE_INFINITY;
   #isStopped = false;
 
   constructor(options: RoleBatchOptions) {
     this.#options = options;
   }
 
-  /** The time since the last command ended, or 0 while one runs. */
+  /** The time since a command last began, or finished a tenant. */
   get idleMs(): number {
-    return this.#running === null ? this.#options.clock.now() - this.#endedAt : 0;
+    return this.#options.clock.now() - this.#advancedAt;
+  }
+
+  get isRunning(): boolean {
+    return this.#running !== null;
   }
 
   /** A running command ends after the tenants that it has started, if its caller will send it again. */
@@ -106,11 +110,11 @@ export class RoleBatch {
     if (request.planOnly) return this.#run(request, progress, selects);
     if (this.#running !== null) throw new ObError('OBS_SITE_BUSY', { kind: this.#running });
     this.#running = request.kind;
+    this.#advancedAt = this.#options.clock.now();
     try {
       return await this.#run(request, progress, selects);
     } finally {
       this.#running = null;
-      this.#endedAt = this.#options.clock.now();
     }
   }
 
@@ -185,7 +189,10 @@ export class RoleBatch {
         changeGroup:
           request.isResent === true ? afterRunningMembers(clock, isStopped, changeGroup) : changeGroup,
         promotions: kind === 'failover' && !request.planOnly ? promotions : null,
-        onOutcome: (outcome, ended) => reportingTo(progress)(outcome, ended, tenants.length),
+        onOutcome: (outcome, ended) => {
+          if (!request.planOnly) this.#advancedAt = clock.now();
+          reportingTo(progress)(outcome, ended, tenants.length);
+        },
       },
       command,
     );

@@ -44,6 +44,8 @@ export interface SiteListing {
 export type ListedTenants = 'none' | 'all' | 'unless recovering';
 
 export interface ReconcilerOptions extends ServicePorts {
+  /** When this server started. A later election of the root service is no start. */
+  readonly startedAt: number;
   readonly store: SiteStore;
   readonly operations: ServerOperations;
   readonly local: () => Promise<Observation['local']>;
@@ -91,7 +93,7 @@ export class Reconciler {
 
   constructor(options: ReconcilerOptions) {
     this.#options = options;
-    this.startedAt = this.#hasSettings ? options.clock.now() : Number.NEGATIVE_INFINITY;
+    this.startedAt = this.#hasSettings ? options.startedAt : Number.NEGATIVE_INFINITY;
     this.#queue = new TaskQueue(options, task => this.#run(task));
   }
 

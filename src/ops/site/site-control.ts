@@ -98,6 +98,8 @@ export interface SitePorts extends InvitationPorts {
 export interface SiteControlOptions extends ServicePorts {
   readonly self: NodeId;
   readonly siteId: string;
+  /** When this server started, on the monotonic clock. */
+  readonly startedAt: number;
   readonly archives: ArchiveKeeper;
   readonly store: SiteStore;
   readonly catalogue: SiteCatalogue;
@@ -247,9 +249,10 @@ export class SiteControl extends Invitations implements Omit<SiteOperations, 'si
   get #transition(): Transition | undefined {
     const now = this.#options.clock.now();
     if (now - this.#reconciler.startedAt < transitionMs) return 'start';
-    if (this.#batch.idleMs === 0) return 'role-change';
+    const isChanging = this.#batch.idleMs < transitionMs;
+    if (isChanging && this.#batch.isRunning) return 'role-change';
     if (now - this.#reconciler.returnedAt < transitionMs) return 'return';
-    return this.#batch.idleMs < transitionMs ? 'role-change' : undefined;
+    return isChanging ? 'role-change' : undefined;
   }
 
   /** Also brings `findings` up to date. */

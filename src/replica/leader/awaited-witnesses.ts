@@ -1,4 +1,5 @@
 /** Tells from a leader's refusal whether a decision of the site could open its tenant. Pure. */
+import { transitionMs } from '../../api/status/transitions.ts';
 import type { TenantInfo } from '../../api/tenant-types.ts';
 import { isArchiveFailure } from '../../role/archive-failure.ts';
 import type { RoleView } from '../../role/core.ts';
@@ -30,7 +31,7 @@ function byRefusal({ view, archive, termMs }: CheckSituation): WitnessInfo {
   const { code, message, details } = refusal;
   // The first round reports nothing until a request to a silent archive has timed out.
   if (isConfirming(view))
-    return termMs < slowRestartCheckMs || archive === null
+    return termMs < (archive === null ? transitionMs : slowRestartCheckMs)
       ? {}
       : { awaited: { archive, sites: [], isPending: true } };
   if (code === 'OBS_ROLE_DATA_OLDER' || code === 'OBS_ROLE_ARCHIVE_NEWER') return { objection: message };

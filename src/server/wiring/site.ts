@@ -99,6 +99,7 @@ export class SiteComponents implements Service {
   /** The composition root sets these before the peer port opens. */
   certificates: Pick<Certificates, 'sql' | 'http'> = { sql: null, http: null };
   readonly #options: SiteComponentsOptions;
+  readonly #startedAt: number;
   /** Repeats the addresses of moved sites, for servers that have restarted. */
   readonly #moves: Periodic;
   #control: SiteControl | null = null;
@@ -108,6 +109,7 @@ export class SiteComponents implements Service {
   constructor(options: SiteComponentsOptions) {
     const { host } = options;
     this.#options = options;
+    this.#startedAt = host.clock.now();
     this.#moves = new Periodic(onTick(host.clock), movesMs, () => this.#publishMoves());
     this.keys = new KeyExchange({ ...options, stored: () => this.control().keyState });
     this.demand = new PromotionDemand(host.clock);
@@ -157,6 +159,7 @@ export class SiteComponents implements Service {
       store,
       operations,
       isRecovering,
+      startedAt: this.#startedAt,
       ports: this.#ports(client, news),
     });
     promises.start(site => control.archiveAfter(site));

@@ -34,7 +34,7 @@ const pair = (name: string, script: (world: SiteRoles) => Promise<void>) =>
     return world.run();
   });
 
-pair('a switchover, a restart and the return of an old primary are only in progress', async world => {
+pair('a switchover and a restart are only in progress, and an old primary returns by itself', async world => {
   const { a, b, scheduler } = world;
   const switchOver = () => world.changeRoles(b, { kind: 'switchover' });
   expect(await withoutCauses(world, [a, b], switchOver)).toContain('A role change is in progress');
@@ -55,7 +55,9 @@ pair('a switchover, a restart and the return of an old primary are only in progr
       nextStep: expect.stringMatching(/^Start b\./),
     },
   ]);
-  await withoutCauses(world, [b], () => world.start(b), transitionMs + 5_000);
+  // It is critical until it is readmitted, because it was replaced.
+  await world.start(b);
+  await scheduler.sleep(transitionMs + 5_000);
   for (const site of world.sites) expect(await checkedPage(site)).toMatchObject({ causes: [], findings: [] });
 });
 

@@ -41,6 +41,8 @@ test.each([
   ],
   ['site-role-change', 'kind=failover pattern=eu-* force=true', 'failover eu-* force=true'],
   ['site-pair', `oslo pin=${'ab'.repeat(32)} force=false`, 'site-pair oslo'],
+  ['tenant-alter', 'shop arbitration=false', 'tenant-alter shop arbitration=false'],
+  ['site-restore', `pattern=${'ab'.repeat(16)}`, `site-restore pattern=${'ab'.repeat(16)}`],
 ])('the command %s %s is shown without defaults and hashes', (event, given, what) => {
   const detail = { via: 'token', caller: '(http.token)', from: '::1', outcome: 'OK', arguments: given };
   expect(eventText({ module: 'AUDIT', event, tenant: null, address: 'a:1', detail })).toMatchObject({

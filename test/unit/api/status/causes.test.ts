@@ -285,7 +285,7 @@ test.each([
   [
     { fault: 'unavailable' },
     undefined,
-    /^WARNING: Archiving has failed .* The same archive serves 1 other tenant\./,
+    /^WARNING: Archiving has failed .* Expect the same for 1 other tenant of this archive\./,
   ],
 ])('an archive with %o says what it lacks', (fault, nextStepCode, line) => {
   const archive = { dest: 's3://b', state: 'DOING', comment: 'why', restorableFromScn: 0 };

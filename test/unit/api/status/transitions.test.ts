@@ -2,6 +2,7 @@ import { expect, test } from 'vitest';
 import { diagnose } from '../../../../src/api/status/causes.ts';
 import { assessSite, needsAction, progressText, siteAdvice } from '../../../../src/api/status/findings.ts';
 import { transitionMs } from '../../../../src/api/status/transitions.ts';
+import { witnessInfo } from '../../../../src/replica/leader/awaited-witnesses.ts';
 import { clusterInfo } from '../../../support/cluster-info.ts';
 import { down, failoverInfo, failoverInfos, failoverPlan } from '../../../support/failover-view.ts';
 import { tenantInfo } from '../../../support/tenant-info.ts';
@@ -120,4 +121,37 @@ test('a transition excuses the obstacles of automatic failover, but not a lost o
   });
   expect(during(failoverInfo({ observer: down })).causes).toMatchObject([{ code: 'observer' }]);
   expect(during(failoverInfos['no-lease']).causes).toMatchObject([{ code: 'lease' }]);
+});
+
+test.each([
+  ['role-change', failoverInfo({ state: { phase: 'ending' } }), 'being disabled'],
+  ['start', failoverInfo({ peer: { outcome: 'unknown' } }), 'not enabled at rome'],
+  ['start', failoverInfo({ observer: { outcome: 'unknown' } }), 'lost its journal'],
+])('a %s does not excuse what only an operator can end (%#)', (transition, autoFailover, problem) => {
+  const { causes, findings } = shown({}, { transition, autoFailover });
+  expect(causes).not.toEqual([]);
+  expect(findings.map(each => each.problem)).toContainEqual(expect.stringContaining(problem));
+});
+
+test('a start excuses a missing lease, unless the site was replaced', () => {
+  const during = state => shown({}, { transition: 'start', autoFailover: failoverInfos[state] });
+  expect(during('no-lease').causes).toEqual([]);
+  expect(during('replaced').causes).toMatchObject([{ code: 'lease', severity: 'critical' }]);
+  expect(during('replaced').inProgress).toBeUndefined();
+});
+
+test('the restart check of a tenant without an archive is in progress for a bounded time', () => {
+  const after = termMs =>
+    shown({
+      ...checking,
+      ...witnessInfo({
+        view: { writesRefused: { details: { waiting: 'restart check' } } },
+        archive: null,
+        termMs,
+      }),
+    }).causes;
+  expect(after(transitionMs - 1)).toEqual([]);
+  expect(after(transitionMs)).toMatchObject([
+    { severity: 'critical', problem: expect.stringMatching(/no response from the standbys$/) },
+  ]);
 });

@@ -369,3 +369,19 @@ test('resume gives its word to a failover that has begun and lacks proof, and to
   expect(await run('resume', { overrides: ['primary'] })).toEqual(['done', 'done']);
   expect(promote.mock.calls).toMatchObject([['a', { overrides: ['primary'], force: false, verify: false }]]);
 });
+
+test('a command is idle from its start or its last finished tenant, and a plan does not count', async () => {
+  const { promote, clock, run, batch } = site(['a']);
+  let now = 0;
+  clock.now = () => now;
+  const [change, idle] = [promote.getMockImplementation(), []];
+  promote.mockImplementationOnce(name => {
+    now += 20_000;
+    idle.push(batch.idleMs);
+    return change(name);
+  });
+  await run('switchover');
+  now += 5;
+  await run('switchover', { planOnly: true });
+  expect([...idle, batch.idleMs]).toEqual([20_000, 5]);
+});

@@ -124,3 +124,8 @@ test.for([
   const archive = { lastBackupTime: 1, archivedLsn: 200, ...change };
   expect(hasBackup({ archive, log: { beginLsn: 100 } })).toBe(expected);
 });
+
+test('a later election of the root service is no start of the site', () => {
+  const store = { state: { pairings: [{ site: 'b' }], defaultArchive: null } };
+  expect(new Reconciler({ store, clock: { now: () => 60_000 }, startedAt: 7 }).startedAt).toBe(7);
+});
