@@ -201,3 +201,5 @@ export const budgetTiming = {
 } as const;
 /** The running statements, and the slow ones, that a tenant's page lists. */
 export const shownStatementsMax = 10;
+/** A start, a restart check or a role change that takes longer is no longer reported as in progress. */
+export const transitionMs = 15_000;

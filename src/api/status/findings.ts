@@ -139,7 +139,7 @@ export function assessSite(facts: SiteFacts): {
   };
   const findings = [
     ...alarms({ ...facts, tenants: steady }, autoFailover).map(each =>
-      passing(each, each.cause === 'lease' && failover?.replaced !== 'this' ? start : null),
+      passing(each, each.cause === 'lease' ? start : null),
     ),
     ...ofFailover,
     ...clusterProblems.map(each =>

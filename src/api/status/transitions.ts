@@ -4,6 +4,7 @@
  *
  * Must never excuse a state for longer than `transitionMs`, or one that only an operator can end.
  */
+import { transitionMs } from '../../base/limits.ts';
 import { type AutoFailoverInfo, lacksObserver } from '../site/auto-failover-types.ts';
 import type { SiteInfo } from '../site/site-types.ts';
 import type { TenantInfo } from '../tenant-types.ts';
@@ -11,9 +12,6 @@ import { type AdviceCode, advisesWaiting } from './advice.ts';
 import type { Problem } from './problem.ts';
 import { failedToOpen } from './readiness.ts';
 import { isSealed } from './tenant-state.ts';
-
-/** A transition that takes longer counts as stuck. */
-export const transitionMs = 15_000;
 
 export type Transition = 'role-change' | 'start' | 'return';
 
@@ -55,7 +53,7 @@ export function transitionsOf(facts: TransitionFacts, failover: AutoFailoverInfo
   }
   const isStarting = isWhole && site?.transition === 'start';
   const [ofTenant = null] = explained.values();
-  const isLasting = failover?.phase === 'ending' || failover?.replaced === 'this';
+  const isLasting = failover?.phase === 'ending';
   const mayPass =
     !isLasting && (isStarting || (isWhole && failover !== undefined && !lacksObserver(failover)));
   return { tenants: explained, failover: mayPass ? (site?.transition ?? ofTenant) : null, isStarting };

@@ -1,5 +1,5 @@
 /** Tells from a leader's refusal whether a decision of the site could open its tenant. Pure. */
-import { transitionMs } from '../../api/status/transitions.ts';
+import { transitionMs } from '../../base/limits.ts';
 import type { TenantInfo } from '../../api/tenant-types.ts';
 import { isArchiveFailure } from '../../role/archive-failure.ts';
 import type { RoleView } from '../../role/core.ts';

@@ -2,7 +2,7 @@
 import { cpSync, rmSync } from 'node:fs';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import type { SiteInfo } from '../../../src/api/site/site-types.ts';
-import { transitionMs } from '../../../src/api/status/transitions.ts';
+import { transitionMs } from '../../../src/base/limits.ts';
 import type { TenantInfo } from '../../../src/api/tenant-types.ts';
 import { must } from '../../../src/base/assert.ts';
 import { ObError } from '../../../src/base/errors.ts';

@@ -3,7 +3,7 @@ import { readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { commandsIn } from '../../../src/api/status/step-commands.ts';
-import { transitionMs } from '../../../src/api/status/transitions.ts';
+import { transitionMs } from '../../../src/base/limits.ts';
 import { overviewAt } from '../clusters/overview.ts';
 import { checkedPage, withoutCauses } from '../clusters/page-checks.ts';
 import { protect, untilArmed } from '../clusters/protected-runs.ts';
@@ -34,7 +34,7 @@ const pair = (name: string, script: (world: SiteRoles) => Promise<void>) =>
     return world.run();
   });
 
-pair('a switchover and a restart are only in progress, and an old primary returns by itself', async world => {
+pair('a switchover, a restart and the return of an old primary are only in progress', async world => {
   const { a, b, scheduler } = world;
   const switchOver = () => world.changeRoles(b, { kind: 'switchover' });
   expect(await withoutCauses(world, [a, b], switchOver)).toContain('A role change is in progress');
@@ -55,9 +55,7 @@ pair('a switchover and a restart are only in progress, and an old primary return
       nextStep: expect.stringMatching(/^Start b\./),
     },
   ]);
-  // It is critical until it is readmitted, because it was replaced.
-  await world.start(b);
-  await scheduler.sleep(transitionMs + 5_000);
+  await withoutCauses(world, [b], () => world.start(b), transitionMs + 5_000);
   for (const site of world.sites) expect(await checkedPage(site)).toMatchObject({ causes: [], findings: [] });
 });
 

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { diagnose } from '../../../../src/api/status/causes.ts';
 import { assessSite, needsAction, progressText, siteAdvice } from '../../../../src/api/status/findings.ts';
-import { transitionMs } from '../../../../src/api/status/transitions.ts';
+import { transitionMs } from '../../../../src/base/limits.ts';
 import { witnessInfo } from '../../../../src/replica/leader/awaited-witnesses.ts';
 import { clusterInfo } from '../../../support/cluster-info.ts';
 import { down, failoverInfo, failoverInfos, failoverPlan } from '../../../support/failover-view.ts';
@@ -133,11 +133,8 @@ test.each([
   expect(findings.map(each => each.problem)).toContainEqual(expect.stringContaining(problem));
 });
 
-test('a start excuses a missing lease, unless the site was replaced', () => {
-  const during = state => shown({}, { transition: 'start', autoFailover: failoverInfos[state] });
-  expect(during('no-lease').causes).toEqual([]);
-  expect(during('replaced').causes).toMatchObject([{ code: 'lease', severity: 'critical' }]);
-  expect(during('replaced').inProgress).toBeUndefined();
+test.each(['no-lease', 'replaced'])('a start excuses a missing lease: %s', state => {
+  expect(shown({}, { transition: 'start', autoFailover: failoverInfos[state] }).causes).toEqual([]);
 });
 
 test('the restart check of a tenant without an archive is in progress for a bounded time', () => {
