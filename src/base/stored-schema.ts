@@ -39,6 +39,8 @@ export interface Declaration {
   };
   /** The column was declared as `INTEGER PRIMARY KEY`, which SQLite fills when an INSERT omits it. */
   readonly fillsKey?: boolean | undefined;
+  /** The column takes only the characters of its set. One from a dump or from 0.8.0 may hold any. */
+  readonly keepsSet?: boolean | undefined;
   /** The index stands for a FULLTEXT key. */
   readonly fullText?: boolean;
   /** The number of indexed characters of a key part. */

@@ -66,6 +66,12 @@ export const conversionCases: Cases = {
     ['SELECT CONCAT(at) FROM t', '2001-06-01 05:30:00|2001-06-01 05:30:00'],
     "SET time_zone = '+00:00'",
   ],
+  'the first of two assignments to a column is checked too': [
+    'CREATE TABLE t (n TINYINT); INSERT INTO t VALUES (1)',
+    ['UPDATE t SET n = 300, n = 2', { errno: 1264 }],
+    'UPDATE t SET n = 3, n = 4',
+    ['SELECT n FROM t', '4'],
+  ],
   'TRUE is 1 for <=>': [['SELECT 2 <=> TRUE, 1 <=> TRUE, NULL <=> FALSE, 0 <=> FALSE', '0,1,0,1']],
   'arrays and objects sort by their lengths': [
     `CREATE TABLE t (id INT, j JSON); INSERT INTO t VALUES (1, '[1, 1]'), (2, '[9]'), (3, '[2]'), (4, '{"a": 1}')`,

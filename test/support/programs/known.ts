@@ -6,6 +6,10 @@ import type { Finding } from './runner.ts';
 const documented: Readonly<Record<string, (finding: Finding) => boolean>> = {
   'a TEXT, BLOB or JSON column may have a literal as its default': ({ kind, mysql }) =>
     kind === 'accepted' && String(mysql).startsWith('1101 '),
+  'a column that a dump declared stores characters that its set lacks': ({ kind, mysql, steps }) =>
+    kind === 'accepted' &&
+    /^(1366 Incorrect string|1267 |3854 |3988 )/.test(String(mysql)) &&
+    steps.some(step => step.startsWith('-- load the dump')),
 };
 
 /** MySQL reads a table's expressions in the character set of the client that opens it, and so loses its names. */

@@ -108,15 +108,18 @@ class Run {
   async #failsToLoad(dumped: string): Promise<boolean> {
     const { mysql, ours } = this.#sides;
     await this.#runOnBoth('COMMIT');
-    const position = ours.position;
+    const [position, mysqlPosition] = [ours.position, mysql.position];
     const { error } = await ours.run(await this.#sides[dumped].dump());
-    if (error === undefined) {
-      // No dump says that a column which may be NULL has no default.
-      if (this.#steps.some(step => step.includes('DROP DEFAULT'))) await mysql.run(await mysql.dump());
+    // No dump says that a column which may be NULL has no default, so MySQL must forget that too.
+    const reloads = error === undefined && this.#steps.some(step => step.includes('DROP DEFAULT'));
+    const reloaded = reloads ? await mysql.run(await mysql.dump()) : undefined;
+    if (error !== undefined) this.report.refusals.push(error);
+    // MySQL cannot load every dump of its own.
+    else if (reloaded?.error !== undefined) await mysql.rewind(mysqlPosition);
+    else {
       this.report.compared++;
       return false;
     }
-    this.report.refusals.push(error);
     await ours.rewind(position);
     return true;
   }

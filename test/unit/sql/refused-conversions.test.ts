@@ -65,6 +65,7 @@ test.each([
   ['INSERT INTO t (id, p) VALUES (5, 6), (6, 1) RETURNING id', 'one row at a time'],
   ['INSERT INTO t (id, p) VALUES (2, 1); DELETE FROM t ORDER BY id', 'LIMIT 1'],
   ["SELECT id FROM t WHERE tm = '2024-01-31'", 'the time alone'],
+  ['CREATE TABLE u (a INT, n INT, KEY (n)); ALTER TABLE u DROP n, ADD n BIGINT', 'two statements'],
   ['CREATE TABLE u (f FLOAT, s TEXT); UPDATE u SET s = f', 'use CONCAT'],
   [
     'CREATE TABLE u (n INT, FOREIGN KEY (n) REFERENCES t (id)); INSERT INTO u VALUES (1); REPLACE INTO t (id) VALUES (1)',
@@ -110,11 +111,40 @@ test('a trigger does not store a character that its column lacks', async () => {
   expect(await rows('SELECT s FROM l')).toEqual([['é€]']]);
 });
 
-test('a column that holds a character which its set lacks loads from a dump, and stays in use', async () => {
-  await rows(`CREATE TABLE t (n INT, s TEXT) CHARSET utf8mb3;
-    SET unique_checks = 0; INSERT INTO t VALUES (1, '😀'); SET unique_checks = 1`);
-  await rows(
-    'UPDATE t SET n = 2; ALTER TABLE t MODIFY n BIGINT; ALTER TABLE t CONVERT TO CHARACTER SET utf8mb4',
+const asDump = (sql: string) =>
+  rows(
+    `SET unique_checks = 0, foreign_key_checks = 0; ${sql}; SET unique_checks = 1, foreign_key_checks = 1`,
   );
-  expect(await rows("SELECT n FROM t WHERE s = '😀'")).toEqual([[2]]);
+
+test.each(['utf8mb3', 'ascii'])('a column in %s from a dump or from 0.8.0 takes any character', async set => {
+  await asDump(
+    `CREATE TABLE t (n INT, s VARCHAR(9) DEFAULT '男😀') CHARSET ${set}; INSERT INTO t (n) VALUES (1)`,
+  );
+  await rows("UPDATE t SET s = s; UPDATE t SET s = '😀'; ALTER TABLE t MODIFY n BIGINT, MODIFY s TEXT");
+  await rows("INSERT INTO t VALUES (2, '😀')");
+  expect(await rows("SELECT n FROM t WHERE s = '😀'")).toEqual([[1], [2]]);
+});
+
+test('only a dump may bring values beyond what a new column takes', async () => {
+  await rows('CREATE TABLE t (f FLOAT(3, 1), s TEXT) CHARSET ascii; ALTER TABLE t ADD n INT FIRST');
+  await expect(rows("SET unique_checks = 0; INSERT INTO t (s) VALUES ('é')")).rejects.toMatchObject({
+    errno: 1366,
+  });
+  await asDump("INSERT INTO t VALUES (1, 1234.5, 'é')");
+  expect(await rows('SELECT f, s FROM t')).toEqual([[1234.5, 'é']]);
+});
+
+test('IF NOT EXISTS refuses no difference of a table that exists', async () => {
+  await rows('CREATE TABLE t (n INT PRIMARY KEY)');
+  await rows('CREATE TABLE IF NOT EXISTS t (n INT REFERENCES t (n) ON DELETE CASCADE) ENGINE = MyISAM');
+  expect(await rows('SELECT n FROM t')).toEqual([]);
+});
+
+test('a stored trigger may convert a value as a new one may not', async () => {
+  await rows('CREATE TABLE t (p DECIMAL(5, 2), b BIT(8)); CREATE TABLE l (s TEXT)');
+  await asDump(
+    `CREATE TRIGGER a AFTER INSERT ON t FOR EACH ROW INSERT INTO l VALUES (IFNULL(NEW.p, 0)), (CONCAT(NEW.b))`,
+  );
+  await rows('INSERT INTO t VALUES (1.5, 7)');
+  expect(await rows('SELECT COUNT(*) FROM l')).toEqual([[2]]);
 });

@@ -40,7 +40,7 @@ interface Use extends TableUse {
 type Effects = ReadonlyMap<string, readonly Use[]>;
 
 const checkedText = (text: string): StatementText =>
-  new StatementText(text, { ...defaultMode, refusesDifferences: true });
+  Object.assign(new StatementText(text, { ...defaultMode, refusesDifferences: true }), { isStored: true });
 
 const zoneFunctions: readonly string[] = [localFunction, utcFunction];
 const usesZone = (sql: string): boolean => callsOf(sql).some(name => zoneFunctions.includes(name));

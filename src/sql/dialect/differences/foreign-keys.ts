@@ -13,7 +13,6 @@ import { sameName } from '../schema/table-rebuild.ts';
 import { lostParents } from '../schema/triggers.ts';
 import type { StoredAssignment } from '../writes/assignments.ts';
 import { declaredTriggers, isOff } from '../writes/fired-triggers.ts';
-import { refusal } from './refusal.ts';
 import { refusing } from './row-checks.ts';
 
 /** The foreign keys that reference the table, its own among them. Throws TableNeeded. */
@@ -56,8 +55,10 @@ export function replacedParentCases({ binder }: Printer, shape: TableShape): str
   return keysOfChildren(shape, shapeOf).flatMap(key => {
     const isDeclared = key.child.columns.every(({ mysqlType }) => mysqlType !== undefined);
     if (key.onDelete !== 'NO ACTION' || key.to.length === 0 || !isDeclared) return [];
-    if (triggerTable !== undefined) throw refusal(what, remedy);
-    return `WHEN ${hasChildren('old.', key.child.name, key)} THEN ${refusing(what, remedy)}`;
+    if (triggerTable === undefined)
+      return `WHEN ${hasChildren('old.', key.child.name, key)} THEN ${refusing(what, remedy)}`;
+    binder.statement.differsUnlessStored(what, remedy);
+    return [];
   });
 }
 
@@ -71,7 +72,8 @@ export function checkingLateParents({ binder }: Printer, shape: TableShape, inse
   return ownKeys(shape).flatMap(({ from, to }) => {
     if (!binder.statement.refusesDifferences || isOff(binder, 'foreign_key_checks')) return [];
     if (insert.returning.length > 0 || binder.options.triggerTable !== undefined) {
-      if (changesAny(from, insert.columns?.map(lower))) throw refusal(what, 'insert one row at a time');
+      if (changesAny(from, insert.columns?.map(lower)))
+        binder.statement.differsUnlessStored(what, 'insert one row at a time');
       return [];
     }
     const others = (parent: string, child: string): string =>

@@ -26,8 +26,12 @@ function isRelevance(value: Value): boolean {
 }
 
 export function refuseInexactOperands({ statement }: Binder, name: string, args: readonly Value[]): void {
-  const { characterSet } = describeCollation(commonCollation(typesOf(args))?.declared ?? '');
-  if (args.some(arg => arg.kind === 'string' && lacksCharacter(characterSet, arg.text)))
+  const { declared = '', origin, keepsSet } = commonCollation(typesOf(args)) ?? {};
+  const { characterSet } = describeCollation(declared);
+  if (
+    (origin !== 'column' || keepsSet === true) &&
+    args.some(arg => arg.kind === 'string' && lacksCharacter(characterSet, arg.text))
+  )
     statement.differs(
       `a literal keeps a character that ${characterSet} lacks`,
       'convert the column to utf8mb4',

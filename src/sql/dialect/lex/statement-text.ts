@@ -60,6 +60,8 @@ export class StatementText {
    * True if a client declares something new. A dump and the text of a stored definition must keep loading.
    */
   isNewDefinition = false;
+  /** The text is that of a trigger or a view that exists, and is checked for a statement that uses it. */
+  isStored = false;
   /** Set for a client's definition, in which `utf8mb4` without a collation stands for it. */
   tenantCollation: string | undefined;
   /** Likewise the session's sql_mode. */
@@ -108,6 +110,11 @@ export class StatementText {
   differs(what: string, remedy: string): void {
     if (this.refusesDifferences) throw refusal(what, remedy);
     this.warnOnce('OBS_SQL_DIFFERS', { what });
+  }
+
+  /** As `differs`, for a rare difference that must not stop every use of an existing trigger or view. */
+  differsUnlessStored(what: string, remedy: string): void {
+    if (!this.isStored) this.differs(what, remedy);
   }
 
   /** Refuses a declaration that would give other results than in MySQL, unless it exists already. */

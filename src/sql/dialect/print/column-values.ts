@@ -6,7 +6,7 @@
 import { ObError } from '../../../base/errors.ts';
 import { isNarrow } from '../../../base/repertoires.ts';
 import { sqliteTokens, tokenName, triggerHead } from '../../../base/sqlite-script.ts';
-import { storedTable } from '../../../base/stored-schema.ts';
+import { type Declaration, storedTable } from '../../../base/stored-schema.ts';
 import { storedValue } from '../../../builtins/values/coercion.ts';
 import {
   adjustFunction,
@@ -15,17 +15,17 @@ import {
   utcFunction,
   zonedFunction,
 } from '../../../builtins/values/value-functions.ts';
-import { isSingle, isString, type ValueType, valueType } from '../../../builtins/values/value-type.ts';
+import { isSingle, type ValueType, valueType } from '../../../builtins/values/value-type.ts';
 import type { TableColumn, TableShape } from '../../plan.ts';
 import { called, type Fragment, isParameter, quoteCell, quoteText, sql, textOf } from './fragment.ts';
 import { checkedInTrigger } from './type-checks.ts';
 
 /** The collation finds the members of an ENUM or a SET, and its character set may limit a text. */
 export function withCollationOf(
-  { collation }: { readonly collation?: string | undefined },
+  { collation, keepsSet }: Pick<Declaration, 'collation' | 'keepsSet'>,
   type: string,
 ): string {
-  const matters = /^(enum|set)\(/.test(type) || (isNarrow(collation) && isString(valueType(type)));
+  const matters = /^(enum|set)\(/.test(type) || (keepsSet === true && isNarrow(collation));
   return collation !== undefined && matters ? `${type} collate ${collation}` : type;
 }
 

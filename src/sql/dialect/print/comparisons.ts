@@ -3,7 +3,6 @@
  * converts the value that a column is compared with, so the column keeps its index.
  */
 import { describeCollation } from '../../../base/collations.ts';
-import { isNarrow } from '../../../base/repertoires.ts';
 import { losesDigits, parseDecimal } from '../../../base/decimal.ts';
 import { ObError } from '../../../base/errors.ts';
 import { functionPrefix } from '../../../builtins/functions/definition.ts';
@@ -284,7 +283,7 @@ function asDates(comparison: Comparison): readonly Fragment[] {
     0,
   );
   if (!printer.isInCondition && values.some(value => hasNumericOffset(wordOf(value))))
-    printer.binder.statement.differs(
+    printer.binder.statement.differsUnlessStored(
       "a comparison outside a condition applies a date's offset",
       'use CONVERT_TZ',
     );
@@ -319,12 +318,12 @@ function asTimes({ printer, operands, values, isEquality }: Comparison): readonl
   const isFiner = (value: Value): boolean =>
     isLiteral(value) && comparableTime(wordOf(value), scale) !== canonicalTime(wordOf(value), scale);
   if (others.length === 0 && values.some(isFiner))
-    printer.binder.statement.differs(
+    printer.binder.statement.differsUnlessStored(
       'a time is compared with more fraction digits than its column has',
       'write fewer digits',
     );
   if (values.some(value => value.kind === 'string' && /^\s*\d+-/.test(value.text)))
-    printer.binder.statement.differs('a time is compared with a date', 'write the time alone');
+    printer.binder.statement.differsUnlessStored('a time is compared with a date', 'write the time alone');
   if (!isEquality || others.length > 0) printer.approximates();
   if (printer.isPortable || (isEquality && others.length === 0))
     return operands.map(value => {
@@ -526,7 +525,7 @@ function asTexts(comparison: Comparison): readonly Fragment[] {
     const text =
       members === undefined ? asText(printer, value) : memberText(printer, value, members, declared);
     const trimmed = trims && value.type.members === undefined ? called('rtrim', text) : text;
-    const mayLack = isPlaceholder(value) && collation?.origin === 'column' && isNarrow(declared);
+    const mayLack = isPlaceholder(value) && collation?.keepsSet === true;
     return mayLack
       ? called(`${functionPrefix}within_set`, trimmed, quoteText(characterSet), printer.acceptance)
       : trimmed;

@@ -184,7 +184,10 @@ const unpaddedText: Convert = (printer, value) => {
   if (kind === 'json') return asNormalJson(printer, value);
   const { ofColumn } = value.type;
   if (ofColumn?.kind === 'bit')
-    printer.binder.statement.differs('the text of a BIT is its number', 'add 0 to it, or use BIN or HEX');
+    printer.binder.statement.differsUnlessStored(
+      'the text of a BIT is its number',
+      'add 0 to it, or use BIN or HEX',
+    );
   if (ofColumn?.kind === 'float') return decimalText(printer.value(value), ofColumn.scale ?? 0);
   if (value.type.name === 'year' && value.kind === 'column') return yearText(printer.value(value));
   if (value.type.name === 'float' && !printer.isPortable)

@@ -133,6 +133,7 @@ class Alteration {
   /** The edits that are waiting for a rebuild. */
   #pending: TableDefinition | null = null;
   readonly #dropped = new Set<string>();
+  readonly #droppedFromKeys = new Set<string>();
   readonly #original: TableShape;
   /** The table's schema before its first rebuild. */
   #rebuiltFrom: TableShape | null = null;
@@ -313,6 +314,8 @@ class Alteration {
       (await this.#query(`SELECT 1 FROM ${quoteName(this.#shape.name)} LIMIT 1`)).rows.length > 0
     )
       refuseZeros('0000-00-00', cursor.statement.refusedZeros, kind, column.name);
+    if (this.#droppedFromKeys.has(column.name.toLowerCase()))
+      cursor.statement.differs('a column that is dropped and added leaves its keys', 'use two statements');
     const needsRebuild =
       column.autoIncrement ||
       column.primaryKey ||
@@ -348,6 +351,8 @@ class Alteration {
       return;
     await this.#refuseReferenced(name);
     const { columns, primaryKey, keys, foreignKeys, sql } = this.#shape;
+    if (keys.some(key => key.columns.some(part => sameName(part.name, name))))
+      this.#droppedFromKeys.add(name.toLowerCase());
     const isBound =
       [...primaryKey, ...foreignKeys.flatMap(key => key.from)].some(other => sameName(other, name)) ||
       keys.some(

@@ -7,6 +7,7 @@ import { describeCollation } from '../../../base/collations.ts';
 import { hasWords, sqliteTokens } from '../../../base/sqlite-script.ts';
 import { type Declaration, declarationComment, unquoted } from '../../../base/stored-schema.ts';
 import { valueType } from '../../../builtins/values/value-type.ts';
+import { isNarrow } from '../../../base/repertoires.ts';
 import type { TableColumn, TableShape } from '../../plan.ts';
 import { shapeOrThrow } from './alter-table.ts';
 import { warnOfBinaryDefault } from './collation-warnings.ts';
@@ -148,6 +149,9 @@ export function rewriteCreateTable(
   if (native.length > 0)
     return nativeTable(cursor, table, native, ifNotExists ? knownShape(table, shapeOf) : null);
   if (defaultCollation === undefined) throw new TableNeeded();
+  const known = ifNotExists ? knownShape(table, shapeOf) : null;
+  // Nothing is declared if the table exists.
+  statement.refusesDifferences &&= known === null;
   const definition =
     copied === null
       ? tableDefinition(cursor, isDump, defaultCollation)
@@ -155,7 +159,6 @@ export function rewriteCreateTable(
   warnOfBinaryDefault(statement, definition);
   if (cursor.has('myisam') && needsInnodb(definition))
     statement.declaresDifference('MyISAM enforces foreign keys, and has one counter of ids', 'use InnoDB');
-  const known = ifNotExists ? knownShape(table, shapeOf) : null;
   if (known === null) refuseInvalidDefaults(definition.columns);
   const statements = [
     ...tableStatements(head, table, ifNotExists, definition, cursor.has('strict')),
@@ -231,10 +234,12 @@ export const isText = (type: string): boolean => /^(?!JSON).*(CHAR|TEXT)/i.test(
 /** Completes a column that is being declared, with the table's collation unless it names its own. */
 export function withCollation(column: ColumnDefinition, inherited: string | undefined): ColumnDefinition {
   const collation = column.collation === null ? inherited : column.declared.collation;
-  if (!isText(column.type) || collation === undefined) return column;
+  const keepsSet = (column.declared.keepsSet === true && isNarrow(collation)) || undefined;
+  if (!isText(column.type) || collation === undefined)
+    return { ...column, declared: { ...column.declared, keepsSet } };
   const { weights, padsBytes } = describeCollation(collation);
   const hasWeights = /^\w*(char|text)\b/.test(column.declared.type ?? '');
-  const declared = { ...column.declared, collation, weights: hasWeights ? weights : undefined };
+  const declared = { ...column.declared, collation, weights: hasWeights ? weights : undefined, keepsSet };
   const ofBytes = hasWeights && padsBytes ? 'RTRIM' : null;
   return { ...column, declared, collation: column.collation ?? (weights === undefined ? ofBytes : 'NOCASE') };
 }

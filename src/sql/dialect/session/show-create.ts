@@ -55,7 +55,8 @@ function columnLine(
   if (column.autoIncrement) parts.push('AUTO_INCREMENT');
   else if (column.defaultSql !== null)
     parts.push(`DEFAULT ${stored?.defaultExpression ?? mysqlDefault(column.defaultSql)}`);
-  else if (!column.notNull && !primary && !column.generated) parts.push('DEFAULT NULL');
+  else if (!column.notNull && !primary && !column.generated && stored?.noDefault !== true)
+    parts.push('DEFAULT NULL');
   if (stamped) parts.push(`ON UPDATE ${stored?.onUpdate ?? 'CURRENT_TIMESTAMP'}`);
   if (stored?.comment !== undefined) parts.push(`COMMENT ${mysqlString(stored.comment)}`);
   // Such a column may hold values that its MySQL type would reject or round, and its copy must take them too.

@@ -144,7 +144,7 @@ export function translateAssignments(
     ({ event, assigns }) => event === 'UPDATE' && assigns.length > 0,
   );
   if (isAssignedBeside !== undefined && assignsLate && shape !== null && stampedOf(shape).length > 0)
-    printer.binder.statement.differs(
+    printer.binder.statement.differsUnlessStored(
       "an UPDATE with a join or a subquery sets ON UPDATE columns before or after SET NEW, as MySQL's plan decides",
       'select the keys first, and update by them',
     );
@@ -181,8 +181,13 @@ export function translateAssignments(
       ignores,
     );
     read.clear();
-    const value = orZero(writtenValue(printer, written, destination, inner), destination);
+    const own = orZero(writtenValue(printer, written, destination, inner), destination);
     const { column, typed } = destination;
+    // Of two assignments to a column, SQLite evaluates only the last. The first may be invalid.
+    const earlier =
+      typed === undefined || read.has(typed.column.name) ? undefined : assigned.get(typed.column.name);
+    const value =
+      earlier === undefined ? own : sql`CASE typeof(${earlier}) WHEN '' THEN NULL ELSE ${own} END`;
     if (column !== undefined)
       assigned.set(column.name, typed === undefined ? readBack(value, column) : value);
     return { columns, value, readsItself: column !== undefined && read.has(column.name) };

@@ -66,12 +66,14 @@ export interface Destination {
   readonly vec0?: Vec0Column | undefined;
 }
 
-/** A stored column may have characters that its set lacks, and its dump must load. */
+/** A dump must load, even with characters that a column's set lacks or a number beyond a FLOAT's digits. */
 function forDump({ binder }: Printer, typed: TypedColumn): TypedColumn {
-  const { column, type, typeText } = typed;
-  if (!('characterSet' in type) || type.characterSet === 'utf8mb4' || !isOff(binder, 'unique_checks'))
-    return typed;
-  return { ...typed, column: { ...column, collation: 'utf8mb4_bin' }, type: valueType(typeText) };
+  const { column, type } = typed;
+  const isLimited =
+    type.kind === 'float' ? type.scale !== undefined : column.keepsSet === true && isString(type);
+  if (!isLimited || !isOff(binder, 'unique_checks') || !isOff(binder, 'foreign_key_checks')) return typed;
+  const typeText = typed.typeText.replace(/\(\d+,/, '(999,');
+  return { ...typed, column: { ...column, keepsSet: false }, type: valueType(typeText), typeText };
 }
 
 export function destinationOf(
@@ -232,7 +234,7 @@ function checkConversion({ binder }: Printer, value: Value, to: ValueType): void
       'ROUND it to the digits that you want',
     );
   if (isText && type.hasMixedScales === true)
-    binder.statement.differs(
+    binder.statement.differsUnlessStored(
       'a choice among decimals is stored in a text column with the digits of the longest',
       'ROUND it to the digits that you want',
     );
@@ -243,7 +245,7 @@ function checkConversion({ binder }: Printer, value: Value, to: ValueType): void
         ? holdsNumbers(to) || 'members' in to || (type.kind === 'time' && hasDay(to.kind))
         : type.kind === 'json' && /^(time|year|bit|enum|set)$/.test(to.kind);
   if (isOwnRule)
-    binder.statement.differs(
+    binder.statement.differsUnlessStored(
       `a value of the type ${type.kind} is stored as ${to.kind} by its text`,
       'CAST it',
     );
@@ -257,7 +259,7 @@ function forType(printer: Printer, value: Value, to: ValueType): Fragment {
     // MySQL stores a FLOAT in a CHAR or a VARCHAR with the digits of a DOUBLE.
     const isFloat = type.name === 'float' || type.ofColumn?.kind === 'float';
     if (isFloat && kind !== 'chars')
-      printer.binder.statement.differs(
+      printer.binder.statement.differsUnlessStored(
         'a FLOAT is stored in a TEXT or a binary column with the digits of a DOUBLE',
         'use CONCAT',
       );
