@@ -1,7 +1,7 @@
 /** Site-wide operations and requests from paired sites. Runs while this server leads the root service. */
 import type { ServerOperations } from '../../api/operations.ts';
 import { type UnreadyTenant, withReadiness } from '../../api/status/readiness.ts';
-import { type Transition } from '../../api/status/transitions.ts';
+import type { Transition } from '../../api/status/transitions.ts';
 import { transitionMs } from '../../base/limits.ts';
 import type {
   AcceptedArchive,
