@@ -218,6 +218,7 @@ test('a pattern opens only its tenants', () =>
     world.archive.fail('denied', [world.a]);
     await restart(world);
     expect(await run(world.a, 'tenant open t1*')).toEqual(saying(0, /2 done/));
+    await world.scheduler.sleep(untilOverdueMs);
     expect(await run(world.a, 'status')).toEqual(saying(4, /9 tenants cannot open.*to open 2 tenants/s));
     expect([await world.write(world.a, 't10'), await world.write(world.a, 't2')]).toEqual([true, false]);
     expect(await run(world.a, 'tenant open --all')).toEqual(saying(0, /9 done/));
