@@ -43,7 +43,7 @@ export const ungrantedLease = (clock: Clock, onFatal: (error: unknown) => void):
 
 /** Treats every use of an archive as a one-off, so that neither the site nor the archive stores an id. */
 export function withoutArchiveIds(clock: Clock): ArchiveIds {
-  const store = { archiveId: async () => undefined, offerArchiveId: async () => {} };
+  const store = { archiveId: async () => null, offerArchiveId: async () => {} };
   const ids = new ArchiveIds({ store, clock, random: nodeRandom, logger: silentLogger });
   const open = ids.open.bind(ids);
   return Object.assign(ids, { open: (location, access, opener) => open(location, access, opener, true) });
