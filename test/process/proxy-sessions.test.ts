@@ -80,10 +80,10 @@ test('a session moves to the other site and back with its variables, database, i
   await client.query('SET NAMES latin1');
   await client.query("SET sql_mode = 'PIPES_AS_CONCAT', foreign_key_checks = 0");
   await client.query(
-    "SET @text = 'a', @big = 9007199254740993, @real = 1.5, @bytes = x'00ff', @nothing = NULL",
+    "SET @text = 'a', @big = 9007199254740993, @real = 1.5e0, @exact = 1.50, @bytes = x'00ff', @nothing = NULL",
   );
   const insert = await client.prepare('INSERT INTO t (v) VALUES (?)');
-  const state = `SELECT @text || 'b', @big, @real, HEX(@bytes), @nothing, @@character_set_client, @@foreign_key_checks,
+  const state = `SELECT @text || 'b', @big, @real, @exact, HEX(@bytes), @nothing, @@character_set_client, @@foreign_key_checks,
     DATABASE(), LAST_INSERT_ID(), CONNECTION_ID(), USER()`;
   for (let move = 1; move <= 2; move++) {
     const [{ insertId }] = (await insert.execute([`move ${move}`])) as [ResultSetHeader, unknown];
@@ -92,6 +92,7 @@ test('a session moves to the other site and back with its variables, database, i
       'ab',
       '9007199254740993',
       1.5,
+      '1.50',
       '00FF',
       null,
       'latin1',
