@@ -32,7 +32,7 @@ export interface Outage extends Pick<Problem, 'problem' | 'nextStep'> {
   readonly explains: (finding: Finding) => boolean;
   /** The outage of the restart check names this one, and has the only step to take. */
   readonly isAwaited?: boolean;
-  /** An archive's storage fails, whoever has noticed it. */
+  /** An archive's storage fails, as seen by any component of either site. */
   readonly isStorage?: boolean;
   /** Its step also says what to do about the outages with these causes, which then give none. */
   readonly covers?: readonly CauseCode[];
