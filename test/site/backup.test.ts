@@ -97,7 +97,9 @@ test('the status of a tenant whose archive cannot be opened has a fault and a ne
   await archiveTo(`file://${join(root, 'not-mounted')}`);
   expect(tenantInfo(node.host, node.userTenant)).toMatchObject({
     archive: { state: 'INTERRUPTED', fault: 'unavailable' },
-    nextStep: expect.stringContaining('obstandby archive dest shop') as string,
+    nextStep: expect.stringMatching(
+      /^Mount it again, .* obstandby archive accept file:.*not-mounted --yes$/,
+    ) as string,
   });
 });
 
@@ -183,7 +185,8 @@ test('starting an archive and its first backup take a fixed number of requests',
   expect({ start, backup }).toEqual({
     // Three of these read the archive's id.
     start: { all: 24, writes: 9, manifestReads: 5 },
-    backup: { all: 25, writes: 2, manifestReads: 7 },
+    // Three of these read the start of the log, where the restorable window begins.
+    backup: { all: 28, writes: 2, manifestReads: 9 },
   });
 });
 
