@@ -1,10 +1,11 @@
 /** The role manager's store in the sys tenant. The role row and the journal are updated atomically. */
 import { ObError } from '../base/errors.ts';
 import { roleHistoryMax, roleJournalsMax } from '../base/limits.ts';
-import type { TenantId } from '../base/scalars.ts';
+import { type TenantId, tenantId } from '../base/scalars.ts';
 import type { RoleStore } from '../role/ports.ts';
 import type { RoleRow } from '../role/row.ts';
 import type { JournalEntry, StepId } from '../role/steps.ts';
+import { beginsOnSeal, sealTaken } from '../role/switchover/seal-holder.ts';
 import type { RowChange } from '../role/transition.ts';
 import type { Draft } from './sys-plan.ts';
 import { groupsVersion } from './sys-schema.ts';
@@ -37,6 +38,7 @@ export class SysRoleStore implements RoleStore {
   ): Promise<{ stored: boolean; row: RoleRow }> {
     const row = await this.#session.batched(storeRoles, { id: this.#id, expected, next, journal }, this.#id);
     if (row === undefined) throw new ObError('OBS_SERVER_TENANT_NO_ROLE', { tenant: this.#id });
+    if (row instanceof ObError) throw row;
     if (row !== 'stored') return { stored: false, row };
     if (next.step !== null && next.step !== expected.step) this.#onStep(next.step);
     return { stored: true, row: next };
@@ -76,20 +78,27 @@ export type RoleWrite = JournalWrite & RowChange;
 
 const comparedFields = ['revision', 'role', 'switchoverStatus', 'epoch', 'step'] as const;
 
-/** Compares and sets rows in order. The result of a write that fails is the row that it found, if any. */
+/**
+ * Compares and sets rows in order. The result of a write that fails is its refusal, or else the row that it
+ * found, if any.
+ */
 export async function storeRoles(
   draft: Draft,
   writes: readonly RoleWrite[],
-): Promise<('stored' | RoleRow | undefined)[]> {
+): Promise<('stored' | ObError | RoleRow | undefined)[]> {
   const found = await draft.query(
     'SELECT tenant_id, row FROM __obs_role WHERE tenant_id IN (SELECT value FROM json_each(?))',
     JSON.stringify(writes.map(({ id }) => id)),
   );
   const before = new Map(found.map(each => [Number(each['tenant_id']), parseRow(each)]));
+  const copies = await copiesOf(draft, writes.filter(beginsOnSeal));
   const after = new Map<TenantId, RoleRow>();
   const results = writes.map(({ id, expected, next }) => {
     const row = after.get(id) ?? before.get(id);
     if (comparedFields.some(field => row?.[field] !== expected[field])) return row;
+    const others = copies.flatMap(([copy, its]) => (copy === id ? [] : (after.get(copy) ?? its)));
+    const refusal = beginsOnSeal({ expected, next }) ? sealTaken(next, others) : null;
+    if (refusal !== null) return refusal;
     after.set(id, next);
     return 'stored';
   });
@@ -99,6 +108,17 @@ export async function storeRoles(
   if (stored.some(({ expected, next }) => next.group && !expected.group)) markGroups(draft);
   if (stored.some(({ expected, next }) => expected.group && !next.group)) unmarkGroups(draft);
   return results;
+}
+
+/** The rows of all copies of these tenants at this site. */
+async function copiesOf(draft: Draft, writes: readonly RoleWrite[]): Promise<[TenantId, RoleRow][]> {
+  if (writes.length === 0) return [];
+  const found = await draft.query(
+    `SELECT tenant_id, row FROM __obs_tenant JOIN __obs_role ON tenant_id = id
+     WHERE incarnation IN (SELECT value FROM json_each(?))`,
+    JSON.stringify(writes.map(({ next }) => next.incarnation)),
+  );
+  return found.map(each => [tenantId(Number(each['tenant_id'])), parseRow(each)]);
 }
 
 /** Replaces rows that this plan has read. The caller marks any change of their groups. */

@@ -4,6 +4,7 @@ import { RoleCore } from '../../../src/role/core.ts';
 import type { Mutant } from '../mutation.ts';
 import { wrap } from '../patch.ts';
 import { alterEffects, alterSealRequests, alterStoredRows, ignoresPromise } from '../role/altered-core.ts';
+import { World } from '../role/world.ts';
 import { waivesNoEpoch } from './mutants.ts';
 import {
   abandonedOverride,
@@ -15,6 +16,7 @@ import {
   requestOfOldEpoch,
   requestOfOldSwitchover,
   switchoverToCopy,
+  twoCopiesOnOneSeal,
 } from './switchover-runs.ts';
 
 export const lostSwitchoverMutants: readonly Mutant[] = [
@@ -117,6 +119,19 @@ export const lostSwitchoverMutants: readonly Mutant[] = [
     ],
     caughtBy: /^X[12]/,
     script: copyOnHoldersSeal,
+    seed: 1,
+  },
+  {
+    mistake: 'two copies at one site may begin on the same seal',
+    patches: [
+      wrap(
+        World.prototype,
+        it => it.refuseTakenSeal,
+        () => {},
+      ),
+    ],
+    caughtBy: /^(W1|X1)/,
+    script: twoCopiesOnOneSeal,
     seed: 1,
   },
   {

@@ -336,6 +336,21 @@ export const switchoverToCopy = (wasPromised: boolean): Simulator =>
     { servers: [1, 1, 1], heals: false },
   );
 
+/** After a manual first half, an operator runs the second at both copies of the target's site. */
+export const twoCopiesOnOneSeal = script(
+  scene => {
+    const { sim, tenant, a, b } = scene;
+    addCopy(scene, false);
+    tenant.command('A', freshCommand(tenant.roles, 'switchover-to-standby'));
+    runUntil(scene, 'the first half', () => a.row.sealed !== null && a.row.operation === null);
+    for (const model of ['B', 'C'])
+      tenant.command(model, freshCommand(tenant.roles, 'switchover-to-primary'));
+    runUntil(scene, 'the second half', () => b.writable || tenant.roles.site('C').writable);
+    sim.runFor(thresholdMs);
+  },
+  { servers: [1, 1, 1], heals: false },
+);
+
 /** The holder's switchover stops after the seal, and an operator tries the copy instead. */
 export const copyOnHoldersSeal = script(
   scene => {

@@ -18,6 +18,7 @@ import type { Outcome, RoleOutput } from '../../../src/role/core.ts';
 import type { ChainHead, EpochClaim } from '../../../src/role/ports.ts';
 import type { EpochSign, RoleEffect } from '../../../src/role/procedure.ts';
 import { newPrimaryRow, newStandbyRow, type SealRecord, supersedes } from '../../../src/role/row.ts';
+import { beginsOnSeal, sealTaken } from '../../../src/role/switchover/seal-holder.ts';
 import { archiveUnavailable, chainName, ModelChain } from './chain.ts';
 import { ModelSignChannels } from './sign-channels.ts';
 import { endOf, ModelSite, type ModelEntry, type PendingEffect } from './site.ts';
@@ -401,6 +402,7 @@ export class World {
       case 'store.compareAndSet': {
         const [expected, next, journal] = effect.parameters;
         if (site.row.revision !== expected.revision) return { stored: false, row: site.row };
+        if (beginsOnSeal({ expected, next })) this.refuseTakenSeal(site, next);
         // What is stored has gone through JSON, as it does in the sys tenant.
         site.row = JSON.parse(JSON.stringify(next)) as typeof next;
         this.#noteFailover(site);
@@ -627,6 +629,16 @@ export class World {
     if (site.log.some((entry, at) => at < log.length && entry !== log[at]))
       throw new ObError('OBS_ARCHIVE_DIVERGED', { dest: chainName, lsn: site.end.lsn });
     for (const entry of log.slice(site.log.length)) if (entry.scn <= until) site.append(entry);
+  }
+
+  /** Models with the same site in their rows are copies that share a store. */
+  refuseTakenSeal(site: ModelSite, next: ModelSite['row']): void {
+    const copies = this.sites.filter(other => other !== site && other.row.site === next.site);
+    const refusal = sealTaken(
+      next,
+      copies.map(({ row }) => row),
+    );
+    if (refusal !== null) throw refusal;
   }
 
   #noteFailover(site: ModelSite): void {

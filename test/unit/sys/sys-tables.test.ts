@@ -75,6 +75,32 @@ test('a change that reasoned about an older row is refused with the row that is 
   expect((await roles.readJournal('op-1')).map(({ step }) => step)).toEqual(['T0']);
 });
 
+test('of several copies of a tenant, only one begins a switchover on a seal', async () => {
+  const { store } = await openStore();
+  const [first, second, third] = await Promise.all(['a', 'b', 'c'].map(name => withTenant(store, name)));
+  const set = ({ id }: typeof first, from: RoleRow, change: object) =>
+    store
+      .roleStore(id, () => {})
+      .compareAndSet(from, { ...from, ...change, revision: from.revision + 1 }, []);
+  const begin = (copy: typeof first, operationId: string) =>
+    set(copy, copy.row, {
+      switchoverStatus: 'PREPARE SWITCHING TO PRIMARY',
+      operation: { id: operationId, kind: 'to-primary', seal: { operationId } },
+    });
+  const refusal = { code: 'OBS_ROLE_NOT_GRANTED', hint: expect.stringContaining('obstandby history a') };
+  const [{ row: begun }] = await Promise.all([
+    begin(first, 'op-1'),
+    expect(begin(second, 'op-1')).rejects.toMatchObject(refusal),
+  ]);
+  const ended = { switchoverStatus: 'NORMAL', operation: null };
+  const { row } = await set(first, begun, { ...ended, opening: { operationId: 'op-1' } });
+  await expect(begin(second, 'op-1')).rejects.toMatchObject(refusal);
+  await set(first, row, { cancelled: ['op-2'] });
+  await expect(begin(second, 'op-2')).rejects.toMatchObject(refusal);
+  expect(await store.roleStore(second.id, () => {}).load()).toEqual(second.row);
+  expect(await begin(third, 'op-3')).toMatchObject({ stored: true });
+});
+
 test('the concurrent role changes of 40 tenants take four statements, and each has its own result', async () => {
   const { store, engine } = await openStore();
   const tenants = await Promise.all(Array.from({ length: 40 }, (_, n) => withTenant(store, `t${n}`)));
