@@ -242,7 +242,7 @@ function* checkActivation(context: RoleContext, order: ActivateOrder): Procedure
   const isFinal =
     (order.automatic !== undefined && protection !== undefined) || isSealedHere(context.row(), order, local);
   const reach = group && reachOf(group, row.epoch, { local, protection, isFinal, now });
-  const origin = order.automatic === undefined ? [] : [automaticNote];
+  const origin = order.automatic === undefined ? aliveNotes(found) : [automaticNote];
   const detail = [...origin, loss, ...archived.notes, ...survey.notes, ...(waits ?? [])].join('; ');
   const address = found?.address ?? addresses[0] ?? null;
   const site = found?.description.site ?? order.automatic?.peer ?? row.operation?.peer?.site ?? 'unknown';
@@ -264,6 +264,14 @@ function* checkActivation(context: RoleContext, order: ActivateOrder): Procedure
     promisedArchive: survey.promised,
     leastEpoch: isOfPair ? undefined : epochAboveHandovers(survey.readable),
   };
+}
+
+/** Only a forced failover gets past a primary that responds, and must not hide it. */
+function aliveNotes(found: Probe['found']): string[] {
+  if (found?.description.role !== 'PRIMARY' || found.description.fencedBy !== null) return [];
+  return [
+    `the primary at site ${found.description.site} is alive: it accepts writes until it is fenced, and they are lost`,
+  ];
 }
 
 function* surveyUnlessPrompt(context: RoleContext, order: ActivateOrder): Procedure<ArchiveSurvey> {

@@ -26,6 +26,18 @@ test('only force passes a primary that responds, which is then fenced', () => {
   expect(world.site('B').row.certificate).toMatchObject({ forced: true });
 });
 
+test('a forced plan says that the primary is alive, unless it is not', () => {
+  const world = worldWith('network');
+  const planned = () => {
+    const plan = world.command('B', { ...freshCommand(world, 'activate'), force: true, verify: true });
+    world.settle();
+    return world.replies.get(plan).value.steps[0].detail;
+  };
+  expect(planned()).toContain('the primary at site A is alive');
+  world.crash('A');
+  expect(planned()).not.toContain('alive');
+});
+
 test('a plan says that proof is missing, and only the failover itself is refused', () => {
   const world = new World({ sites: 2, transport: 'both', needsProof: true });
   world.cut.add('B>A');
