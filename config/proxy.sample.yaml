@@ -2,7 +2,7 @@
 # To change a value, remove the # before its key.
 # Durations and sizes may have a unit, such as 2s, 1h30m or 8GiB.
 
-# Written by obstandby proxy init: for each site its id, config servers, read token and proxy key. The last two are secrets, so other users must not be able to read this file. The first site can manage the proxy. (list)
+# Written by obstandby proxy init: for each site its id, config servers, read token and proxy key. The last two are secrets, so other users must not be able to read this file. The first site can manage the proxy. obstandby join --add appends the sites of another pair, and marks them with the same value of pair. (list)
 sites: [{ id: SITE-ID, urls: ["http://127.0.0.1:2886"], token: TOKEN, key: "0000000000000000000000000000000000000000000000000000000000000000" }]
 # Number of worker processes; 0 means one per processor core. (0 … 256)
 #workers: 0

@@ -53,6 +53,9 @@ interface WatchedSite {
   readonly urls: readonly string[];
   /** The token is never logged. */
   readonly token: string;
+  /** With these, the watcher ignores what the sites of one pair say about a site of another. */
+  readonly id?: string | undefined;
+  readonly pair?: string | undefined;
 }
 
 export interface RouteWatcherOptions {
@@ -196,9 +199,18 @@ export class RouteWatcher implements RouteSource {
     if (this.#tablePause === null) this.#rebuild();
   }
 
+  /** A link to a site that has not responded yet would decide where the proof of that site's key is sent. */
+  #routesOf({ routes, pair }: Site): RouteChanges {
+    const all = routes.all();
+    const unrelated = new Set(this.#sites.filter(other => other.pair !== pair).map(({ id }) => id));
+    return unrelated.size === 0
+      ? all
+      : { ...all, links: all.links.filter(({ site }) => !unrelated.has(site.id)) };
+  }
+
   #rebuild(): void {
     if (this.#state === 'stopped') return;
-    const known = this.#sites.map(({ routes }) => routes.all());
+    const known = this.#sites.map(site => this.#routesOf(site));
     this.#table = routeTableOf(known);
     this.#isTableStale = false;
     this.#tablePause?.cancel();

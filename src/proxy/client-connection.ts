@@ -280,7 +280,7 @@ export class ClientConnection {
       return await this.#host.find(tenant, cluster);
     } catch (error) {
       if (!isTokenUser(user) || !isObError(error, 'OBS_PROXY_AMBIGUOUS_TENANT')) throw error;
-      throw new ObError('OBS_SQL_LOGIN_UNDECIDED', {}, error);
+      throw new ObError('OBS_PROXY_NAME_CONFLICT', { tenant }, error);
     }
   }
 

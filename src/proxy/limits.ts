@@ -66,5 +66,7 @@ export const signUpsMax = 1_000;
 /** How long a sign-up may take. Transient errors are reported before a client's attempt of 10 s has ended. */
 export const signUpMs = 60_000;
 export const signUpPatienceMs = 8_000;
+/** How long a sign-up waits for the routes of its template and of every pair, if there are several. */
+export const signUpRoutesMs = 3_000;
 /** How long a template's new primary may refuse its sign-up tokens. */
 export const tokenMoveMs = 5_000;

@@ -31,6 +31,7 @@ import {
   unknownTenantWaitMs,
   watchLingerMs,
 } from './limits.ts';
+import { isUnrelated, lacksPair, type Pairs } from './pairs-core.ts';
 import type { RoutedSession } from './routed-session.ts';
 import type { SessionOptions } from './session-types.ts';
 import { newCounters, type ProxyCounters, type ProxySettings } from './settings.ts';
@@ -45,6 +46,8 @@ export interface ProxyWorkerOptions {
   readonly siteKeys: ReadonlyMap<string, string>;
   /** The hash of the proxy's API token, by site id. Read at each use. */
   readonly tokenHashes?: ReadonlyMap<string, string>;
+  /** Read at each use. Without it, all sites are one pair. */
+  readonly pairs?: Pairs;
   /** The TLS settings for clients. */
   readonly clientTls: (ServerTls & { readonly required: boolean }) | null;
   /** If set, every connection to a server uses TLS and verifies its certificate. */
@@ -89,11 +92,13 @@ class Worker implements ProxyWorker, ConnectionHost {
   /** The connections, oldest first. */
   readonly #unauthenticated = new Set<ClientConnection>();
   readonly #watches = new Map<string, TenantWatch>();
+  readonly #pairs: Pairs;
   readonly #unsubscribe: () => void;
   #whenEmpty: (() => void) | undefined;
 
   constructor(options: ProxyWorkerOptions) {
     const { clientTls: tls, random, routes, version } = options;
+    this.#pairs = options.pairs ?? new Map();
     this.options = {
       ...options,
       writer: new PacketWriter(),
@@ -231,7 +236,8 @@ class Worker implements ProxyWorker, ConnectionHost {
   }
 
   awaitsTenants(): boolean {
-    return awaitsRoutes(this.options.routes.table());
+    const table = this.options.routes.table();
+    return awaitsRoutes(table) || lacksPair(table, this.#pairs);
   }
 
   watch(identity: string): TenantWatch {
@@ -262,7 +268,9 @@ class Worker implements ProxyWorker, ConnectionHost {
   }
 
   async show(what: Shown, { login, watch: own }: RoutedSession): Promise<ShownRows> {
-    const isVisible = (watch: TenantWatch | undefined): boolean => watch === own || login.tenant === 'sys';
+    const pair = this.#pairs.get(own.members[0]?.site ?? '');
+    const isVisible = (watch: TenantWatch | undefined): boolean =>
+      watch === own || (login.tenant === 'sys' && !isUnrelated(this.#pairs, pair, watch?.members ?? []));
     const watches = [...this.#watches.values()].filter(isVisible);
     if (what === 'route' || what === 'congestion')
       await Promise.all(watches.flatMap(watch => watch.measureLag(lagAfterLookMs) ?? []));

@@ -20,8 +20,20 @@ export const proxyErrors = {
   },
   OBS_PROXY_AMBIGUOUS_TENANT: {
     message: "Access denied: several unrelated tenants are named '{tenant}'. Log in as user@{tenant}#cluster",
-    hint: 'Add the name of the cluster to the login. If clusters share a name, give each its own clusterName.',
+    hint: 'Add the name of the cluster to the login. If clusters share a name, give each its own clusterName. For a sign-up, give the template of each pair its own name.',
     mysql: { number: 1045, sqlState: '28000' },
+  },
+  OBS_PROXY_NAME_CONFLICT: {
+    kind: 'unavailable',
+    message:
+      "several unrelated tenants are named '{tenant}', so the proxy serves none of them until only one is left",
+    hint: 'The token was not checked. Run obstandby tenant list at each pair of this proxy to find them.',
+    mysql: { number: 4038, sqlState: 'HY000' },
+  },
+  OBS_PROXY_PAIR_UNKNOWN: {
+    kind: 'unavailable',
+    message: 'the proxy cannot check that the name is free: it has no routes of one of its pairs yet',
+    hint: "Try again. The proxy's log names the servers that do not respond. If that pair is gone for good, delete its sites from the proxy's configuration, and restart the proxy.",
   },
   OBS_PROXY_NO_LEADER: {
     kind: 'unavailable',

@@ -42,6 +42,7 @@ interface JoinOptions extends FileOptions {
   readonly config?: string;
   readonly match: string;
   readonly wait: string;
+  readonly add?: boolean;
   readonly exit?: boolean;
   readonly systemd?: boolean;
 }
@@ -93,6 +94,7 @@ export function addJoin(program: CliCommand): void {
       `for a site: how far back a tenant can be restored (default: as at the inviting site, or ${defaultKeep})`,
     )
     .option('--cluster', 'for a site: start as a cluster of one, which can invite servers')
+    .option('--add', "for a proxy: add the inviting pair to the proxy's configuration, and exit")
     .option('--exit', 'stop when the machine has joined, for a supervisor to start the program')
     .option('--systemd', 'as root: join in /var/lib, and install and start a systemd service')
     .option('--json', 'print one line of JSON when ready, and one when joined')
@@ -101,7 +103,11 @@ export function addJoin(program: CliCommand): void {
       'after',
       '\n--host, --port, --libsql, --ca-file, --data, --archive, --keep and --cluster count only while there is no configuration.',
     )
-    .examples('join', 'join oslo --invitation-file oslo.invitation --port 3881')
+    .examples(
+      'join',
+      'join oslo --invitation-file oslo.invitation --port 3881',
+      'join app --add --invitation-file paris.invitation',
+    )
     .run(async (given, directory: string | undefined, options: JoinOptions) => {
       // `--systemd` runs this with `--exit --json`, and its operator must still see the warnings.
       const output = options.exit === true ? { ...given, note: printNote } : given;
@@ -115,6 +121,12 @@ export function addJoin(program: CliCommand): void {
       const steps = await import('../../server/joining/invited.ts');
       const text = (await readInvitation(output, options)).replaceAll(/\s/g, '');
       const invitation = steps.parseInvitation(text);
+      if (options.add === true && invitation.kind !== 'proxy')
+        throw usageError('--add needs an invitation from obstandby invite proxy');
+      if (options.add === true && options.systemd === true)
+        throw usageError(
+          'for the service, run: sudo -u obstandby obstandby join /var/lib/obstandby-proxy --add',
+        );
       if (options.systemd === true) {
         if (directory !== undefined) throw usageError('specify only one of a directory and --systemd');
         const { installService } = await import('../systemd-service.ts');
@@ -131,7 +143,16 @@ export function addJoin(program: CliCommand): void {
       const accept = { site: joinAsSite, server: joinAsServer, proxy: joinAsProxy, observer: joinAsObserver }[
         invitation.kind
       ];
-      return accept({ output, options, text, invitation, steps, machine, path, newFile });
+      return (options.add === true ? addToProxy : accept)({
+        output,
+        options,
+        text,
+        invitation,
+        steps,
+        machine,
+        path,
+        newFile,
+      });
     });
 }
 
@@ -286,10 +307,32 @@ async function joinAsProxy(joining: Joining): Promise<undefined> {
     );
   } else
     output.note(
-      'The proxy already has a configuration, so the invitation is not used. To use it, join in an empty directory.',
+      'The proxy already has a configuration, so the invitation is not used. To serve its pair too, repeat the command with --add.',
     );
   if (options.exit === true) return undefined;
   return runProxyCommand(output, path === null ? {} : { config: path });
+}
+
+async function addToProxy(joining: Joining): Promise<undefined> {
+  const { output, invitation, steps, machine, path, newFile } = joining;
+  if (path === null || newFile !== null)
+    throw usageError("--add needs a proxy's configuration file; name its directory, or use --config");
+  const pair = steps.pairNameOf(invitation);
+  // Each pair gets a claim of its own.
+  const claimed = `${path}.${invitation.id}`;
+  if (await steps.hasPair(path, pair))
+    output.result({ ok: true, joined: true, sites: [] }, `${path} already has the sites of this invitation.`);
+  else {
+    const { sites, names } = await withRetries(joining, () => machine.fetchSites(claimed, true));
+    const renewed = await steps.addPair(path, pair, sites);
+    output.result(
+      { ok: true, joined: true, sites: names, renewed },
+      renewed
+        ? `Renewed ${names.join(', ')} in ${path}. Restart the proxy, and then revoke its earlier token there.`
+        : `Added ${names.join(', ')} to ${path}. A running proxy serves their tenants within seconds.`,
+    );
+  }
+  await steps.dropClaim(claimed);
 }
 
 async function joinAsObserver(joining: Joining): Promise<number> {

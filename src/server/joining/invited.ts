@@ -14,7 +14,7 @@ import { isLocalHost, isWildcardHost, parseAddress } from '../../base/address.ts
 import { isObError, ObError } from '../../base/errors.ts';
 import { pinnedUrl } from '../../client/pinned-url.ts';
 import { describeSite } from '../../client/site-description.ts';
-import type { Invitation } from '../../ops/site/invitation-text.ts';
+import { type Invitation, refusedError } from '../../ops/site/invitation-text.ts';
 import { SiteKeys } from '../../ops/site/site-keys.ts';
 import { nodeDisk } from '../../platform/disk.ts';
 import { silentLogger } from '../../platform/logger.ts';
@@ -30,6 +30,7 @@ import { listening } from '../network/listening.ts';
 import type { ProxySite } from '../proxy/config.ts';
 
 export { parseInvitation } from '../../ops/site/invitation-text.ts';
+export { addPair, hasPair, pairNameOf } from '../proxy/added-pair.ts';
 export { inheritNotifyUrl } from './inherited-url.ts';
 export { type Invitation, readText, writePrivate };
 
@@ -136,16 +137,25 @@ export class InvitedMachine {
     });
   }
 
-  /** The entries of a proxy's `sites`, each checked from this machine. */
-  async fetchSites(configFile: string): Promise<ProxySites> {
-    const request = { kind: 'proxy', claim: await claimFor(configFile) } as const;
+  /**
+   * The entries of a proxy's `sites`, each checked from this machine. An added pair is always reached by its
+   * pins, because a proxy has one list of CAs, and no pair's CA may vouch for the servers of another.
+   */
+  async fetchSites(file: string, isAdded = false): Promise<ProxySites> {
+    const request = { kind: 'proxy', claim: await claimFor(file) } as const;
     const { sites } = await callInviter(this.#invitation, request, proxyAccess);
+    const closed = isAdded ? sites.find(({ pin }) => pin === undefined) : undefined;
+    if (closed !== undefined)
+      throw refusedError(
+        `the peer ports of site ${closed.name} do not serve proxies`,
+        'let them accept connections without a client certificate and repeat the command, or give that pair its own proxy',
+      );
     const plain = sites.filter(({ pin, isCertified }) => pin === undefined && isCertified !== true);
     let usesCertificates = false;
     const entryOf = async (site: (typeof sites)[number]): Promise<ProxySite> => {
       const { id, token, key, pin, addresses } = site;
       // `servers.tls` applies to all sites without a pin, so one plain site rules it out.
-      const isCertified = site.isCertified === true && plain.length === 0;
+      const isCertified = site.isCertified === true && plain.length === 0 && !isAdded;
       let urls = isCertified || pin === undefined ? await directUrls(site) : [];
       if (urls.length > 0) usesCertificates ||= isCertified;
       else if (pin !== undefined) urls = addresses.split(';').map(address => pinnedUrl(pin, address));

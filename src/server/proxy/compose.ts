@@ -5,11 +5,15 @@ import { hostname } from 'node:os';
 import { z } from 'zod';
 import { type ProxyReport, proxyReportPath, reportEntriesMax } from '../../api/proxy/route-protocol.ts';
 import { addressText, isLocalHost, type NetAddress, netAddress } from '../../base/address.ts';
+import { hasOrigin } from '../../base/origin-mark.ts';
 import { askConfigServer } from '../../client/route-request.ts';
+import { planSignUp } from '../../ops/sign-up.ts';
 import { nodeClock as clock, sleep } from '../../platform/clock.ts';
 import { nodeLogger } from '../../platform/logger.ts';
+import { nodeRandom } from '../../platform/random.ts';
 import { tuneRuntime } from '../../platform/runtime-settings.ts';
-import { SignUpRelay } from '../../proxy/sign-up-relay.ts';
+import { findingsFor } from '../../proxy/pairs-core.ts';
+import { SignUpRelay, type SignUpRelayOptions } from '../../proxy/sign-up-relay.ts';
 import { trustOnly } from '../security/authorities.ts';
 import { watchCertificates } from '../security/certificate-watch.ts';
 import {
@@ -84,7 +88,13 @@ export async function runProxy(
     const sqlAddress = await listen('SQL', sql, config.sql);
     // Streams live in this process, so a request reaches its stream whichever worker has the session.
     const sqlPort = { ...netAddress(sqlAddress), requiresTls };
-    const relay = new SignUpRelay({ routes: () => runtime.watcher, clock, logger });
+    const relay = new SignUpRelay({
+      routes: () => runtime.watcher,
+      pairs: () => runtime.pairs,
+      resultFor,
+      clock,
+      logger,
+    });
     libsql = await openLibsqlPort(
       config.libsql,
       libsqlCertificate,
@@ -123,6 +133,11 @@ export async function runProxy(
   }
 }
 
+const resultFor: SignUpRelayOptions['resultFor'] = (request, identity) => {
+  const { copy, token } = planSignUp(request, nodeRandom);
+  return hasOrigin(identity, copy.origin) ? { tenant: request.name, token } : undefined;
+};
+
 const managed = (runtime: ProxyRuntime, name: string, address: string): ManagedProxy => ({
   homeUrls: () => runtime.homeUrls(),
   status: () => ({ name, address, ...runtime.status() }),
@@ -138,19 +153,28 @@ function publicAddress(sqlAddress: string): string {
 /** For the sites' dashboards. The watcher logs the config servers that fail. */
 async function reportForever(runtime: ProxyRuntime, name: string): Promise<void> {
   for (;;) {
-    const { workers, sessions, held, twoPrimaries, blocklist } = runtime.state();
-    const body: ProxyReport = {
-      name,
-      workers,
-      sessions,
-      held,
-      twoPrimaries: twoPrimaries.slice(0, reportEntriesMax),
-      blocklist: blocklist.slice(0, reportEntriesMax),
+    const { workers, sessions, held, ...found } = runtime.state();
+    const { watcher, pairs } = runtime;
+    const reportFor = (site = ''): ProxyReport => {
+      const { twoPrimaries, blocklist } = findingsFor(watcher.table(), pairs, pairs.get(site), found);
+      return {
+        name,
+        workers,
+        sessions,
+        held,
+        twoPrimaries: twoPrimaries.slice(0, reportEntriesMax),
+        blocklist: blocklist.slice(0, reportEntriesMax),
+      };
     };
     const signal = AbortSignal.timeout(reportMs);
-    const targets = runtime.watcher.configServers().filter(({ isUp }) => isUp);
+    const targets = watcher.configServers().filter(({ isUp }) => isUp);
     await Promise.allSettled(
-      targets.map(target => askConfigServer({ ...target, path: proxyReportPath, body, signal }, z.unknown())),
+      targets.map(target =>
+        askConfigServer(
+          { ...target, path: proxyReportPath, body: reportFor(target.site), signal },
+          z.unknown(),
+        ),
+      ),
     );
     await sleep(clock, reportMs);
   }

@@ -41,6 +41,8 @@ const site = z.strictObject({
     .regex(/^[0-9a-f]{64}$/, 'must be the 64 hexadecimal digits that obstandby proxy init wrote'),
   /** The site admitted the proxy by an invitation, and reports its later pairings and keys. */
   invited: z.boolean().optional(),
+  /** Sites with different values are unrelated. */
+  pair: name.optional(),
 });
 
 const sqlKeys = {
@@ -61,7 +63,8 @@ const proxySchema = z.strictObject({
     .register(notes, {
       description:
         'Written by obstandby proxy init: for each site its id, config servers, read token and proxy key. ' +
-        'The last two are secrets, so other users must not be able to read this file. The first site can manage the proxy.',
+        'The last two are secrets, so other users must not be able to read this file. The first site can manage the proxy. ' +
+        'obstandby join --add appends the sites of another pair, and marks them with the same value of pair.',
       sample: `[{ id: SITE-ID, urls: ["http://127.0.0.1:2886"], token: TOKEN, key: "${'0'.repeat(64)}" }]`,
     }),
   workers: whole(0, 256, 0, 'Number of worker processes; 0 means one per processor core.'),
@@ -117,6 +120,8 @@ const storedSchema = proxySchema.extend({
 
 export type ProxyConfig = z.output<typeof storedSchema> & {
   readonly cacheFile: string;
+  /** The file that lists the sites, unless the environment does. */
+  readonly file?: string;
   /** Until 0.10: a main process of 0.8 does not give this to its workers. */
   readonly refusesPlaintext?: boolean;
 };
@@ -149,12 +154,16 @@ export function readProxyConfig(
   path: string | null,
   environment: Environment = { variables: process.env },
 ): ProxyConfig {
+  let file = path;
   const config = parseSettings(
     path === null ? '' : readSource(path),
     {
       program: 'proxy',
       schema: storedSchema,
-      relations: (parsed, overridden) => problemsOf(parsed, overridden.has('sites') ? null : path),
+      relations: (parsed, overridden) => {
+        if (overridden.has('sites')) file = null;
+        return problemsOf(parsed, file);
+      },
     },
     environment,
   );
@@ -171,6 +180,7 @@ export function readProxyConfig(
   const stateDirectory = process.env['STATE_DIRECTORY'];
   return {
     ...config,
+    ...(file !== null && { file: resolve(file) }),
     cacheFile:
       optionalPath(directory, config.cacheFile) ??
       (stateDirectory || path === null

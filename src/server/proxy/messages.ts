@@ -2,6 +2,7 @@
 import type { ProxyParameters } from '../../api/proxy/proxy-parameters.ts';
 import type { RouteTable, SiteRecord, TenantRoute } from '../../api/proxy/route-types.ts';
 import { must } from '../../base/assert.ts';
+import type { PairedSite } from '../../proxy/pairs-core.ts';
 import type { Recording } from '../../proxy/traffic-recorder.ts';
 import type { ProxyStats, ProxyWorker } from '../../proxy/worker.ts';
 import type { ProxyConfig } from './config.ts';
@@ -12,8 +13,7 @@ export interface TableDelta {
   readonly tenants: readonly (TenantRoute | number)[];
 }
 
-export interface SiteKey {
-  readonly id: string;
+export interface SiteKey extends PairedSite {
   readonly key: string;
   /** A fleet upgrade keeps the supervisor, which may not send this. */
   readonly tokenHash?: string | undefined;

@@ -27,6 +27,7 @@ import { nodeClock as clock } from '../../platform/clock.ts';
 import { nodeDisk } from '../../platform/disk.ts';
 import type { Logger } from '../../platform/logger.ts';
 import { Periodic } from '../../platform/periodic.ts';
+import { type PairedSite, type Pairs, pairsOf } from '../../proxy/pairs-core.ts';
 import { newCounters } from '../../proxy/settings.ts';
 import { Supervisor } from '../../proxy/supervisor.ts';
 import { TrafficHistory } from '../../proxy/traffic-history.ts';
@@ -50,6 +51,7 @@ const savedSchema = z.object({
   ownVersion: z.string(),
 });
 type Saved = z.output<typeof savedSchema>;
+type Site = ClusterAccess & PairedSite;
 
 export class ProxyRuntime {
   readonly home: ClusterAccess;
@@ -60,15 +62,15 @@ export class ProxyRuntime {
   readonly #saves = new SerialQueue();
   readonly #changes = new SerialQueue();
   readonly #learned: LearnedSites;
-  readonly #learning = new Periodic(clock, learnMs, () =>
-    this.#learned.refresh(
+  readonly #learning = new Periodic(clock, learnMs, () => {
+    void this.#learned.refresh(
       site => this.#urlsOf(site),
       () => this.#changes.run(() => this.#apply(this.#assignment)),
-    ),
-  );
+    );
+  });
   #assignment: Assignment | null;
   #parameters: ProxyParameters;
-  #sites: readonly ClusterAccess[];
+  #sites: readonly Site[];
   #watcher: RouteWatcher;
   #table: RouteTable = { sites: [], tenants: [] };
   #supervisor: Supervisor<WorkerUpdate, WorkerReport> | undefined;
@@ -99,6 +101,10 @@ export class ProxyRuntime {
 
   get watcher(): RouteWatcher {
     return this.#watcher;
+  }
+
+  get pairs(): Pairs {
+    return pairsOf(this.#sites);
   }
 
   async start(): Promise<void> {
@@ -180,12 +186,12 @@ export class ProxyRuntime {
       // The old watcher writes the cache a last time, so the new one has the routes of a site that is down.
       await this.#watcher.stop();
       if (this.#isStopped) return;
+      this.#sites = sites;
       this.#watcher = this.#newWatcher(sites);
       await this.#watcher.start();
       this.#watcher.onChange(table => this.#broadcast(table));
     }
     this.#assignment = assignment;
-    this.#sites = sites;
     this.#parameters = this.#parametersOf(assignment);
     this.#broadcast(this.#watcher.table(), { live: this.#live() });
     this.#logger.info(
@@ -229,8 +235,9 @@ export class ProxyRuntime {
   }
 
   #live(): NonNullable<WorkerUpdate['live']> {
-    const sites = this.#sites.map(({ id, key, token }) => ({
+    const sites = this.#sites.map(({ id, pair, key, token }) => ({
       id,
+      pair,
       key,
       tokenHash: isNamedToken(token) ? hashToken(token) : undefined,
     }));
@@ -247,7 +254,7 @@ export class ProxyRuntime {
     return this.#sites.map(({ id }) => ({ id, name: nameOf(id) }));
   }
 
-  #newWatcher(sites: readonly ClusterAccess[]): RouteWatcher {
+  #newWatcher(sites: readonly Site[]): RouteWatcher {
     return new RouteWatcher({ ...this.#config, sites, clock, logger: this.#logger });
   }
 
@@ -257,7 +264,7 @@ export class ProxyRuntime {
     return merged.data ?? proxyParametersSchema.parse(this.#config);
   }
 
-  #sitesOf(assignment: Assignment | null): readonly ClusterAccess[] {
+  #sitesOf(assignment: Assignment | null): readonly Site[] {
     const { sites } = this.#learned;
     if (assignment === null) return sites;
     return assignment.clusters.flatMap(({ id, access }) => {

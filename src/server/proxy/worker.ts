@@ -10,6 +10,7 @@ import { setPinSuccessors } from '../../platform/pinned-tls.ts';
 import { nodeRandom } from '../../platform/random.ts';
 import { tuneRuntime } from '../../platform/runtime-settings.ts';
 import type { ConnectionSnapshot, HandOver } from '../../proxy/client-connection.ts';
+import { pairsOf } from '../../proxy/pairs-core.ts';
 import type { ProxySettings } from '../../proxy/settings.ts';
 import type { FromWorker, ToWorker } from '../../proxy/supervisor.ts';
 import { tickMs } from '../../proxy/supervisor-core.ts';
@@ -130,6 +131,7 @@ function startWorker(
     settings,
     siteKeys: keys.all,
     tokenHashes: keys.tokenHashes,
+    pairs: keys.pairs,
     // The certificate is renewed in place.
     clientTls: certificate && Object.assign(certificate.server, { required }),
     serverTls: tls ? {} : null,
@@ -147,6 +149,7 @@ function startWorker(
 class SiteKeys {
   readonly all = new Map<string, string>();
   readonly tokenHashes = new Map<string, string>();
+  readonly pairs = new Map<string, string>();
   #sites: readonly SiteKey[] = [];
   #seen = new WeakSet<object>();
 
@@ -155,6 +158,8 @@ class SiteKeys {
     for (const { id, key } of sites) this.all.set(id, key);
     this.tokenHashes.clear();
     for (const { id, tokenHash } of sites) if (tokenHash !== undefined) this.tokenHashes.set(id, tokenHash);
+    this.pairs.clear();
+    for (const [id, pair] of pairsOf(sites)) this.pairs.set(id, pair);
     this.#sites = sites;
     this.#seen = new WeakSet();
   }

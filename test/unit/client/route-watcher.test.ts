@@ -108,6 +108,21 @@ test.each(['configured', 'linked'])('a site that has moved is found through a %s
   await expect.poll(() => epochs(watcher)).toContain('a7');
 });
 
+test('no link stands in for a site of another pair that has not responded', async () => {
+  const [a, b] = [await configServer('a'), await configServer('b')];
+  b.reply = 'down';
+  a.feed.merge({ links: [link(1002, route('b')), link(1002, route('c'))] });
+  const sites = [
+    { id: 'a', urls: [a.url], token: 'right' },
+    { id: 'b', urls: [b.url], token: 'right', pair: 'second' },
+  ];
+  const options = { sites, cacheFile: null, ignoreLocalConfig: true };
+  const watcher = new RouteWatcher({ ...options, clock: nodeClock, logger: silentLogger });
+  onTestFinished(() => watcher.stop());
+  await watcher.start();
+  await expect.poll(() => epochs(watcher)).toEqual(['a1', 'c1']);
+});
+
 test('only the site itself can name its new config servers', () => {
   const [known, moved] = [signedSite('http://old', 2), signedSite('http://new', 3)];
   const urls = ['http://other'];

@@ -68,7 +68,7 @@ test('a proxy that awaits tenants calls no token wrong, whether or not its tenan
   table = { ...whole, sites: whole.sites.map(each => ({ ...each, isReceiving: true })) };
   expect(await strangers()).toEqual([undecided, undecided]);
   table = tableOf(site, { cluster: 'b', addresses: [], tenants: { acme: 'unrelated' } });
-  expect(await outcome(authToken)).toBe(undecided);
+  expect(await outcome(authToken)).toMatch(/^503 .*several unrelated tenants are named 'acme'/);
 
   table = whole;
   const [wrong, absent] = await strangers();

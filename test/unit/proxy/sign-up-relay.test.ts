@@ -43,7 +43,13 @@ async function start(roles: Record<string, [string, number]>, refusals: Record<s
     };
   };
   const routes = () => ({ table, configServers: () => servers });
-  const relay = new SignUpRelay({ routes, clock: nodeClock, logger: silentLogger });
+  const relay = new SignUpRelay({
+    routes,
+    pairs: () => new Map(),
+    resultFor() {},
+    clock: nodeClock,
+    logger: silentLogger,
+  });
   const port = await startLibsql(1, { signUp: (...call) => void relay.serve(...call) });
   onTestFinished(port.stop);
   const post = (body: string, headers: object = { authorization: 'Bearer backend' }) =>

@@ -1,0 +1,64 @@
+/**
+ * Adds the sites of an invitation to a proxy's configuration file. The file keeps its other keys, its
+ * comments, its mode and its group.
+ */
+import { open, realpath, rename, rm, stat } from 'node:fs/promises';
+import { dirname } from 'node:path';
+import { parseDocument } from 'yaml';
+import { ObError } from '../../base/errors.ts';
+import { type Invitation, refusedError } from '../../ops/site/invitation-text.ts';
+import { readSource } from '../config/file.ts';
+import { onFile } from '../joining/private-file.ts';
+import { type ProxySite, readProxyConfig } from './config.ts';
+
+/** The digits are also those of the proxy's token at that pair. */
+export const pairNameOf = ({ site, id }: Pick<Invitation, 'site' | 'id'>): string =>
+  `${site}-${id.slice(0, 8)}`;
+
+/** Whether the file has this pair. Call it before the invitation is used. Throws if the file cannot change. */
+export async function hasPair(path: string, pair: string): Promise<boolean> {
+  const { sites, file } = readProxyConfig(path);
+  if (file === undefined)
+    throw refusedError('a variable overrides the sites of this proxy', `move them into ${path}`);
+  if (sites.some(each => each.pair === pair)) return true;
+  if ((await stat(path)).uid === process.getuid?.()) return false;
+  throw new ObError('OBS_CLI_USAGE', { what: `run this command as the user who owns ${path}` });
+}
+
+/** Returns true if the file had one of the sites. They then stay in that pair, with new credentials. */
+export async function addPair(path: string, pair: string, added: readonly ProxySite[]): Promise<boolean> {
+  const { sites } = readProxyConfig(path);
+  const known = sites.find(({ id }) => added.some(each => each.id === id));
+  const name = known === undefined ? pair : known.pair;
+  const document = parseDocument(readSource(path));
+  for (const site of added) {
+    const entry = document.createNode({ ...site, pair: name });
+    const index = sites.findIndex(({ id }) => id === site.id);
+    if (index < 0) document.addIn(['sites'], entry);
+    else document.setIn(['sites', index], entry);
+  }
+  await replaceIfValid(await realpath(path), String(document));
+  return known !== undefined;
+}
+
+async function replaceIfValid(path: string, text: string): Promise<void> {
+  const temporary = `${path}.${process.pid}.tmp`;
+  try {
+    await onFile(path, async () => {
+      const { uid, gid, mode } = await stat(path);
+      await using file = await open(temporary, 'wx', 0o600);
+      await file.chown(uid, gid);
+      await file.chmod(mode);
+      await file.writeFile(text);
+      await file.sync();
+    });
+    readProxyConfig(temporary);
+    await onFile(path, async () => {
+      await rename(temporary, path);
+      await using directory = await open(dirname(path));
+      await directory.sync();
+    });
+  } finally {
+    await rm(temporary, { force: true });
+  }
+}
