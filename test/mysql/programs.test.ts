@@ -52,6 +52,15 @@ describe.runIf(isPresent('the comparison with MySQL', ['mysqld', 'mysql', 'mysql
       ]);
     });
 
+    test('an invalid value in a row that only one plan examines is no difference', async () => {
+      const report = await runProgram(sides, [
+        'CREATE TABLE t (id INT PRIMARY KEY, s VARCHAR(9), KEY (s))',
+        "INSERT INTO t VALUES (1, 'abc'), (2, '7')",
+        'DELETE FROM t WHERE s = 7',
+      ]);
+      expect(report).toEqual({ findings: [], refusals: [], compared: 2 });
+    });
+
     test('MySQL undoes a write that only the tenant fails', async () => {
       const report = await runProgram(sides, [
         'CREATE TABLE t (id INT AUTO_INCREMENT PRIMARY KEY, p DECIMAL(30, 10))',

@@ -5,7 +5,7 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import { comparableRows, type Difference, hasOrder } from '../differential/comparison.ts';
-import { documentedAs, isFaultOfMysql } from './known.ts';
+import { documentedAs, examiningEveryRow, isFaultOfMysql } from './known.ts';
 import type { Sides } from './servers.ts';
 import { isWrite, type Outcome } from './side.ts';
 
@@ -68,6 +68,7 @@ class Run {
 
   /** False if the two sides no longer have the same state. */
   async take(step: string): Promise<boolean> {
+    const [position, mysqlPosition] = [this.#sides.ours.position, this.#sides.mysql.position];
     const { difference: inResult, hasFailed } = await this.#compare(step);
     const difference = inResult ?? (leavesTables(step) ? undefined : await this.#compareTables(step));
     if (difference === undefined) {
@@ -76,8 +77,39 @@ class Run {
       return true;
     }
     const finding = { ...difference, steps: [...this.#steps, step] };
-    if (documentedAs(finding) === undefined && !isFaultOfMysql(finding)) this.report.findings.push(finding);
+    const isKnown =
+      documentedAs(finding) !== undefined ||
+      isFaultOfMysql(finding) ||
+      (await this.#dependsOnPlan(finding, position)) ||
+      (await this.#isHalfDoneInMysql(finding, mysqlPosition));
+    if (!isKnown) this.report.findings.push(finding);
     return isQuery(step) && inResult !== undefined;
+  }
+
+  /** `position`: the tenant's, before the step. */
+  async #dependsOnPlan(finding: Finding, position: number): Promise<boolean> {
+    const scan = examiningEveryRow(finding);
+    if (scan === undefined) return false;
+    await this.#sides.ours.rewind(position);
+    const [mysql, ours] = (await this.#runOnBoth(scan)).map(({ error }) => error);
+    const isInvalid = (error = ''): boolean => /^(1292|1365|3156) /.test(error);
+    return isInvalid(ours) ? isInvalid(mysql) : mysql === undefined && ours === undefined;
+  }
+
+  /**
+   * For a single-byte client, MySQL may skip a trigger whose names are not ASCII, once a table that it writes
+   * has been altered. It then keeps the statement's row, and reports that it has changed none.
+   */
+  async #isHalfDoneInMysql({ kind, mysql: rows }: Finding, position: number): Promise<boolean> {
+    if (kind !== 'values' || rows[0]?.[0] !== '0 affected') return false;
+    const { mysql } = this.#sides;
+    const tables = async () =>
+      (await mysql.read(this.#tables.map(name => `SELECT * FROM ${name} LIMIT 1000`).join('; '))).results.map(
+        result => result.rows.length,
+      );
+    const after = await tables();
+    await mysql.rewind(position);
+    return !isDeepStrictEqual(after, await tables());
   }
 
   async #compare(step: string): Promise<{ difference?: Difference; hasFailed: boolean }> {
