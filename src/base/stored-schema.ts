@@ -36,11 +36,11 @@ export interface Declaration {
     readonly assigns: readonly string[];
     /** As for a view. */
     readonly collation?: string | undefined;
+    /** The zeros that the sql_mode of its creation keeps out of dates. Release 0.8.0 recorded none. */
+    readonly refusedZeros?: number | undefined;
   };
   /** The column was declared as `INTEGER PRIMARY KEY`, which SQLite fills when an INSERT omits it. */
   readonly fillsKey?: boolean | undefined;
-  /** The column takes only the characters of its set. One from a dump or from 0.8.0 may hold any. */
-  readonly keepsSet?: boolean | undefined;
   /** The index stands for a FULLTEXT key. */
   readonly fullText?: boolean;
   /** The number of indexed characters of a key part. */

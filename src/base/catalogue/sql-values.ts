@@ -48,6 +48,11 @@ export const sqlValueErrors = {
     hint: 'Give the column a value, or declare a default for it.',
     mysql: { number: 1364, sqlState: 'HY000' },
   },
+  OBS_SQL_NO_DEFAULT_IN_TRIGGER: {
+    message: "Field '{column}' doesn't have a default value, and a trigger on '{table}' gives it none",
+    hint: 'Create the trigger again with a value for the column, or declare a default for it.',
+    mysql: { number: 1364, sqlState: 'HY000' },
+  },
   OBS_SQL_INVALID_DEFAULT: {
     message: "Invalid default value for '{column}'",
     hint: 'Use a default that the column type can store.',
@@ -132,8 +137,8 @@ export const sqlValueErrors = {
     mysql: { number: 1235, sqlState: '42000' },
   },
   OBS_SQL_SERVER_FUNCTION: {
-    message: 'SQLite lacks {name}(), so other programs cannot run this view or trigger in an exported file',
-    hint: 'If they need to, call the function in your statements instead.',
+    message: 'SQLite lacks {what}, so other programs cannot run this view or trigger in an exported file',
+    hint: 'If they need to, compute the value in your statements instead.',
     mysql: { number: 1235, sqlState: '42000' },
   },
 } as const satisfies Record<string, CatalogueRow>;

@@ -7,6 +7,7 @@ import type { Database } from 'better-sqlite3';
 import type { Cell } from '../../base/cell.ts';
 import { ObError } from '../../base/errors.ts';
 import { decimalFunctions } from '../values/decimal-arithmetic.ts';
+import { duplicateFunctions } from '../values/duplicate-entries.ts';
 import { shortcutFunctions } from '../values/shortcut-operands.ts';
 import { collationFunctions } from '../values/sort-keys.ts';
 import { valueFunctions } from '../values/value-functions.ts';
@@ -30,6 +31,7 @@ const tables: readonly FunctionTable[] = [
   valueFunctions,
   conditionFunctions,
   refusalFunctions,
+  duplicateFunctions,
   decimalFunctions,
   serverVersions,
   collationFunctions,

@@ -101,15 +101,19 @@ function roundEven(value: Cell, digits: Cell): Cell {
 const singleDigits = 6;
 
 /** The bits for NO_ZERO_DATE and NO_ZERO_IN_DATE. */
-const zeros = { wholeDate: 1, monthOrDay: 2 } as const;
+export const dateZeros = { wholeDate: 1, monthOrDay: 2 } as const;
 
 export const zerosIn = (date: string): number =>
-  date.startsWith('0000-00-00') ? zeros.wholeDate : /^\d{4}-(00|\d\d-00)/.test(date) ? zeros.monthOrDay : 0;
+  date.startsWith('0000-00-00')
+    ? dateZeros.wholeDate
+    : /^\d{4}-(00|\d\d-00)/.test(date)
+      ? dateZeros.monthOrDay
+      : 0;
 
 /** The zeros that an sql_mode, in upper case, forbids in a date. */
 export const forbiddenZeros = (sqlMode: string): number =>
-  (/NO_ZERO_DATE|TRADITIONAL/.test(sqlMode) ? zeros.wholeDate : 0) |
-  (/NO_ZERO_IN_DATE|TRADITIONAL/.test(sqlMode) ? zeros.monthOrDay : 0);
+  (/NO_ZERO_DATE|TRADITIONAL/.test(sqlMode) ? dateZeros.wholeDate : 0) |
+  (/NO_ZERO_IN_DATE|TRADITIONAL/.test(sqlMode) ? dateZeros.monthOrDay : 0);
 
 /** Returns `stored`. Throws OBS_SQL_INCORRECT_TEMPORAL if it has zeros of a kind in `refused`. */
 export function refuseZeros(stored: Cell, refused: number, type: string, column: string): Cell {

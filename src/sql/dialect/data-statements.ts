@@ -63,6 +63,7 @@ function prepare(parser: Parser, options: TranslationOptions): { printer: Printe
   const { shapeOf, triggerTable } = options;
   const isPortable = shapeOf === undefined || shapeOf.portable === true;
   const binder = new Binder(parser.statement, {
+    isWrite: triggerTable !== undefined,
     ...options,
     zone: triggerTable === undefined ? (isPortable ? undefined : parser.statement.timeZone) : firingZone,
   });
@@ -148,7 +149,7 @@ export function translateData(
 ): Translation {
   const parser = new Parser(statement, ...range);
   const tree = parseStatement(parser);
-  const { printer, scope } = prepare(parser, options);
+  const { printer, scope } = prepare(parser, { isWrite: tree.kind !== 'query', ...options });
   const { binder } = printer;
   if (tree.kind === 'query') {
     const query = bindQuery(binder, tree.query, scope, options.isView === true ? {} : { use: 'result' });

@@ -6,6 +6,7 @@
 import { ObError } from '../../base/errors.ts';
 import { backquoted, doubleQuoted, type SqliteToken, sqliteTokens } from '../../base/sqlite-script.ts';
 import { constraintNames, partsOf, storedTable, unquoted } from '../../base/stored-schema.ts';
+import { entryText } from '../../builtins/values/duplicate-entries.ts';
 import type { Connection } from '../pages/connection.ts';
 import { isSqliteError } from '../sqlite-errors.ts';
 
@@ -160,22 +161,11 @@ function valueProbes({ sql, tokens }: Write, columns: readonly string[]): readon
 }
 
 function duplicateError({ table, index }: Omit<UniqueKey, 'columns'>, values: readonly unknown[]): ObError {
-  const shown = (value: unknown): string =>
-    Buffer.isBuffer(value)
-      ? value
-          .toString('latin1', 0, 64)
-          .replaceAll(
-            /[^ -~]/g,
-            byte => `\\x${byte.charCodeAt(0).toString(16).toUpperCase().padStart(2, '0')}`,
-          )
-      : String(value as string);
   const name = index.toLowerCase().startsWith(`${table.toLowerCase()}$`)
     ? index.slice(table.length + 1)
     : index;
-  const value =
-    values.length === 0 || values.includes(undefined) ? '…' : values.map(shown).join('-').slice(0, 64);
   return new ObError('OBS_SQL_DUPLICATE_KEY', {
-    value,
+    value: entryText(values),
     key: `${table}.${name === 'primary_key' ? 'PRIMARY' : name}`,
   });
 }

@@ -34,7 +34,7 @@ test.each<[string, string, ...unknown[]]>([
   ['DELETE FROM t WHERE k IN (?, 1)', '2^53', LONGLONG(9007199254740993n)],
   ['SELECT id FROM t WHERE i > ANY (SELECT s FROM t)', 'ALL and ANY'],
   ['SELECT id FROM t WHERE (s, i) IN ((1, 2), (3, 4))', 'in a row'],
-  ['SELECT id FROM t WHERE g IN (0.1, 0.2)', 'FLOAT(M,D)'],
+  ['SELECT id FROM t WHERE g * 3 = 0.3', 'FLOAT(M,D)'],
   ['SELECT id FROM t WHERE p = 2.5000000000000000001', '15 significant digits'],
   ['SELECT id FROM t WHERE p = ?', '15 significant digits', '2.5000000000000000001'],
   ['DELETE FROM t WHERE i < ?', '15 significant digits', NEWDECIMAL('5.0000000000000000001')],
@@ -87,7 +87,7 @@ test.each<[string, unknown, ...unknown[]]>([
 
 test.each([
   ['a FLOAT is written with all digits of its precision', 'SELECT f FROM t', '1.2345679'],
-  ['a FLOAT(M,D) has no digits beyond its scale', 'SELECT g, CAST(g AS DOUBLE) FROM t', '0.1,0.1'],
+  ['a FLOAT(M,D) is shown without digits beyond its scale', 'SELECT g, CAST(g AS DOUBLE) FROM t', '0.1,0.1'],
   ['a DECIMAL has the scale of its type', 'SELECT CASE WHEN id THEN 1 ELSE p END FROM t', '1.00'],
   ['a DECIMAL in a document loses its zeros', 'SELECT JSON_ARRAY(p) FROM t', '[2.5]'],
   ['a subquery is searched exactly', 'SELECT COUNT(*) FROM t WHERE b IN (SELECT s FROM t)', '0'],

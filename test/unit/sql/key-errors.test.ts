@@ -63,3 +63,15 @@ test("a check names its columns in MySQL's quotes, by which Django finds them", 
     '(`n` >= 0)',
   ]);
 });
+
+test.each([
+  ["(1, 'b', 'b')", "'1' for key 'skipping.PRIMARY'"],
+  ["(2, 'É', 'b')", "'É' for key 'skipping.s'"],
+  ["(2, 'b', 'abd')", "'…' for key 'skipping.…'"],
+])('INSERT IGNORE of %s warns of the entry %s', async (row, entry) => {
+  await rows(`CREATE TABLE skipping (id INT PRIMARY KEY, s VARCHAR(9) UNIQUE, p VARCHAR(9), UNIQUE (p(2)));
+    INSERT INTO skipping VALUES (1, 'e', 'abc'); INSERT IGNORE INTO skipping VALUES ${row}`);
+  expect(await rows('SHOW WARNINGS')).toEqual([
+    ['Warning', 1062, expect.stringContaining(`Duplicate entry ${entry}`)],
+  ]);
+});

@@ -48,6 +48,20 @@ test.each([
   ['SELECT * FROM (SELECT id FROM t ORDER BY RAND(7) LIMIT 1) AS o', "a query's sort key"],
   ['SET @a = 1 / 3', 'ROUND'],
   ['UPDATE t SET a = IFNULL(0.5, 0.25)', 'ROUND'],
+  ['UPDATE t SET a = CONCAT(IF(id, 1, 0.25))', 'ROUND'],
+  ["SELECT id FROM t WHERE CONCAT(CASE WHEN id THEN 1 ELSE 0.25 END) = '1'", 'ROUND'],
+  ['CREATE TRIGGER b BEFORE INSERT ON t FOR EACH ROW SET NEW.a = NEW.p / 3', 'ROUND'],
+  ["UPDATE t SET j = JSON_OBJECT('p', p * 0.5)", 'AS DOUBLE or AS CHAR'],
+  ['CREATE TRIGGER b BEFORE INSERT ON t FOR EACH ROW SET NEW.j = JSON_ARRAY(1.50)', 'AS DOUBLE or AS CHAR'],
+  ['CREATE TABLE u (g DOUBLE(7, 2)); DELETE FROM u WHERE g * 3 = 0.3', 'as a DECIMAL'],
+  [
+    'CREATE TABLE u (g FLOAT(7, 2)); SELECT 1 FROM (SELECT SUM(g) AS n FROM u) AS o WHERE n > 1',
+    'as a DECIMAL',
+  ],
+  ['CREATE TABLE u (g FLOAT(7, 2), s VARCHAR(30)); UPDATE u SET s = g + 1', 'as a DECIMAL'],
+  ["CREATE TABLE u AS SELECT id FROM t WHERE MATCH (w) AGAINST ('word')", 'search in a query'],
+  ["WITH o AS (SELECT 1) DELETE FROM t WHERE MATCH (w) AGAINST ('word')", 'search in a query'],
+  ['CREATE TABLE u (s TEXT, FULLTEXT (s)) ENGINE = MyISAM', 'InnoDB'],
   ['UPDATE t SET j = id', 'CAST'],
   ['UPDATE t SET d = tm', 'CAST'],
   ['UPDATE t SET p = d', 'CAST'],
@@ -116,13 +130,29 @@ const asDump = (sql: string) =>
     `SET unique_checks = 0, foreign_key_checks = 0; ${sql}; SET unique_checks = 1, foreign_key_checks = 1`,
   );
 
-test.each(['utf8mb3', 'ascii'])('a column in %s from a dump or from 0.8.0 takes any character', async set => {
-  await asDump(
-    `CREATE TABLE t (n INT, s VARCHAR(9) DEFAULT '男😀') CHARSET ${set}; INSERT INTO t (n) VALUES (1)`,
-  );
-  await rows("UPDATE t SET s = s; UPDATE t SET s = '😀'; ALTER TABLE t MODIFY n BIGINT, MODIFY s TEXT");
-  await rows("INSERT INTO t VALUES (2, '😀')");
-  expect(await rows("SELECT n FROM t WHERE s = '😀'")).toEqual([[1], [2]]);
+test.each(['utf8mb3', 'ascii'])(
+  'a column in %s keeps the characters of a dump, and takes no more',
+  async set => {
+    await asDump(
+      `CREATE TABLE t (n INT, s VARCHAR(9), d CHAR(1) DEFAULT '😀') CHARSET ${set}; INSERT INTO t VALUES (1, '😀', '')`,
+    );
+    await rows('ALTER TABLE t DROP d; ALTER TABLE t MODIFY n BIGINT; UPDATE t SET n = 2');
+    await expect(rows("INSERT INTO t VALUES (3, '😀')")).rejects.toMatchObject({ errno: 1366 });
+    await rows("ALTER TABLE t CONVERT TO CHARACTER SET utf8mb4; INSERT INTO t VALUES (3, '😀')");
+    expect(await rows("SELECT n FROM t WHERE s = '😀'")).toEqual([[2], [3]]);
+  },
+);
+
+test("MediaWiki's search index is accepted in MyISAM", async () => {
+  await rows('CREATE TABLE mw_searchindex (s TEXT, FULLTEXT (s)) ENGINE = MyISAM');
+  expect(await rows('SELECT s FROM mw_searchindex')).toEqual([]);
+});
+
+test('SET DEFAULT from a dump does not act', async () => {
+  await asDump(`CREATE TABLE t (id INT PRIMARY KEY); INSERT INTO t VALUES (1), (2);
+    CREATE TABLE c (n INT DEFAULT 2, FOREIGN KEY (n) REFERENCES t (id) ON DELETE SET DEFAULT); INSERT INTO c VALUES (1)`);
+  await expect(rows('DELETE FROM t WHERE id = 1')).rejects.toThrow('RESTRICT');
+  expect(await rows('SELECT n FROM c')).toEqual([[1]]);
 });
 
 test('only a dump may bring values beyond what a new column takes', async () => {
@@ -140,11 +170,10 @@ test('IF NOT EXISTS refuses no difference of a table that exists', async () => {
   expect(await rows('SELECT n FROM t')).toEqual([]);
 });
 
-test('a stored trigger may convert a value as a new one may not', async () => {
-  await rows('CREATE TABLE t (p DECIMAL(5, 2), b BIT(8)); CREATE TABLE l (s TEXT)');
-  await asDump(
-    `CREATE TRIGGER a AFTER INSERT ON t FOR EACH ROW INSERT INTO l VALUES (IFNULL(NEW.p, 0)), (CONCAT(NEW.b))`,
-  );
-  await rows('INSERT INTO t VALUES (1.5, 7)');
-  expect(await rows('SELECT COUNT(*) FROM l')).toEqual([[2]]);
+test('a write is refused if a trigger from a dump converts a value as a new one may not', async () => {
+  await rows('CREATE TABLE t (p DECIMAL(5, 2)); CREATE TABLE l (s TEXT)');
+  await asDump('CREATE TRIGGER a AFTER INSERT ON t FOR EACH ROW INSERT INTO l VALUES (IFNULL(NEW.p, 0))');
+  await expect(rows('INSERT INTO t VALUES (1.5)')).rejects.toThrow(/see 't'.*ROUND/);
+  await rows('SET ob_refuse_differences = OFF; INSERT INTO t VALUES (1.5)');
+  expect(await rows('SELECT s FROM l')).toEqual([['1.50']]);
 });

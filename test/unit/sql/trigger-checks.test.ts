@@ -24,3 +24,21 @@ test.each([
   expect(await failure('INSERT INTO given (n) VALUES (2)')).toMatch(new RegExp(`^${number} `));
   expect(await firsts('SELECT v FROM copy')).toEqual([stored, null]);
 });
+
+test('error 1364 names the table whose trigger omits the column', async () => {
+  await rows(`CREATE TABLE given (n INT); CREATE TABLE copy (n INT);
+    CREATE TRIGGER copying AFTER INSERT ON given FOR EACH ROW INSERT INTO copy (n) VALUES (NEW.n);
+    ALTER TABLE copy ADD v INT NOT NULL`);
+  expect(await failure('INSERT INTO given VALUES (1)')).toBe(
+    "1364 Field 'v' doesn't have a default value, and a trigger on 'given' gives it none",
+  );
+});
+
+test.each([
+  ['NEW.p / 3', "SQLite lacks MySQL's rules for its values"],
+  ['CRC32(NEW.p) / 3', "SQLite lacks MySQL's CRC32()"],
+])('the warning about %s names no function that the trigger does not call', async (value, warning) => {
+  await rows('CREATE TABLE given (p DECIMAL(15, 2))');
+  await rows(`CREATE TRIGGER changing BEFORE INSERT ON given FOR EACH ROW SET NEW.p = ${value}`);
+  expect(await rows('SHOW WARNINGS')).toEqual([['Warning', 1235, expect.stringContaining(warning)]]);
+});

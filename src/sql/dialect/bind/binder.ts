@@ -35,7 +35,7 @@ import {
 } from './types.ts';
 import type { Cell } from '../../../base/cell.ts';
 import type { ParameterKind } from '../../parameter-kinds.ts';
-import { checkingBytes, refuseInexactOperands } from '../differences/operands.ts';
+import { checkingBytes, checkingDigits, refuseInexactOperands } from '../differences/operands.ts';
 import { isPortableCall } from '../differences/portable-calls.ts';
 import { defaultSqlMode } from '../session/variables.ts';
 
@@ -57,6 +57,10 @@ export interface BindOptions {
   readonly zone?: string | undefined;
   /** The table that the NEW and OLD rows belong to, in the body of a trigger. */
   readonly triggerTable?: string;
+  /** True in a write, a trigger, and a query that fills a new table. */
+  readonly isWrite?: boolean;
+  /** In a trigger, the zeros that the sql_mode of its creation keeps out of dates. */
+  readonly refusedZeros?: number | undefined;
   /** True if the query defines a view. */
   readonly isView?: true;
   /** True for the expression of a check, a generated column, a default or a key. */
@@ -218,7 +222,12 @@ export class Binder {
     refuseInexactOperands(this, call.name, given);
     const args = checkingBytes(this, call.name, given) as readonly Value[] as Arguments<Value>;
     const clauses = call.clauses && this.#clauses(call.clauses, scope);
-    const inferred = this.#collated(operation.type(args, clauses), args);
+    const inferred = checkingDigits(
+      this,
+      call.name,
+      args,
+      this.#collated(operation.type(args, clauses), args),
+    );
     const isSigned =
       call.name === '-' && inferred.unsigned === true && this.sqlMode.includes('NO_UNSIGNED_SUBTRACTION');
     const type = isSigned ? { ...inferred, unsigned: false, length: inferred.length + 1 } : inferred;

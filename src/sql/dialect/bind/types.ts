@@ -36,8 +36,6 @@ export interface Collation {
   readonly origin: 'clause' | 'column' | 'connection';
   /** MySQL's name, if it is the collation of a text column, a COLLATE clause or the connection. */
   readonly declared?: string;
-  /** The column that has it takes only the characters of its set. */
-  readonly keepsSet?: boolean;
   /** A `binary` collation that ignores trailing spaces: SQLite's `RTRIM`. */
   readonly pads?: boolean;
   /** It pads, but its column and indexes are stored with SQLite's `BINARY`. */
@@ -65,6 +63,8 @@ export interface SqlType {
    * The type of a column whose text is not that of its number: a BIT, or a FLOAT or a DOUBLE with a scale.
    */
   readonly ofColumn?: ValueType | undefined;
+  /** True for a DOUBLE that is computed from a FLOAT(M,D) or a DOUBLE(M,D). */
+  readonly isFromScaled?: true;
   /** True for the result of a condition, which JSON treats as `true` or `false`. */
   readonly isBoolean?: boolean;
   /** A hint for an `unknown` value: the kind of a bound string, or that it is a date in any format. */
@@ -203,6 +203,9 @@ const integerNames = ['tinyint', 'smallint', 'mediumint', 'int', undefined];
 
 function commonNumber(types: readonly SqlType[]): SqlType {
   const scale = largest(types, type => type.scale);
+  const scaled = types.find(({ ofColumn }) => ofColumn?.kind === 'float');
+  if (scaled && types.every(({ kind, ofColumn }) => kind === 'integer' || ofColumn === scaled.ofColumn))
+    return scaled;
   if (types.some(({ kind }) => kind === 'double'))
     return types.every(({ kind, name }) => name === 'float' || kind === 'integer')
       ? { ...double, name: 'float' }
@@ -356,10 +359,7 @@ export function columnType(
     !pads && declared.kind === 'text' && describeCollation(column.collation ?? '').padsBytes;
   const padding = isStoredUnpadded ? { pads: true, isStoredUnpadded } : pads && { pads };
   const hasCollation = isTextual(declared) && strict && (!isOfView || column.weights !== undefined);
-  const named =
-    isTextual(declared) && !isOfView
-      ? { declared: column.collation ?? 'utf8mb4_bin', ...(column.keepsSet === true && { keepsSet: true }) }
-      : {};
+  const named = isTextual(declared) && !isOfView ? { declared: column.collation ?? 'utf8mb4_bin' } : {};
   return {
     ...declared,
     nullable: !column.notNull && !column.autoIncrement,

@@ -27,6 +27,7 @@ import { sameName } from '../schema/table-rebuild.ts';
 import { declaredTriggers, type Trigger, uniqueColumns } from '../writes/fired-triggers.ts';
 import { rowIdKey } from '../writes/stored-values.ts';
 import { literalCollation } from '../print/collations.ts';
+import { isDeclaredTable } from '../print/column-values.ts';
 import { keysOfChildren } from './foreign-keys.ts';
 import { refusal, remedies, type TableUse } from './refusal.ts';
 
@@ -40,7 +41,7 @@ interface Use extends TableUse {
 type Effects = ReadonlyMap<string, readonly Use[]>;
 
 const checkedText = (text: string): StatementText =>
-  Object.assign(new StatementText(text, { ...defaultMode, refusesDifferences: true }), { isStored: true });
+  new StatementText(text, { ...defaultMode, refusesDifferences: true });
 
 const zoneFunctions: readonly string[] = [localFunction, utcFunction];
 const usesZone = (sql: string): boolean => callsOf(sql).some(name => zoneFunctions.includes(name));
@@ -118,7 +119,7 @@ function checkTrigger(shape: TableShape, trigger: Trigger, shapeOf: ShapeLookup)
   const outdatedFor = (text: StatementText): string[] =>
     [
       ...cascadeGuards(shape, trigger.event),
-      ...textsOf(storedBody(text, shapeOf, { table: shape.name, collation: trigger.collation }).steps),
+      ...textsOf(storedBody(text, shapeOf, { ...trigger, table: shape.name }).steps),
     ].filter(sql => !stored.includes(sql));
   // A dump and a retranslation store the text of a session that accepts differences.
   const outdated =
@@ -144,6 +145,8 @@ function checkActions(parent: TableShape, { event, columns }: Use, shapeOf: Shap
     const isChanged =
       event === 'DELETE' || referenced.some(name => columns?.includes(name.toLowerCase()) ?? true);
     if (!/CASCADE|SET/.test(action) || !isChanged) return [];
+    if (action === 'SET DEFAULT' && isDeclaredTable(child))
+      throw refusal(`SET DEFAULT acts on '${child.name}'`, 'give its foreign key the action RESTRICT');
     const caused = action === 'CASCADE' ? event : 'UPDATE';
     const isGuarded = (): boolean =>
       to.length > 0 && cascadeGuards(child, caused).every(guard => storedTriggers(child).includes(guard));

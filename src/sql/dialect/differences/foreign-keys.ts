@@ -6,7 +6,7 @@ import type { TableShape } from '../../plan.ts';
 import { lower } from '../bind/scope.ts';
 import { knownShapes, type ShapeLookup } from '../bind/shape-lookup.ts';
 import type { Insert } from '../parse/tree.ts';
-import { typedColumns } from '../print/column-values.ts';
+import { isDeclaredTable, typedColumns } from '../print/column-values.ts';
 import { type Fragment, infix, quoteName, rank, sql } from '../print/fragment.ts';
 import type { Printer } from '../print/printer.ts';
 import { sameName } from '../schema/table-rebuild.ts';
@@ -34,7 +34,7 @@ export function mayBeRespelled(shape: TableShape, name: string): boolean {
 /** The declared keys to the table itself, which MySQL checks at each row and SQLite after the last. */
 export function ownKeys(shape: TableShape): TableShape['foreignKeys'] {
   const own = shape.foreignKeys.filter(({ table, to }) => sameName(table, shape.name) && to.length > 0);
-  const isDeclared = own.length > 0 && shape.columns.every(({ mysqlType }) => mysqlType !== undefined);
+  const isDeclared = own.length > 0 && isDeclaredTable(shape);
   return isDeclared && !(shape.sql.includes('DEFERRED') && hasWords(shape.sql, 'deferred')) ? own : [];
 }
 
@@ -53,11 +53,10 @@ export function replacedParentCases({ binder }: Printer, shape: TableShape): str
   const what = `REPLACE may delete a row of '${shape.name}' that is referenced, which is error 1451 in MySQL`;
   const remedy = 'use ON DUPLICATE KEY UPDATE';
   return keysOfChildren(shape, shapeOf).flatMap(key => {
-    const isDeclared = key.child.columns.every(({ mysqlType }) => mysqlType !== undefined);
-    if (key.onDelete !== 'NO ACTION' || key.to.length === 0 || !isDeclared) return [];
+    if (key.onDelete !== 'NO ACTION' || key.to.length === 0 || !isDeclaredTable(key.child)) return [];
     if (triggerTable === undefined)
       return `WHEN ${hasChildren('old.', key.child.name, key)} THEN ${refusing(what, remedy)}`;
-    binder.statement.differsUnlessStored(what, remedy);
+    binder.statement.differs(what, remedy);
     return [];
   });
 }
@@ -73,7 +72,7 @@ export function checkingLateParents({ binder }: Printer, shape: TableShape, inse
     if (!binder.statement.refusesDifferences || isOff(binder, 'foreign_key_checks')) return [];
     if (insert.returning.length > 0 || binder.options.triggerTable !== undefined) {
       if (changesAny(from, insert.columns?.map(lower)))
-        binder.statement.differsUnlessStored(what, 'insert one row at a time');
+        binder.statement.differs(what, 'insert one row at a time');
       return [];
     }
     const others = (parent: string, child: string): string =>

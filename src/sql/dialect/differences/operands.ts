@@ -5,7 +5,7 @@ import { lacksCharacter } from '../../../base/repertoires.ts';
 import type { Binder } from '../bind/binder.ts';
 import { resultValues, roundsItems } from '../bind/queries.ts';
 import { constantOf, isPlaceholder, type Value, wordOf } from '../bind/typed-tree.ts';
-import { commonCollation } from '../bind/types.ts';
+import { commonCollation, type SqlType } from '../bind/types.ts';
 import { type Arguments, typesOf } from '../operations/operation.ts';
 import { operationOf } from '../operations/table.ts';
 import { call } from '../parse/expressions.ts';
@@ -26,12 +26,9 @@ function isRelevance(value: Value): boolean {
 }
 
 export function refuseInexactOperands({ statement }: Binder, name: string, args: readonly Value[]): void {
-  const { declared = '', origin, keepsSet } = commonCollation(typesOf(args)) ?? {};
+  const { declared = '' } = commonCollation(typesOf(args)) ?? {};
   const { characterSet } = describeCollation(declared);
-  if (
-    (origin !== 'column' || keepsSet === true) &&
-    args.some(arg => arg.kind === 'string' && lacksCharacter(characterSet, arg.text))
-  )
+  if (args.some(arg => arg.kind === 'string' && lacksCharacter(characterSet, arg.text)))
     statement.differs(
       `a literal keeps a character that ${characterSet} lacks`,
       'convert the column to utf8mb4',
@@ -46,6 +43,42 @@ export function refuseInexactOperands({ statement }: Binder, name: string, args:
   if (args.some(isRelevance) && !args.every(arg => isRelevance(arg) || constantOf(arg) === 0))
     statement.differs("MATCH has another relevance than MySQL's", 'compare it with 0, or sort by it');
 }
+
+const buildsDocument = /^(cast|json_(array|object|set|insert|replace|array_append|arrayagg|objectagg))$/;
+
+const mayEndInZero = (value: Value): boolean =>
+  value.type.kind === 'decimal' &&
+  (value.kind === 'number' ? /\.\d+0$/.test(value.text) : value.type.scale > 0);
+
+/**
+ * Returns the type of a call's result, and refuses one that would show other digits than MySQL's. MySQL keeps
+ * a DECIMAL's zeros in a document, and compares and writes what it computes from a FLOAT(M,D) at a scale.
+ */
+export function checkingDigits(binder: Binder, name: string, args: readonly Value[], type: SqlType): SqlType {
+  const { statement, options } = binder;
+  if (
+    options.isWrite === true &&
+    type.kind === 'json' &&
+    buildsDocument.test(name) &&
+    args.some(mayEndInZero)
+  )
+    statement.differs(
+      'a DECIMAL loses its trailing zeros in a JSON document',
+      'CAST it AS DOUBLE or AS CHAR',
+    );
+  const isComputed = args.some(arg => arg.type.isFromScaled);
+  const scaled = args.find(arg => arg.type.ofColumn?.kind === 'float')?.type;
+  if (type.kind === 'double')
+    return isComputed || (scaled && type.ofColumn === undefined) ? { ...type, isFromScaled: true } : type;
+  if (isComputed && !/^(is (not )?null|isnull|count|exists)$/.test(name)) refuseScaledResult(binder);
+  return type;
+}
+
+export const refuseScaledResult = ({ statement }: Binder): void =>
+  statement.differs(
+    'a value that is computed from a FLOAT(M,D) or a DOUBLE(M,D) has other digits',
+    'declare the column as a DECIMAL, or CAST it to one first',
+  );
 
 /** Whether MySQL holds the texts of this character set in other bytes than those of UTF-8. */
 const isConverted = (characterSet: Cell | undefined): boolean =>

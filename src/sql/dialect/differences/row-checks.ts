@@ -12,7 +12,7 @@ import { unknown } from '../bind/types.ts';
 import { differenceOf } from '../schema/collation-warnings.ts';
 import { childrenOf, isCall, type Value } from '../bind/typed-tree.ts';
 import { server } from '../operations/operation.ts';
-import { typedColumns } from '../print/column-values.ts';
+import { isDeclaredTable, typedColumns } from '../print/column-values.ts';
 import { asTruth, settled } from '../print/conversions.ts';
 import { called, type Fragment, joined, quoteName, quoteText, sql } from '../print/fragment.ts';
 import type { Printer } from '../print/printer.ts';
@@ -196,8 +196,7 @@ function collationChecks(shape: TableShape, key: TableKey): RowCheck[] {
     return { sql: column, weights: isText ? weights : undefined };
   });
   const index = key.name === 'PRIMARY' ? indexName(shape.name, 'PRIMARY') : key.index;
-  const isDeclaredTable = shape.columns.every(({ mysqlType }) => mysqlType !== undefined);
-  if (!isDeclaredTable || !parts.some(({ weights }) => weights)) return checks;
+  if (!isDeclaredTable(shape) || !parts.some(({ weights }) => weights)) return checks;
   if (
     shape.attached.some(
       ({ name }) => name.endsWith(collatedIndexSuffix) && (name.startsWith(index) || key.name === 'PRIMARY'),

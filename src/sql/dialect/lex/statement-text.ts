@@ -21,6 +21,7 @@ function syntaxError(text: string, position: number, near: string): ObError {
 export const notSupported = (what: string): ObError => new ObError('OBS_SQL_NOT_SUPPORTED', { what });
 
 const nearLength = 64;
+const strictModes = /STRICT_|TRADITIONAL/;
 
 /** How an error names a token: literals are never shown. */
 function nearOf(token: Token | undefined): string {
@@ -60,8 +61,6 @@ export class StatementText {
    * True if a client declares something new. A dump and the text of a stored definition must keep loading.
    */
   isNewDefinition = false;
-  /** The text is that of a trigger or a view that exists, and is checked for a statement that uses it. */
-  isStored = false;
   /** Set for a client's definition, in which `utf8mb4` without a collation stands for it. */
   tenantCollation: string | undefined;
   /** Likewise the session's sql_mode. */
@@ -95,7 +94,11 @@ export class StatementText {
 
   /** The zeros that a client's definition must not give a date. */
   get refusedZeros(): number {
-    return /STRICT_|TRADITIONAL/.test(this.sqlMode) ? forbiddenZeros(this.sqlMode) : 0;
+    return strictModes.test(this.sqlMode) ? forbiddenZeros(this.sqlMode) : 0;
+  }
+
+  get isLenientDefinition(): boolean {
+    return this.isNewDefinition && !strictModes.test(this.sqlMode);
   }
 
   /** A part of the statement may be translated several times. */
@@ -110,11 +113,6 @@ export class StatementText {
   differs(what: string, remedy: string): void {
     if (this.refusesDifferences) throw refusal(what, remedy);
     this.warnOnce('OBS_SQL_DIFFERS', { what });
-  }
-
-  /** As `differs`, for a rare difference that must not stop every use of an existing trigger or view. */
-  differsUnlessStored(what: string, remedy: string): void {
-    if (!this.isStored) this.differs(what, remedy);
   }
 
   /** Refuses a declaration that would give other results than in MySQL, unless it exists already. */

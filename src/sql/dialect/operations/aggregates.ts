@@ -111,7 +111,7 @@ function groupConcat({ args, clauses }: Call, printer: Printer): Fragment {
     value: (key.value.kind === 'number' ? args[Number(key.value.text) - 1] : undefined) ?? key.value,
   }));
   if (order?.some(key => key.value.type.kind === 'json') === true)
-    printer.binder.statement.differsUnlessStored(
+    printer.binder.statement.differs(
       'GROUP_CONCAT sorts documents by their values',
       'CAST them to a number or a text',
     );

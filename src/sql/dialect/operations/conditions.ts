@@ -216,7 +216,7 @@ function checkDateList({ binder }: Printer, left: Value, list: readonly Value[])
   const strings = hasDate(left.type) && list.length > 1 ? list.filter(({ kind }) => kind === 'string') : [];
   const isOdd = (value: Value): boolean => value.kind === 'number' || hasNumericOffset(wordOf(value));
   if (strings.length > 0 && list.some(isOdd))
-    binder.statement.differsUnlessStored(
+    binder.statement.differs(
       'IN reads a date with an offset, or a number among strings, as = does',
       'use = with OR',
     );

@@ -141,7 +141,8 @@ function like({ args: [value, pattern, escape], isCondition }: Call, printer: Pr
 function checkedLike(call: Call, printer: Printer): Fragment {
   const [value, pattern, escape] = call.args;
   const match = like(call, printer);
-  const isWrite = /^(update|delete)$/.test(printer.binder.statement.word(0)) && !printer.isPortable;
+  const { statement, options } = printer.binder;
+  const isWrite = options.isWrite === true && /^(update|delete|with)$/.test(statement.word(0));
   const collation = commonCollation([value.type, pattern.type]);
   if (!isWrite || collation?.name !== 'default' || escape.kind !== 'string') return match;
   const binary: Value = { ...value, type: { ...value.type, collation: chosenCollation('binary') } };
@@ -174,9 +175,8 @@ function search({ args: [query, mode, ...columns], isCondition }: Call, printer:
       'a full-text search ignores case and accents in every collation',
       'give the column the collation utf8mb4_0900_ai_ci',
     );
-  const { statement, options } = printer.binder;
-  if (options.triggerTable !== undefined || /^(insert|replace|update|delete)$/.test(statement.word(0)))
-    statement.differs(
+  if (printer.binder.options.isWrite === true)
+    printer.binder.statement.differs(
       "MATCH has another relevance than MySQL's, and finds uncommitted rows",
       'search in a query, and write the rows by their keys',
     );

@@ -21,11 +21,8 @@ import { called, type Fragment, isParameter, quoteCell, quoteText, sql, textOf }
 import { checkedInTrigger } from './type-checks.ts';
 
 /** The collation finds the members of an ENUM or a SET, and its character set may limit a text. */
-export function withCollationOf(
-  { collation, keepsSet }: Pick<Declaration, 'collation' | 'keepsSet'>,
-  type: string,
-): string {
-  const matters = /^(enum|set)\(/.test(type) || (keepsSet === true && isNarrow(collation));
+export function withCollationOf({ collation }: Pick<Declaration, 'collation'>, type: string): string {
+  const matters = /^(enum|set)\(/.test(type) || isNarrow(collation);
   return collation !== undefined && matters ? `${type} collate ${collation}` : type;
 }
 
@@ -77,6 +74,10 @@ export function typedColumns(shape: TableShape): ReadonlyMap<string, TypedColumn
   typedByShape.set(shape, columns);
   return columns;
 }
+
+/** Whether every column has a MySQL type. */
+export const isDeclaredTable = ({ view, columns }: TableShape): boolean =>
+  !view && columns.every(({ mysqlType }) => mysqlType !== undefined);
 
 /** Undefined for a column that the table lacks, or whose values are stored as they come. */
 export function strictColumn(

@@ -4,6 +4,7 @@
  */
 import { describeCollation } from '../../../base/collations.ts';
 import { losesDigits, parseDecimal } from '../../../base/decimal.ts';
+import { isNarrow } from '../../../base/repertoires.ts';
 import { ObError } from '../../../base/errors.ts';
 import { functionPrefix } from '../../../builtins/functions/definition.ts';
 import { memberNamed } from '../../../builtins/values/coercion.ts';
@@ -51,7 +52,7 @@ import {
   time,
 } from '../bind/types.ts';
 import { checkOrder, comparableTexts } from './collations.ts';
-import { asJsonValue, asNumber, asText, isBoolean, withoutAffinity } from './conversions.ts';
+import { asJsonValue, asNumber, asSingle, asText, isBoolean, withoutAffinity } from './conversions.ts';
 import {
   called,
   type Fragment,
@@ -283,7 +284,7 @@ function asDates(comparison: Comparison): readonly Fragment[] {
     0,
   );
   if (!printer.isInCondition && values.some(value => hasNumericOffset(wordOf(value))))
-    printer.binder.statement.differsUnlessStored(
+    printer.binder.statement.differs(
       "a comparison outside a condition applies a date's offset",
       'use CONVERT_TZ',
     );
@@ -318,12 +319,12 @@ function asTimes({ printer, operands, values, isEquality }: Comparison): readonl
   const isFiner = (value: Value): boolean =>
     isLiteral(value) && comparableTime(wordOf(value), scale) !== canonicalTime(wordOf(value), scale);
   if (others.length === 0 && values.some(isFiner))
-    printer.binder.statement.differsUnlessStored(
+    printer.binder.statement.differs(
       'a time is compared with more fraction digits than its column has',
       'write fewer digits',
     );
   if (values.some(value => value.kind === 'string' && /^\s*\d+-/.test(value.text)))
-    printer.binder.statement.differsUnlessStored('a time is compared with a date', 'write the time alone');
+    printer.binder.statement.differs('a time is compared with a date', 'write the time alone');
   if (!isEquality || others.length > 0) printer.approximates();
   if (printer.isPortable || (isEquality && others.length === 0))
     return operands.map(value => {
@@ -397,15 +398,13 @@ function asNumbers(comparison: Comparison): readonly Fragment[] {
   const [column, ...others] = values.filter(value => !isLiteral(value) && !isPlaceholder(value));
   const only = column !== undefined && others.length === 0 && isStored(column) ? column.type : undefined;
   if (isEquality && only?.kind === 'enum' && !values.some(isPlaceholder)) return asTexts(comparison);
-  const hasFraction = ({ type }: Value): boolean => type.kind !== 'integer';
-  if (
-    operands[0].type.name === 'scaled float' &&
-    isEquality &&
-    operands.length > 2 &&
-    values.slice(1).some(hasFraction)
-  )
-    printer.binder.statement.differs('IN compares a FLOAT(M,D) at its scale', 'use = with OR, or a DECIMAL');
-  const numbers = withExactnessCheck(comparison, numbersOf(comparison));
+  // MySQL compares a FLOAT(M,D) at a scale only with one other number that has a scale too.
+  const hasNoScale = ({ type }: Value): boolean =>
+    type.kind === 'text' || (type.kind === 'double' && type.ofColumn === undefined);
+  const usesAllDigits = operands.length > 2 || values.some(hasNoScale);
+  const numbers = withExactnessCheck(comparison, numbersOf(comparison)).map((number, at) =>
+    usesAllDigits && operands[at]?.type.name === 'scaled float' ? asSingle(printer, number) : number,
+  );
   const isYear = (value: Value): boolean => isStored(value) && value.type.name === 'year';
   if (!values.some(isYear) || (isEquality && operands.length > 2)) return numbers;
   // A literal of one or two digits means a year from 1970 to 2069. Whether another constant does varies.
@@ -525,7 +524,7 @@ function asTexts(comparison: Comparison): readonly Fragment[] {
     const text =
       members === undefined ? asText(printer, value) : memberText(printer, value, members, declared);
     const trimmed = trims && value.type.members === undefined ? called('rtrim', text) : text;
-    const mayLack = isPlaceholder(value) && collation?.keepsSet === true;
+    const mayLack = isPlaceholder(value) && collation?.origin === 'column' && isNarrow(declared);
     return mayLack
       ? called(`${functionPrefix}within_set`, trimmed, quoteText(characterSet), printer.acceptance)
       : trimmed;

@@ -63,6 +63,12 @@ export const settled: Convert = (printer, value) => {
 const leadingNumberText = (text: string): string =>
   /^\s*\+?(-?(?:\d+\.?\d*|\.\d+)(?:e[-+]?\d+)?)/i.exec(text)?.[1] ?? '0';
 
+/** A FLOAT(M,D) with the digits that single precision has beyond its scale. */
+export function asSingle(printer: Printer, number: Fragment): Fragment {
+  printer.approximates();
+  return printer.isPortable ? number : called(`${functionPrefix}single`, number);
+}
+
 /** In arithmetic SQLite reads a text's leading number, so a value of unknown type needs no conversion. */
 export const asNumber: Convert = (printer, value) => {
   const { type } = value;
@@ -86,9 +92,10 @@ export const asNumber: Convert = (printer, value) => {
     const undashed = type.kind === 'time' ? given : sql`replace(${given}, '-', '')`;
     return sql`CAST(replace(replace(${undashed}, ':', ''), ' ', '') AS NUMERIC)`;
   }
-  if (printer.isPortable) return given;
   // MySQL compares a FLOAT(M,D) at its scale, but what it stores elsewhere has the digits beyond that.
-  if (type.name === 'scaled float' && printer.isStoring) return called(`${functionPrefix}single`, given);
+  if (type.name === 'scaled float' && (printer.isStoring || printer.isPortable))
+    return asSingle(printer, given);
+  if (printer.isPortable) return given;
   if (type.kind === 'json') {
     const scalar = sql`ifnull(${given} ->> '$', ${given})`;
     return printer.checks() ? called(numberFunction, scalar) : sql`CAST(${scalar} AS NUMERIC)`;
@@ -150,6 +157,7 @@ export const asInteger: Convert = (printer, value) => {
 /** With all its digits, for a function that also takes a number as text. */
 export const asExact: Convert = (printer, value) => {
   if (printer.isPortable) return asNumber(printer, value);
+  if (value.type.name === 'scaled float') return asSingle(printer, printer.value(value));
   if (
     value.kind === 'number' &&
     (losesDigits(value.text) || (value.type.kind === 'decimal' && value.type.scale === 0))
@@ -178,16 +186,20 @@ const unpaddedText: Convert = (printer, value) => {
   if (value.kind === 'number' && kind === 'decimal' && /^-?(0|[1-9]\d*)\.\d*[1-9]\d*$/.test(value.text))
     return [quoteText(value.text)];
   if (kind === 'decimal' && scale > 0) {
+    const isShownOnly = printer.binder.options.isWrite !== true && !printer.isInCondition;
+    const isBranch = value.kind === 'call' && /^(if$|case )/.test(value.syntax.name);
+    if (isBranch && value.type.hasMixedScales === true && !isShownOnly)
+      printer.binder.statement.differs(
+        'the text of a choice among decimals has the digits of the longest',
+        'ROUND it to the digits that you want',
+      );
     const number = settled(printer, value);
     return printer.isPortable ? decimalText(number, scale) : called(textFunction, number, String(scale));
   }
   if (kind === 'json') return asNormalJson(printer, value);
   const { ofColumn } = value.type;
   if (ofColumn?.kind === 'bit')
-    printer.binder.statement.differsUnlessStored(
-      'the text of a BIT is its number',
-      'add 0 to it, or use BIN or HEX',
-    );
+    printer.binder.statement.differs('the text of a BIT is its number', 'add 0 to it, or use BIN or HEX');
   if (ofColumn?.kind === 'float') return decimalText(printer.value(value), ofColumn.scale ?? 0);
   if (value.type.name === 'year' && value.kind === 'column') return yearText(printer.value(value));
   if (value.type.name === 'float' && !printer.isPortable)
@@ -251,6 +263,7 @@ export const asJsonValue: Convert = (printer, value) => {
   if (isBoolean(value) || isCall(value, 'strcmp'))
     return sql`json(CASE abs(${printer.value(value)}) WHEN 1 THEN 'true' WHEN 0 THEN 'false' END)`;
   if (type.kind === 'decimal' && type.scale === 0) return called('json', asText(printer, value));
+  if (type.name === 'scaled float') return asSingle(printer, printer.value(value));
   if (type.kind === 'double') return sql`CAST(${printer.value(value)} AS REAL)`;
   return isTemporal(type) && type.kind !== 'date'
     ? widened(printer.value(value), type, 6)

@@ -5,6 +5,7 @@
  */
 import { repertoireOf } from '../../../base/repertoires.ts';
 import { type TypeViolation, typeViolationText } from '../../../base/stored-schema.ts';
+import { dateZeros } from '../../../builtins/values/value-functions.ts';
 import { type ValueType, valueType } from '../../../builtins/values/value-type.ts';
 import { type Fragment, quoteName, quoteText, sql } from './fragment.ts';
 
@@ -119,6 +120,12 @@ export function checkedInTrigger(
   if (checks.length === 0) return convert(value);
   return sql`(SELECT CASE ${checks.join('')}ELSE ${canonical('v', type) ?? convert(['v'])} END FROM (SELECT ${value} AS v))`;
 }
+
+/** `checkedInTrigger` refuses a zero month or day in every mode. */
+export const withoutZeroDateInTrigger = (stored: Fragment, refused: number, column: string): Fragment =>
+  (refused & dateZeros.wholeDate) === 0
+    ? stored
+    : sql`(SELECT iif(v LIKE '0000-00-00%', ${raising('Invalid date', column)}, v) FROM (SELECT ${stored} AS v))`;
 
 /** Returns the constraints of a generated or id-generating column. `storedTable` hides them by name. */
 export function typeConstraints(column: string, typeText: string, isId: boolean): readonly string[] {

@@ -26,7 +26,7 @@ function translated(
   shapeOf: ShapeLookup,
   collation: Collation | undefined,
 ): { sql: string; columns: readonly DefinedColumn[] } {
-  const { fragment, query } = translateQuery(statement, { shapeOf, collation }, [
+  const { fragment, query } = translateQuery(statement, { shapeOf, collation, isWrite: true }, [
     from,
     statement.tokens.length,
   ]);

@@ -7,7 +7,6 @@ import { describeCollation } from '../../../base/collations.ts';
 import { hasWords, sqliteTokens } from '../../../base/sqlite-script.ts';
 import { type Declaration, declarationComment, unquoted } from '../../../base/stored-schema.ts';
 import { valueType } from '../../../builtins/values/value-type.ts';
-import { isNarrow } from '../../../base/repertoires.ts';
 import type { TableColumn, TableShape } from '../../plan.ts';
 import { shapeOrThrow } from './alter-table.ts';
 import { warnOfBinaryDefault } from './collation-warnings.ts';
@@ -159,7 +158,7 @@ export function rewriteCreateTable(
   warnOfBinaryDefault(statement, definition);
   if (cursor.has('myisam') && needsInnodb(definition))
     statement.declaresDifference('MyISAM enforces foreign keys, and has one counter of ids', 'use InnoDB');
-  if (known === null) refuseInvalidDefaults(definition.columns);
+  if (known === null && !isDump) refuseInvalidDefaults(definition.columns);
   const statements = [
     ...tableStatements(head, table, ifNotExists, definition, cursor.has('strict')),
     ...firstSequence(cursor, table, definition),
@@ -234,12 +233,10 @@ export const isText = (type: string): boolean => /^(?!JSON).*(CHAR|TEXT)/i.test(
 /** Completes a column that is being declared, with the table's collation unless it names its own. */
 export function withCollation(column: ColumnDefinition, inherited: string | undefined): ColumnDefinition {
   const collation = column.collation === null ? inherited : column.declared.collation;
-  const keepsSet = (column.declared.keepsSet === true && isNarrow(collation)) || undefined;
-  if (!isText(column.type) || collation === undefined)
-    return { ...column, declared: { ...column.declared, keepsSet } };
+  if (!isText(column.type) || collation === undefined) return column;
   const { weights, padsBytes } = describeCollation(collation);
   const hasWeights = /^\w*(char|text)\b/.test(column.declared.type ?? '');
-  const declared = { ...column.declared, collation, weights: hasWeights ? weights : undefined, keepsSet };
+  const declared = { ...column.declared, collation, weights: hasWeights ? weights : undefined };
   const ofBytes = hasWeights && padsBytes ? 'RTRIM' : null;
   return { ...column, declared, collation: column.collation ?? (weights === undefined ? ofBytes : 'NOCASE') };
 }

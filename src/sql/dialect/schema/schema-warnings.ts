@@ -91,9 +91,12 @@ export function checkCaseChanges(statement: StatementText, from: number, to: num
 }
 
 /** `sql`: the SQLite text that a view or a trigger stores. */
-export function warnOfServerFunction({ warnings }: StatementText, sql: string): void {
-  const name = callsOf(withoutCollated(sql))
-    .find(each => each.startsWith(functionPrefix))
-    ?.slice(functionPrefix.length);
-  if (name !== undefined) warnings.push(new ObError('OBS_SQL_SERVER_FUNCTION', { name: name.toUpperCase() }));
+export function warnOfServerFunction({ tokens, warnings }: StatementText, sql: string): void {
+  const calls = callsOf(withoutCollated(sql)).filter(name => name.startsWith(functionPrefix));
+  if (calls.length === 0) return;
+  const named = tokens.find(
+    ({ lower }, at) => tokens[at + 1]?.text === '(' && calls.includes(functionPrefix + lower),
+  );
+  const what = named ? `MySQL's ${named.lower.toUpperCase()}()` : "MySQL's rules for its values";
+  warnings.push(new ObError('OBS_SQL_SERVER_FUNCTION', { what }));
 }

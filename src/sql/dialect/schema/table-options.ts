@@ -44,8 +44,8 @@ export function tableOptions(cursor: TokenCursor): Declaration {
     statement.declaresDifference(`the engine ${engine} keeps rows as InnoDB does`, 'use InnoDB');
   else if (!/^(innodb|myisam)$/i.test(engine))
     throw notSupported(`the engine ${engine.slice(0, 64)}; use InnoDB`);
-  // Applications keep a search index in MyISAM, which once had the only full-text keys.
-  if (/^myisam$/i.test(engine) && !statement.tokens.some(({ lower }) => lower === 'fulltext'))
+  // MediaWiki cannot be installed without this table, which it derives from its pages.
+  if (/^myisam$/i.test(engine) && !statement.tokens.some(({ text }) => text.endsWith('searchindex')))
     statement.differs('ROLLBACK undoes the changes of a MyISAM table', 'use InnoDB');
   const collation = values.get('collate') ?? collationOfCharacterSet(statement, values.get('charset'));
   const comment = values.get('comment');

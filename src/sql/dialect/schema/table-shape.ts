@@ -84,7 +84,6 @@ export async function loadTableShape(query: SchemaQuery, name: string): Promise<
         noDefault,
         isDeclared,
         fillsKey = false,
-        keepsSet,
         bytewise = false,
         caseless = false,
         weights,
@@ -99,7 +98,6 @@ export async function loadTableShape(query: SchemaQuery, name: string): Promise<
         caseless,
         ...(collation === undefined ? {} : { collation }),
         ...(weights === undefined ? {} : { weights }),
-        ...(keepsSet === true && { keepsSet }),
         defaultSql: noDefault === true ? null : column.defaultSql,
       };
     }),

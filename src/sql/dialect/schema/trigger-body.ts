@@ -6,7 +6,7 @@
  * A step uses only SQLite's own functions if they give MySQL's result, so that other programs can run it.
  */
 import { usualCollation } from '../../../base/collations.ts';
-import type { ObError } from '../../../base/errors.ts';
+import { isObError, ObError } from '../../../base/errors.ts';
 import { hasWords } from '../../../base/sqlite-script.ts';
 import { literalCollation } from '../print/collations.ts';
 import { firingZone } from '../print/column-values.ts';
@@ -22,10 +22,11 @@ import { parseExpression } from '../parse/expressions.ts';
 import { Parser } from '../parse/parser.ts';
 import { TokenCursor } from '../lex/token-cursor.ts';
 
-/** A trigger's table, and the collation of its literals. */
+/** A trigger's table, and the settings of the session that created it. */
 interface TriggerSite {
   readonly table: string;
-  readonly collation: string | undefined;
+  readonly collation?: string | undefined;
+  readonly refusedZeros?: number | undefined;
 }
 
 export interface TriggerStep {
@@ -78,7 +79,7 @@ export class TriggerBody {
   constructor(
     cursor: TokenCursor,
     shapeOf: ShapeLookup,
-    { table, collation }: TriggerSite,
+    { table, collation, refusedZeros }: TriggerSite,
     isForStatement = false,
   ) {
     this.#cursor = cursor;
@@ -87,9 +88,15 @@ export class TriggerBody {
     this.#options = {
       shapeOf: portableLookup(shapeOf),
       triggerTable: table,
+      refusedZeros,
       collation: literalCollation(collation ?? usualCollation),
     };
-    this.#statement([]);
+    try {
+      this.#statement([]);
+    } catch (error) {
+      if (!isObError(error, 'OBS_SQL_NO_DEFAULT')) throw error;
+      throw new ObError('OBS_SQL_NO_DEFAULT_IN_TRIGGER', { column: String(error.details['column']), table });
+    }
   }
 
   #exactly<Result extends { readonly isApproximate?: boolean }>(

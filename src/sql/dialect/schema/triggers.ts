@@ -71,12 +71,13 @@ export function planTrigger(
     return { kind: 'alter', alsoNeeds: triggerPrivileges, apply };
   }
   const body = portableText(statement, cursor.at, cursor.end);
-  const { steps } = new TriggerBody(cursor, shapeOf, { table, collation });
+  const settings = { collation, refusedZeros: statement.refusedZeros };
+  const { steps } = new TriggerBody(cursor, shapeOf, { ...settings, table });
   cursor.expectEnd();
   const assigns = steps.flatMap(step => step.assigns?.toLowerCase() ?? []);
   if (assigns.length > 0 && (timing === 'AFTER' || event === 'DELETE'))
     throw refusedInTrigger(`SET NEW ${timing} ${event}`);
-  const trigger = { timing, event, body, assigns, collation };
+  const trigger = { timing, event, body, assigns, ...settings };
   const known = knownShape(table, shapeOf);
   if (known !== null) refuseLateAssignments(statement, known, trigger, shapeOf);
   // A late read follows the write of the row and the actions of foreign keys, but no other trigger.
@@ -117,7 +118,7 @@ function triggerSql(
 }
 
 const staleCodes =
-  /^OBS_SQL_(NO_SUCH_COLUMN|NO_SUCH_TABLE|COLUMN_COUNT|NO_DEFAULT|NOT_SUPPORTED|DATA_T\w+|OUT_OF_RANGE|INCORRECT_\w+)$/;
+  /^OBS_SQL_(NO_SUCH_COLUMN|NO_SUCH_TABLE|COLUMN_COUNT|NO_DEFAULT\w*|NOT_SUPPORTED|DATA_T\w+|OUT_OF_RANGE|INCORRECT_\w+)$/;
 
 /** Retranslates the triggers that name a table, since they depend on its columns, keys and triggers. */
 export async function retranslateTriggers(query: SchemaQuery, changed: string): Promise<void> {
@@ -133,7 +134,7 @@ export async function retranslateTriggers(query: SchemaQuery, changed: string): 
     await query('SAVEPOINT retranslation');
     try {
       const { steps } = await withShapes(query, shapeOf =>
-        storedBody(statement, shapeOf, { table, collation: trigger.collation }),
+        storedBody(statement, shapeOf, { ...trigger, table }),
       );
       const shape = await existingShape(query, table);
       const renewed = triggerSql(name, shape, trigger, steps);

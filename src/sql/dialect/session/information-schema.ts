@@ -5,6 +5,7 @@
  */
 import { fullTextSuffix, isVec0Sql } from '../../../base/virtual-table.ts';
 import { listedCollations, usualCollation } from '../../../base/collations.ts';
+import { dateZeros } from '../../../builtins/values/value-functions.ts';
 import { functionPrefix } from '../../../builtins/functions/definition.ts';
 import { knownShape, type ShapeLookup } from '../bind/shape-lookup.ts';
 import { reservedWords } from '../parse/parser.ts';
@@ -89,9 +90,9 @@ const textLength =
 const hasLength = `${isTextColumn} OR data_type LIKE '%binary' OR data_type LIKE '%blob'`;
 
 /** The table triggers that clients declared. Native ones fire in `position` order, which a dump must keep. */
-export const triggerRows: string = `(SELECT * FROM (SELECT name, position, tbl_name AS table_name, d ->> 'event' AS event, d ->> 'timing' AS timing, d ->> 'body' AS body, d ->> 'collation' AS collation FROM (SELECT name, tbl_name, ${functionPrefix}declared_trigger(name, sql) AS d, iif(instr(sql, '/*mysql '), 0, rowid) AS position FROM sqlite_schema AS made WHERE type = 'trigger' AND NOT EXISTS (SELECT 1 FROM sqlite_schema WHERE type = 'view' AND lower(name) = lower(made.tbl_name)))) WHERE body IS NOT NULL)`;
+export const triggerRows: string = `(SELECT * FROM (SELECT name, position, tbl_name AS table_name, d ->> 'event' AS event, d ->> 'timing' AS timing, d ->> 'body' AS body, d ->> 'collation' AS collation, d ->> 'refusedZeros' AS zeros FROM (SELECT name, tbl_name, ${functionPrefix}declared_trigger(name, sql) AS d, iif(instr(sql, '/*mysql '), 0, rowid) AS position FROM sqlite_schema AS made WHERE type = 'trigger' AND NOT EXISTS (SELECT 1 FROM sqlite_schema WHERE type = 'view' AND lower(name) = lower(made.tbl_name)))) WHERE body IS NOT NULL)`;
 export const triggerCollation: string = `ifnull(collation, '${usualCollation}')`;
-export const triggerMode = "'STRICT_TRANS_TABLES'";
+export const triggerMode: string = `('STRICT_TRANS_TABLES' || iif(zeros & ${dateZeros.monthOrDay}, ',NO_ZERO_IN_DATE', '') || iif(zeros & ${dateZeros.wholeDate}, ',NO_ZERO_DATE', ''))`;
 
 export const collationRows: readonly (readonly (string | number)[])[] = [
   ...listedCollations.map(([name, id, pads]) => [

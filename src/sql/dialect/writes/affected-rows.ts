@@ -70,24 +70,31 @@ export function countingChanged({ options }: Binder, { isWritten, differs }: Row
 export const uncountingUnchanged = (value: Fragment, changes: Fragment): Fragment =>
   sql`CASE WHEN ${countFunction}(iif(${changes}, 0, -1)) THEN ${bare(value)} END`;
 
-/** The stored column of the row `old` and a value, so that SQLite compares them as the column's keys do. */
-function keySides(printer: Printer, shape: TableShape, name: string, value: string): readonly Fragment[] {
+/** The stored column of a row and a value, so that SQLite compares them as the column's keys do. */
+function keySides(
+  printer: Printer,
+  shape: TableShape,
+  name: string,
+  value: string,
+  row = 'old',
+): readonly Fragment[] {
   const type = outputsOfTable(shape).list.find(output => output.name === name)?.type ?? unknown;
-  const old: Value = { kind: 'column', type, sql: `old.${quoteName(name)}`, isStored: true };
+  const old: Value = { kind: 'column', type, sql: `${row}.${quoteName(name)}`, isStored: true };
   return comparableTexts(printer, [[old.sql], [value]], [old], type.collation);
 }
 
-/** The condition that the row `old` has these values in one of the keys. */
+/** The condition that the row has these values in one of the keys. */
 export const hasKey = (
   printer: Printer,
   shape: TableShape,
   keys: readonly (readonly string[])[],
   valueOf: (column: string) => string,
+  row?: string,
 ): Fragment =>
   joined(
     keys.map(key =>
       joined(
-        key.map(name => joined(keySides(printer, shape, name, valueOf(name)), ' = ')),
+        key.map(name => joined(keySides(printer, shape, name, valueOf(name), row), ' = ')),
         ' AND ',
       ),
     ),

@@ -144,7 +144,7 @@ export function translateAssignments(
     ({ event, assigns }) => event === 'UPDATE' && assigns.length > 0,
   );
   if (isAssignedBeside !== undefined && assignsLate && shape !== null && stampedOf(shape).length > 0)
-    printer.binder.statement.differsUnlessStored(
+    printer.binder.statement.differs(
       "an UPDATE with a join or a subquery sets ON UPDATE columns before or after SET NEW, as MySQL's plan decides",
       'select the keys first, and update by them',
     );

@@ -103,7 +103,7 @@ export function assignedByTrigger(
   const { steps } = storedBody(
     new StatementText(bodyText(trigger.body), defaultMode),
     shapeOf,
-    { table: shape.name, collation: trigger.collation },
+    { ...trigger, table: shape.name },
     true,
   );
   const from = Object.entries(rows).map(

@@ -50,7 +50,7 @@ import {
   rowIdKey,
   writtenValue,
 } from './stored-values.ts';
-import { upsertClauses } from './upsert.ts';
+import { upsertClauses, warningOfDuplicates } from './upsert.ts';
 import { returningClause, tableSql, type Write } from './write.ts';
 
 interface Target {
@@ -272,6 +272,7 @@ export function translateInsert(printer: Printer, given: Insert, scope: Scope, r
   const upsert = upsertClauses(printer, insert, source, scope, reportsIds ? id : undefined);
   const returning = returningClause(printer, insert.returning, source, scope);
   const hasTail = upsert.length + returning.length > 0;
+  const onConflict = ignores && upsert.length === 0 ? warningOfDuplicates(printer, source) : upsert;
 
   const needs: Privilege[] = resolution === 'REPLACE' || mayCommandFullText(target) ? ['DELETE'] : [];
   if (insert.onDuplicate.length > 0 || insert.onConflict.some(({ assignments }) => assignments.length > 0))
@@ -291,7 +292,7 @@ export function translateInsert(printer: Printer, given: Insert, scope: Scope, r
     reported: reported ? [firstUsedId(reported), ...lateParents] : lateParents,
   });
   const written = (rest: Fragment): Write => ({
-    steps: [[head, rest, upsert, tail, contextFor(printer, shape, insert.verb === 'replace')]],
+    steps: [[head, rest, onConflict, tail, contextFor(printer, shape, insert.verb === 'replace')]],
     needs,
     ids: id?.sources,
   });
@@ -299,7 +300,7 @@ export function translateInsert(printer: Printer, given: Insert, scope: Scope, r
   const isAsDeclared = target.destinations.every(
     ({ typed, zero }) => typed === undefined && zero === undefined,
   );
-  if (isOneRow && origin.rows[0]?.length === 0 && isAsDeclared && upsert.length === 0)
+  if (isOneRow && origin.rows[0]?.length === 0 && isAsDeclared && onConflict.length === 0)
     return written([' DEFAULT VALUES']);
   const columns = insert.columns === null ? ' ' : ` (${names.map(quoteName).join(', ')}) `;
   const rows =
@@ -307,7 +308,7 @@ export function translateInsert(printer: Printer, given: Insert, scope: Scope, r
       ? listedRows(target, origin.rows, scope, reported)
       : queriedRows(target, origin.query, scope, reported);
   // SQLite would take the ON of an upsert for that of a join.
-  if (hasTail)
+  if (hasTail || onConflict.length > 0)
     return written([columns, origin.kind === 'rows' ? rows : sql`SELECT * FROM (${rows}) WHERE true`]);
   // A `vec0` table replaces no row, and the count would strip a vector of its type.
   const isVec0 = target.destinations.some(({ vec0 }) => vec0 !== undefined);

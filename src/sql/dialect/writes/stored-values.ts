@@ -1,6 +1,7 @@
 /** Interprets INSERT and UPDATE values for a column: DEFAULT, an id-generating zero and type conversion. */
 import type { Cell } from '../../../base/cell.ts';
 import { doubleText } from '../../../base/decimal.ts';
+import { isNarrow } from '../../../base/repertoires.ts';
 import { type Vec0Column, vec0Columns } from '../../../base/virtual-table.ts';
 import { nearestEven, numberOfBytes, storedValue } from '../../../builtins/values/coercion.ts';
 import {
@@ -48,8 +49,9 @@ import {
 import { called, type Fragment, quoteBytes, quoteCell, quoteText } from '../print/fragment.ts';
 import { lenientValue } from '../print/lenient-columns.ts';
 import type { Printer } from '../print/printer.ts';
+import { withoutZeroDateInTrigger } from '../print/type-checks.ts';
 import { implicitDefault } from '../schema/column-definition.ts';
-import { withCheckedBytes } from '../differences/operands.ts';
+import { refuseScaledResult, withCheckedBytes } from '../differences/operands.ts';
 import { isOff } from './fired-triggers.ts';
 import { vec0Value } from './vec0-values.ts';
 
@@ -70,10 +72,10 @@ export interface Destination {
 function forDump({ binder }: Printer, typed: TypedColumn): TypedColumn {
   const { column, type } = typed;
   const isLimited =
-    type.kind === 'float' ? type.scale !== undefined : column.keepsSet === true && isString(type);
+    type.kind === 'float' ? type.scale !== undefined : isString(type) && isNarrow(column.collation);
   if (!isLimited || !isOff(binder, 'unique_checks') || !isOff(binder, 'foreign_key_checks')) return typed;
   const typeText = typed.typeText.replace(/\(\d+,/, '(999,');
-  return { ...typed, column: { ...column, keepsSet: false }, type: valueType(typeText), typeText };
+  return { ...typed, column: { ...column, collation: 'utf8mb4_bin' }, type: valueType(typeText), typeText };
 }
 
 export function destinationOf(
@@ -182,7 +184,7 @@ export function computedDefault(printer: Printer, destination: Destination): Fra
 /** The zeros that the session's sql_mode keeps out of the column. */
 function refusedZeros({ binder }: Printer, { type, adjusts }: TypedColumn): number {
   if (!hasDay(type.kind) || adjusts === true || binder.options.isLenient === true) return 0;
-  return forbiddenZeros(binder.sqlMode);
+  return binder.options.refusedZeros ?? forbiddenZeros(binder.sqlMode);
 }
 
 export const withoutZeroDate = (
@@ -219,25 +221,27 @@ export function convertedValue(printer: Printer, value: Value, { typed, column }
   );
   // As in MySQL, `SET d = d` keeps whatever the column has.
   const isOwnValue = value.kind === 'column' && value.field?.output.origin?.typed.column === typed.column;
-  return isOwnValue
-    ? stored
-    : withoutZeroDate(stored, refusedZeros(printer, typed), typed.type, typed.column.name);
+  const refused = isOwnValue ? 0 : refusedZeros(printer, typed);
+  return typed.portable
+    ? withoutZeroDateInTrigger(stored, refused, typed.column.name)
+    : withoutZeroDate(stored, refused, typed.type, typed.column.name);
 }
 
 /** Refuses a value that MySQL rejects for such a column, or converts by a rule of its own. */
 function checkConversion({ binder }: Printer, value: Value, to: ValueType): void {
   const { type } = value;
   const isText = isString(to) || to.kind === 'blob';
-  if (isText && type.unrounded === true && binder.options.triggerTable === undefined)
+  if (isText && type.unrounded === true)
     binder.statement.differs(
       'a quotient or an average is stored in a text column with fewer digits than in MySQL',
       'ROUND it to the digits that you want',
     );
   if (isText && type.hasMixedScales === true)
-    binder.statement.differsUnlessStored(
+    binder.statement.differs(
       'a choice among decimals is stored in a text column with the digits of the longest',
       'ROUND it to the digits that you want',
     );
+  if (isText && type.isFromScaled === true) refuseScaledResult(binder);
   const isOwnRule =
     to.kind === 'json'
       ? isExact(type) || type.kind === 'double' || isTemporal(type)
@@ -245,7 +249,7 @@ function checkConversion({ binder }: Printer, value: Value, to: ValueType): void
         ? holdsNumbers(to) || 'members' in to || (type.kind === 'time' && hasDay(to.kind))
         : type.kind === 'json' && /^(time|year|bit|enum|set)$/.test(to.kind);
   if (isOwnRule)
-    binder.statement.differsUnlessStored(
+    binder.statement.differs(
       `a value of the type ${type.kind} is stored as ${to.kind} by its text`,
       'CAST it',
     );
@@ -259,7 +263,7 @@ function forType(printer: Printer, value: Value, to: ValueType): Fragment {
     // MySQL stores a FLOAT in a CHAR or a VARCHAR with the digits of a DOUBLE.
     const isFloat = type.name === 'float' || type.ofColumn?.kind === 'float';
     if (isFloat && kind !== 'chars')
-      printer.binder.statement.differsUnlessStored(
+      printer.binder.statement.differs(
         'a FLOAT is stored in a TEXT or a binary column with the digits of a DOUBLE',
         'use CONCAT',
       );

@@ -1,10 +1,12 @@
 /** Translates ON DUPLICATE KEY UPDATE, and SQLite's own ON CONFLICT. */
 import { isWithoutRowid } from '../../../base/stored-schema.ts';
+import { duplicateFunction } from '../../../builtins/values/duplicate-entries.ts';
 import { Binder } from '../bind/binder.ts';
 import { emptyScope, lower, type Scope, sourceOf } from '../bind/scope.ts';
 import type { Source } from '../bind/typed-tree.ts';
 import type { ConflictClause, Insert } from '../parse/tree.ts';
-import { type Fragment, joined, quoteName, sql } from '../print/fragment.ts';
+import { isDeclaredTable } from '../print/column-values.ts';
+import { called, type Fragment, joined, quoteName, quoteText, sql } from '../print/fragment.ts';
 import { sortKeys } from '../print/keys.ts';
 import { Printer } from '../print/printer.ts';
 import { clause } from '../print/queries.ts';
@@ -50,6 +52,24 @@ export function upsertClauses(
   }
   const conditions = clause('WHERE', joined(tests, ' AND '));
   return sql` ON CONFLICT DO UPDATE SET ${assignmentList(withStamps(printer, target.shape, checkingParents(printer, target.shape, assignments, '')))}${conditions}`;
+}
+
+/** For INSERT IGNORE: an upsert that changes no row, and warns of each duplicate. */
+export function warningOfDuplicates(printer: Printer, { shape, name }: Source): Fragment {
+  if (shape === null || !isDeclaredTable(shape) || !countsRows(printer.binder)) return [];
+  const given = (column: string): string => `excluded.${quoteName(column)}`;
+  const names = shape.keys.flatMap(key => (key.unique && key.name !== 'PRIMARY' ? key.name : []));
+  if (shape.primaryKey.length > 0) names.unshift('PRIMARY');
+  const cases = uniqueKeys(shape).map((key, at) => {
+    const meets = key.includes('') ? '0' : hasKey(printer, shape, [key], given, quoteName(name?.text ?? ''));
+    const values = key.filter(column => column !== '').map(given);
+    return sql` WHEN ${meets} THEN ${called(duplicateFunction, quoteText(`${shape.name}.${names[at]}`), ...values)}`;
+  });
+  if (cases.length === 0) return [];
+  // A key on a prefix or an expression also has duplicates whose columns differ.
+  const unknownKey = called(duplicateFunction, quoteText(`${shape.name}.…`));
+  const column = quoteName(shape.columns.findLast(({ generated }) => !generated)?.name ?? '');
+  return sql` ON CONFLICT DO UPDATE SET ${column} = NULL WHERE CASE${cases} ELSE ${unknownKey} END`;
 }
 
 /**
