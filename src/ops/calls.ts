@@ -47,6 +47,8 @@ const pageRequest = z.object({
   withFollowers: z.boolean().default(true),
   /** In ascending order. No other tenants are wanted. */
   only: z.array(tenantShape).optional(),
+  /** Idle tenants may be left out. */
+  skipsIdle: z.boolean().optional(),
 });
 
 const worker = repeated(workerCallMs);

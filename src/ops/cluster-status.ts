@@ -50,6 +50,8 @@ const unknownLags: Lags = { atRisk: null, transport: null, flush: null, apply: n
 export interface LocalTenants {
   /** Undefined if the tenant has no replica here, or if that is a follower and `withFollowers` is false. */
   tenantInfo(id: TenantId, withFollowers: boolean): TenantInfo | undefined;
+  /** Whether the replica here is cold, or has closed its database for lack of use. */
+  isIdle(id: TenantId): boolean;
   columnstoreInfo?(id: TenantId): ColumnstoreInfo | undefined;
 }
 
@@ -86,17 +88,32 @@ export class ClusterStatus {
     return this.#infos(undefined, except);
   }
 
-  /** The status of all tenants but the exceptions, or at least of the one with this id. */
-  async #infos(id?: TenantId, except: ReadonlySet<TenantId> = new Set()): Promise<readonly TenantInfo[]> {
+  /** `ids` must be in ascending order. */
+  tenantsAmong(ids: readonly TenantId[]): Promise<readonly TenantInfo[]> {
+    return this.#infos(ids);
+  }
+
+  /** The reports of the leaders that are not idle, and of the replicas that have failed. */
+  async tenantsInUse(): Promise<readonly TenantInfo[]> {
+    const request = { withFollowers: false, skipsIdle: true };
+    const reports = await this.#gather(this.#options.node.topology, 'node.tenants', request, new Set());
+    return reports.map(({ info }) => info);
+  }
+
+  /** The status of all tenants but the exceptions, or of those with these ids. */
+  async #infos(
+    ids?: readonly TenantId[],
+    except: ReadonlySet<TenantId> = new Set(),
+  ): Promise<readonly TenantInfo[]> {
     const topology = await this.#options.node.freshTopology();
-    const all = id === undefined ? (topology?.tenants ?? []) : [tenantEntry(topology, id) ?? []].flat();
+    const all = ids?.flatMap(id => tenantEntry(topology, id) ?? []) ?? topology?.tenants ?? [];
     const entries = all.filter(({ tenantId }) => !except.has(tenantId));
     const lost = new Set<NodeId>();
     const wanted = except.size === 0 ? undefined : entries.map(({ tenantId }) => tenantId);
     const first =
-      id === undefined
+      ids === undefined
         ? { withFollowers: topology === null, only: wanted }
-        : { withFollowers: true, only: [id] };
+        : { withFollowers: true, only: [...ids] };
     const best = await this.#bestReports(topology, first, lost);
     // The reports of followers matter only for a tenant that has no leader.
     const hasLeader = ({ tenantId }: TenantEntry): boolean => {
@@ -158,7 +175,7 @@ export class ClusterStatus {
     const leader = id === null ? null : node.leaders.leaderOf(id);
     const led = leader === null || id === null ? null : await this.#ask(calls, leader, id);
     if (led !== null) return this.#withPlace({ info: led, from: leader }, node.topology);
-    const info = (await this.#infos(id ?? undefined)).find(entry => entry.name === name);
+    const info = (await this.#infos(id === null ? undefined : [id])).find(entry => entry.name === name);
     if (info === undefined) throw new ObError('OBS_SERVER_NO_SUCH_TENANT', { tenant: name });
     return info;
   }
@@ -267,7 +284,11 @@ export class ClusterStatus {
 
   #serveTenants(request: PageRequest): Page<TenantInfo> {
     const { local } = this.#options;
-    return pageOf(this.#idsFor(request), request, id => local.tenantInfo(id, request.withFollowers));
+    return pageOf(this.#idsFor(request), request, id =>
+      request.skipsIdle === true && local.isIdle(id)
+        ? undefined
+        : local.tenantInfo(id, request.withFollowers),
+    );
   }
 
   #serveLags(request: PageRequest): Page<Omit<TenantLags, 'name'>> {

@@ -227,6 +227,14 @@ export class Router extends Forwarder implements ServerOperations {
     return this.#status.tenants(ids);
   }
 
+  tenantsAmong(ids: readonly TenantId[]): Promise<readonly TenantInfo[]> {
+    return this.#status.tenantsAmong(ids);
+  }
+
+  tenantsInUse(): Promise<readonly TenantInfo[]> {
+    return this.#status.tenantsInUse();
+  }
+
   lags(): Promise<readonly TenantLags[]> {
     return this.#status.lags();
   }

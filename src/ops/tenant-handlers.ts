@@ -143,6 +143,13 @@ export class TenantHandlers implements LocalOperations {
     return state && tenantJson(state);
   }
 
+  isIdle(id: TenantId): boolean {
+    const hosted = this.#registry.replica(id);
+    const replica = hosted?.userTenant?.replica;
+    if (replica === undefined) return hosted?.failed === undefined;
+    return replica.problem === null && replica.hasEngine && replica.engine.state().isSuspended;
+  }
+
   columnstoreInfo(id: TenantId): ColumnstoreInfo | undefined {
     return this.#columnstores?.info(id);
   }

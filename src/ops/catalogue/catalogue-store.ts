@@ -11,7 +11,7 @@ import {
   supersedes,
 } from '../../archive/catalogue/records.ts';
 import { locationUri } from '../../base/location.ts';
-import { tenantId } from '../../base/scalars.ts';
+import { type TenantId, tenantId } from '../../base/scalars.ts';
 import { SerialQueue } from '../../base/serial-queue.ts';
 import type { Clock } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/logger.ts';
@@ -110,6 +110,8 @@ export class CatalogueStore {
   readonly returning = new Set<string>();
   /** By pairing. */
   readonly links = new Map<string, Link>();
+  /** The tenants whose rows have been read again. The reader of this set empties it. */
+  readonly changedTenants = new Set<TenantId>();
   /** The highest number of an entry. */
   number = 0;
   /** Grows whenever an entry or a copy has changed. */
@@ -357,6 +359,7 @@ export class CatalogueStore {
       this.#stale.add(incarnation);
     };
     for (const id of ids) {
+      if (id > 0) this.changedTenants.add(tenantId(id));
       const incarnation = this.#incarnations.get(id);
       this.#incarnations.delete(id);
       if (incarnation !== undefined)

@@ -11,6 +11,7 @@ import {
 import { publicLocation } from '../../archive/store/location.ts';
 import { isObError, ObError } from '../../base/errors.ts';
 import { placeOf } from '../../base/location.ts';
+import type { TenantId } from '../../base/scalars.ts';
 import { sleep, within } from '../../platform/clock.ts';
 import { Periodic } from '../../platform/periodic.ts';
 import { housekeepingMs, onTick } from '../../platform/tick.ts';
@@ -177,14 +178,18 @@ export class SiteCatalogue {
     return this.#ports.store.close();
   }
 
-  /** Grows whenever a record of this site or of a paired one changes. */
-  get changes(): number {
-    return this.#ports.store.number;
-  }
-
   /** Changes with the records, and with this site's tenants, standbys included. */
   get revision(): string {
-    return `${this.changes} ${this.#ports.store.revision}`;
+    return `${this.#ports.store.number} ${this.#ports.store.revision}`;
+  }
+
+  get changedTenants(): Set<TenantId> {
+    return this.#ports.store.changedTenants;
+  }
+
+  /** Reads the rows that have changed since the last tick. Returns whether the entries are current. */
+  async catchUp(): Promise<boolean> {
+    return this.#ports.sysEnd() === this.#sysEnd || this.#tryUpdate();
   }
 
   /** The names of the sites that have a record here, by id. */

@@ -37,12 +37,17 @@ export class ColdProtector {
   /** The pairs that need nothing in the present enrolment. Either object is replaced when its row changes. */
   #settled = new WeakMap<ColdEntry, RemoteCopy>();
   #enrolment: string | undefined;
+  /** The copies with which all entries are settled. */
+  #settledCopies: object | null = null;
 
   constructor(options: ColdProtectorOptions) {
     this.#options = options;
   }
 
-  /** `copies` is by token, from a poll that began at the moment `asked`. */
+  /**
+   * `copies` is by token, from a poll that began at the moment `asked`. The caller passes another map whenever
+   * a record of either site has changed.
+   */
   async update(
     entries: Iterable<ColdEntry>,
     copies: ReadonlyMap<string, RemoteCopy>,
@@ -56,8 +61,9 @@ export class ColdProtector {
     });
     const terms = this.#options.terms();
     const enrolment = terms === 'unknown' ? undefined : terms?.enrolment;
-    if (enrolment !== this.#enrolment) this.#settled = new WeakMap();
+    if (enrolment !== this.#enrolment) [this.#settled, this.#settledCopies] = [new WeakMap(), null];
     this.#enrolment = enrolment;
+    if (copies === this.#settledCopies) return;
     const due = new Map<ColdEntry, RemoteCopy>();
     for (const entry of entries) {
       const copy = copies.get(entry.token);
@@ -69,6 +75,7 @@ export class ColdProtector {
       (row, record) => this.changed(row, record, copies.get(record.token), terms),
     );
     for (const [entry, copy] of due) this.#settled.set(entry, copy);
+    this.#settledCopies = copies;
   }
 
   changed(

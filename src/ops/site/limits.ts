@@ -2,13 +2,16 @@
 import { promisesPerCallMax } from '../../replica/limits.ts';
 
 /**
- * The interval between comparisons of this site's tenants with those of its paired sites: a minimum, and an
- * amount per tenant. The amount is smallest after a change of the tenants, and then doubles.
+ * The interval between polls of the paired sites: a minimum, and an amount per tenant after a poll that has
+ * planned, because a plan covers all tenants. An archive has no numbered changes, so each poll lists it.
  */
 export const reconcileMs = 2_000;
-export const reconcileMsPerTenant = { min: 2.5, max: 20 };
-/** While neither site reports a change, the interval doubles from `reconcileMs` up to this. */
-export const reconcileRestMsMax = 30_000;
+export const reconcileMsPerTenant = { network: 2.5, archive: 10 };
+/** For this long after a change, each poll reads the tenant's status and plans again. */
+export const settleMs = 30_000;
+/** How often the status of the tenants in use is read, and how many others each read includes. */
+export const statusRoundMs = 30_000;
+export const statusSampleSize = 64;
 /** How long a request for the site's status waits for a comparison that was skipped. */
 export const reconcileRefreshMs = 1_000;
 /**
@@ -32,11 +35,13 @@ export const movesMs = 2_000;
 /** Tenants in one response to a paired site, and in all of its responses. */
 export const listingPageMax = 2_000;
 export const listingMax = 100_000;
+/** The removed tenants that the numbered changes remember. */
+export const goneTenantsMax = 10_000;
 /** A login to a paired site, or one request to it. */
 export const siteCallMs = 5_000;
 /** A connection to a paired site that has had no response this long is tested before a long request. */
 export const connectionTrustedMs = 3_000;
-/** A request for its tenants. For the first page, it collects the status of them all. */
+/** A request for its tenants. For the first page, it may collect the status of them all. */
 export const listingCallMs = 30_000;
 /** How long a failover of many tenants relies on one probe of their primary's site. */
 export const probeValidMs = 10_000;

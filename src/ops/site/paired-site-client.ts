@@ -5,9 +5,6 @@
  *
  * The root service's heartbeats, the listing of tenants, the catalogue and the admission of proxies share
  * that connection. Site leases have one of their own.
- *
- * While nothing changes, a poll of the paired site asks only for a revision, and `reconciler.ts` compares the
- * tenants in full at intervals that grow to 30 s. It compares an archive that the site follows at every poll.
  */
 import { isObError, isSurvivable, ObError } from '../../base/errors.ts';
 import type { Clock } from '../../platform/clock.ts';

@@ -10,7 +10,7 @@ import { matchesGlob } from '../../api/tenant-batch.ts';
 import type { TenantInfo } from '../../api/tenant-types.ts';
 import type { ObError } from '../../base/errors.ts';
 import { userOf } from './credential.ts';
-import { noPrimaryMs, reconcileMs, reconcileMsPerTenant, reconcileRestMsMax } from './limits.ts';
+import { noPrimaryMs } from './limits.ts';
 import type { Pairing, SiteState } from './site-store.ts';
 
 export interface RemoteTenant {
@@ -341,70 +341,6 @@ export const hasBackup = ({ archive, log }: TenantInfo): boolean =>
   typeof archive?.lastBackupTime === 'number' &&
   archive.fault === undefined &&
   (archive.archivedLsn ?? 0) > log.beginLsn;
-
-/** Spaces the comparisons, whose cost grows with the tenants. They are frequent only around a change. */
-export class ComparisonPace {
-  #last = { at: 0, tenants: 0, changes: 0, listed: '' };
-  #msPerTenant = reconcileMsPerTenant.min;
-
-  /** How often to call `isDue`. */
-  get pollMs(): number {
-    return Math.max(reconcileMs, this.#last.tenants * reconcileMsPerTenant.min);
-  }
-
-  /** `changes` counts those of the catalogue, which has the primaries of all paired sites. */
-  isDue(changes: number, now: number): boolean {
-    const { at, tenants } = this.#last;
-    // A timer may fire slightly early.
-    return changes !== this.#last.changes || now + this.pollMs / 2 >= at + tenants * this.#msPerTenant;
-  }
-
-  compared({ local, remote }: Omit<Observation, 'state'>, changes: number, now: number): void {
-    const { min, max } = reconcileMsPerTenant;
-    // A protection policy is applied once a comparison sees the tenant's new standby. The catalogue does not
-    // record a new standby, so a change in the number of listed tenants also shortens the interval.
-    const listed = [...remote.values()].map(all => all.filter(({ role }) => role !== null).length).join();
-    const isSame = changes === this.#last.changes && listed === this.#last.listed;
-    this.#msPerTenant = isSame ? Math.min(max, 2 * this.#msPerTenant) : min;
-    this.#last = { at: now, tenants: local.length, changes, listed };
-  }
-}
-
-/**
- * Skips comparisons while the tenants of all sites are unchanged. A revision leaves out the state of the
- * running tenants, such as a standby's lag, so the skipped time is bounded, and grows slowly after each
- * change.
- */
-export class ComparisonRest {
-  #revision: string | null = null;
-  #restMs = 0;
-  #until = 0;
-
-  /** Whether a comparison may be skipped if the revision is still the same. */
-  lasts(now: number): boolean {
-    return now < this.#until;
-  }
-
-  isUnchanged(revision: string | null): boolean {
-    return revision !== null && revision === this.#revision;
-  }
-
-  /**
-   * `revision` is null if a site has reported none, or if the comparison has found something to do or report.
-   */
-  compared(revision: string | null, now: number): void {
-    this.#restMs = this.isUnchanged(revision)
-      ? Math.min(reconcileRestMsMax, Math.max(reconcileMs, 2 * this.#restMs))
-      : 0;
-    this.#revision = revision;
-    this.#until = now + this.#restMs;
-  }
-
-  /** The next comparison is not skipped. */
-  interrupt(): void {
-    this.#until = 0;
-  }
-}
 
 export const findingOf = (subject: string, what: string, { code, message, hint }: ObError): SiteFinding => ({
   subject,

@@ -1,7 +1,7 @@
 /**
- * Drives `reconcile-core.ts` on the root service's leader: polls both sites and runs the tasks. At rest, most
- * polls ask only for a revision. They must go on, because the other site takes them for signs of life (W13).
- * While either site recovers, a comparison waits unless a command needs it: it lists every tenant twice.
+ * Drives `reconcile-core.ts` on the root service's leader: polls the paired sites for changes, plans if
+ * either site has any, and runs the tasks. The polls must go on at rest, because the other site takes them
+ * for signs of life (W13). While either site recovers, planning waits unless a command needs it.
  */
 import type { ServerOperations } from '../../api/operations.ts';
 import { unlistedProblem } from '../../api/status/problem.ts';
@@ -13,10 +13,10 @@ import { isSilence } from '../../base/silence.ts';
 import { type Timer, within } from '../../platform/clock.ts';
 import type { ServicePorts } from '../../platform/service-ports.ts';
 import type { Destinations } from '../catalogue/destinations.ts';
-import { reconcileRefreshMs } from './limits.ts';
+import { reconcileMs, reconcileMsPerTenant, reconcileRefreshMs, settleMs, statusRoundMs } from './limits.ts';
+import type { OwnTenants } from './own-tenants.ts';
+import type { PolledSite, PollNeed } from './pairing-polls.ts';
 import {
-  ComparisonPace,
-  ComparisonRest,
   FindingAges,
   findingOf,
   hasBackup,
@@ -24,39 +24,31 @@ import {
   type Handovers,
   type Observation,
   planOf,
-  type RemoteTenant,
   type Task,
   unreadyOf,
 } from './reconcile-core.ts';
 import type { Pairing, SiteStore } from './site-store.ts';
+import { archivePairings } from './standby-report-core.ts';
 import { TaskQueue } from './task-queue.ts';
 import { type Uncopied, uncopiedOf } from './uncopied.ts';
-
-export interface SiteListing {
-  readonly tenants: readonly RemoteTenant[];
-  /** It changes with the site's tenants. An archive has none. */
-  readonly revision?: string | undefined;
-  /** The site is recovering, and has left out its tenants. */
-  readonly isPutOff?: boolean | undefined;
-}
-
-/** `unless recovering` lets the other site put the listing off. */
-export type ListedTenants = 'none' | 'all' | 'unless recovering';
 
 export interface ReconcilerOptions extends ServicePorts {
   /** When this server started. A later election of the root service is no start. */
   readonly startedAt: number;
   readonly store: SiteStore;
   readonly operations: ServerOperations;
+  readonly own: Pick<OwnTenants, 'all' | 'count' | 'isStale' | 'read' | 'revision'>;
+  /** Reads this site's tenants without waiting for a read in progress. */
   readonly local: () => Promise<Observation['local']>;
-  readonly list: (pairing: Pairing, tenants: ListedTenants) => Promise<SiteListing>;
+  readonly poll: (pairing: Pairing, need: PollNeed) => Promise<PolledSite>;
   readonly isRecovering: () => boolean;
-  /** The revision of this site's tenants. */
-  readonly ownRevision: () => string;
-  /** The number of the catalogue's last change. */
-  readonly changes: () => number;
+  /** Whether `onObserved` has something to try again. */
+  readonly hasWork: () => boolean;
   readonly handovers: () => Handovers;
-  readonly catalogue: { readonly destinations: Pick<Destinations, 'hasOwn' | 'next'> };
+  readonly catalogue: {
+    readonly revision: string;
+    readonly destinations: Pick<Destinations, 'hasOwn' | 'next'>;
+  };
   /** A takeover applies its tenants' settings last, so their archives wait for its end. */
   readonly isRestoring?: () => boolean;
   readonly onObserved?: (observation: Observation) => Promise<void>;
@@ -78,12 +70,20 @@ export class Reconciler {
   readonly #options: ReconcilerOptions;
   readonly #queue: TaskQueue;
   readonly #ages = new FindingAges();
-  #pace = new ComparisonPace();
-  #rest = new ComparisonRest();
+  /** What the last plan was made from. */
+  #planned: {
+    readonly inputs: readonly unknown[];
+    readonly ownRevision: number;
+    readonly at: number;
+  } | null = null;
+  /** Until then, every poll plans. */
+  #restsFrom = 0;
+  /** The last plan had nothing to do and nothing to report. */
+  #isSettled = false;
   #findings: readonly SiteFinding[] = [];
   /** Null while a poll runs. */
   #timer: Timer | null = null;
-  /** Set while comparisons are skipped. It resolves with the next one. */
+  /** Set while the polls make no plan. It resolves with the next one. */
   #skipped: PromiseWithResolvers<void> | null = null;
   /** Counts changes of the settings. An observation that began before one is discarded. */
   #revision = 0;
@@ -115,15 +115,14 @@ export class Reconciler {
     for (const site of this.uncopied.keys())
       if (!this.#options.store.state.pairings.some(each => each.site === site)) this.uncopied.delete(site);
     this.#queue.plan([]);
-    this.#pace = new ComparisonPace();
-    this.#rest = new ComparisonRest();
+    this.#planned = null;
+    this.#isSettled = false;
     this.#endSkipping();
     this.#schedule(0);
   }
 
-  /** Makes up for skipped comparisons before the findings are read, unless that takes long. */
+  /** Plans again, from a fresh status of all tenants, before the findings are read. It waits only briefly. */
   async refresh(): Promise<void> {
-    this.#rest.interrupt();
     this.#isWanted = true;
     if (this.#skipped === null) return;
     if (this.#timer !== null) this.#schedule(0);
@@ -165,33 +164,21 @@ export class Reconciler {
     return this.#options.store.state.pairings.filter(({ from, isFollower }) => isFollower || from !== null);
   }
 
-  /** False if a site does not respond. The comparison that follows reports why. */
-  async #maySkip(): Promise<boolean> {
-    const { list, ownRevision, isRecovering, clock } = this.#options;
-    const askedAt = clock.now();
-    const isPutOff = (): boolean => !this.#isWanted && isRecovering();
-    if (!this.#rest.lasts(askedAt) && !isPutOff()) return false;
-    try {
-      const listings = await Promise.all(this.#reachable.map(pairing => list(pairing, 'none')));
-      const isUnchanged = this.#rest.isUnchanged(jointRevision(ownRevision(), listings));
-      // A refresh may have ended the rest meanwhile.
-      return isPutOff() || (isUnchanged && this.#rest.lasts(askedAt));
-    } catch (error) {
-      if (!isSurvivable(error)) throw error;
-      return false;
-    }
-  }
-
   async #poll(): Promise<void> {
-    const { clock } = this.#options;
+    const { store, own, logger } = this.#options;
     const revision = this.#revision;
-    if (this.#pace.isDue(this.#options.changes(), clock.now())) {
-      const maySkip = await this.#maySkip();
-      if (revision !== this.#revision) return;
-      if (maySkip || (await this.#reconcile()) === 'put off') this.#skipped ??= Promise.withResolvers();
-      else this.#endSkipping();
-    }
-    if (revision === this.#revision) this.#schedule(this.#pace.pollMs);
+    const outcome = await this.#reconcile().catch((error: unknown) => {
+      if (!isSurvivable(error)) throw error;
+      this.#isSettled = false;
+      if (!this.#isStopped)
+        logger.warn({ code: error.code }, 'cannot compare this site with its paired sites');
+    });
+    if (revision !== this.#revision) return;
+    if (outcome === 'skipped') this.#skipped ??= Promise.withResolvers();
+    else this.#endSkipping();
+    const isListing = archivePairings(store.state).length > 0;
+    const spacingMs = own.count * reconcileMsPerTenant[isListing ? 'archive' : 'network'];
+    this.#schedule(outcome === 'skipped' ? reconcileMs : Math.max(reconcileMs, spacingMs));
   }
 
   #endSkipping(): void {
@@ -199,64 +186,77 @@ export class Reconciler {
     this.#skipped = null;
   }
 
-  async #reconcile(): Promise<'put off' | 'ended'> {
-    const { store, list, clock, logger } = this.#options;
-    const wanted = this.#isWanted ? 'all' : 'unless recovering';
+  async #reconcile(): Promise<'skipped' | 'ended'> {
+    const { store, own, catalogue, clock, isRecovering, hasWork } = this.#options;
+    const [revision, isWanted] = [this.#revision, this.#isWanted];
     this.#isWanted = false;
-    const [revision, changes] = [this.#revision, this.#options.changes()];
-    const ownRevision = this.#options.ownRevision();
-    const remote = new Map<string, readonly RemoteTenant[]>();
-    const failures: SiteFinding[] = [];
-    try {
-      const listings = await Promise.all(
-        this.#reachable.map(async pairing => {
-          try {
-            const listing = await list(pairing, wanted);
-            remote.set(pairing.site, listing.tenants);
-            return listing;
-          } catch (error) {
-            if (!isSurvivable(error)) throw error;
-            const finding = findingOf(pairing.site, unlistedProblem, error);
-            failures.push(
-              isSilence(error)
-                ? { ...finding, nextStep: `${error.hint} ${ifMoved}`, cause: 'site' }
-                : finding,
-            );
-            return null;
-          }
-        }),
-      );
-      if (listings.some(listing => listing?.isPutOff === true))
-        return this.#isWanted ? await this.#reconcile() : 'put off';
-      const busy = new Set(this.#queue.pending);
-      const local = await this.#options.local();
-      if (revision !== this.#revision || this.#isStopped) return 'ended';
-      this.#pace.compared({ local, remote }, changes, clock.now());
-      const handovers = this.#options.handovers();
-      const hasOwnArchive = (incarnation: string): boolean =>
-        this.#options.catalogue.destinations.hasOwn(incarnation);
-      const { tasks, findings } = planOf({ state: store.state, local, remote, handovers, hasOwnArchive });
-      // A task that ended while the tenants were read may not show in them yet.
-      const stillBusy = new Set(this.#queue.pending);
-      this.#queue.plan(tasks.filter(({ name }) => !busy.has(name) || stillBusy.has(name)));
-      const found = [...failures, ...findings];
-      if (this.#findings.some(({ cause, subject }) => cause === 'site' && remote.has(subject)))
-        this.returnedAt = clock.now();
-      this.#findings = this.#ages.dated(found, clock.wall());
-      this.unready = unreadyOf({ local, remote });
-      this.unwritable = unwritableArchives(local);
-      for (const [site, listed] of remote) this.uncopied.set(site, uncopiedOf(local, listed));
-      const faults = found.length + this.unready.length + this.unwritable.size;
-      const isSettled = tasks.length + busy.size + faults === 0;
-      this.#rest.compared(isSettled ? jointRevision(ownRevision, listings) : null, clock.now());
-      await this.#options.onObserved?.({ state: store.state, local, remote });
-    } catch (error) {
-      if (!isSurvivable(error)) throw error;
-      this.#rest.interrupt();
-      if (!this.#isStopped)
-        logger.warn({ code: error.code }, 'cannot compare this site with its paired sites');
-    }
+    const isAtRest = this.#isSettled && clock.now() >= this.#restsFrom;
+    // A command may have begun to wait during the poll.
+    const skip = async (): Promise<'skipped' | 'ended'> =>
+      this.#isWanted && revision === this.#revision ? this.#reconcile() : 'skipped';
+    // A site that does not respond is reported even during a recovery.
+    if (!isWanted && isRecovering() && (await this.#pollSites('none')).failures.length === 0) return skip();
+    const { sites, failures } = await this.#pollSites(isWanted ? 'complete' : isAtRest ? 'rest' : 'recent');
+    if (sites.values().some(each => each.isPutOff)) return skip();
+    if (revision !== this.#revision) return 'ended';
+    const inputs = [store.state, catalogue.revision, ...sites.values().map(each => each.revision)];
+    const before = this.#planned?.inputs ?? [];
+    const hasChanged = inputs.length !== before.length || inputs.some((each, at) => each !== before[at]);
+    const isRetryDue = hasWork() && clock.now() >= (this.#planned?.at ?? 0) + statusRoundMs;
+    const mustPlan = isWanted || !isAtRest || hasChanged || isRetryDue;
+    const busy = new Set(this.#queue.pending);
+    // The report in a followed archive states the lag of every standby.
+    if (mustPlan || own.isStale) await own.read(isWanted || archivePairings(store.state).length > 0);
+    if (revision !== this.#revision || this.#isStopped) return 'ended';
+    if (!mustPlan && own.revision === this.#planned?.ownRevision) return skip();
+    if (hasChanged) this.#restsFrom = clock.now() + settleMs;
+    this.#planned = { inputs, ownRevision: own.revision, at: clock.now() };
+    const remote = new Map(sites.entries().map(([site, { tenants }]) => [site, tenants()]));
+    await this.#plan({ state: store.state, local: own.all, remote }, failures, busy);
     return 'ended';
+  }
+
+  /** `sites` has those that have responded, in the order of the pairings. */
+  async #pollSites(need: PollNeed): Promise<{ sites: Map<string, PolledSite>; failures: SiteFinding[] }> {
+    const failures: SiteFinding[] = [];
+    const polls = this.#reachable.map(async (pairing): Promise<[string, PolledSite][]> => {
+      try {
+        return [[pairing.site, await this.#options.poll(pairing, need)]];
+      } catch (error) {
+        if (!isSurvivable(error)) throw error;
+        const finding = findingOf(pairing.site, unlistedProblem, error);
+        failures.push(
+          isSilence(error) ? { ...finding, nextStep: `${error.hint} ${ifMoved}`, cause: 'site' } : finding,
+        );
+        return [];
+      }
+    });
+    return { sites: new Map((await Promise.all(polls)).flat()), failures };
+  }
+
+  /** `busy` has the tenants that had a task before their status was read. */
+  async #plan(
+    observation: Observation,
+    failures: readonly SiteFinding[],
+    busy: ReadonlySet<string>,
+  ): Promise<void> {
+    const { catalogue, handovers, clock, onObserved } = this.#options;
+    const { local, remote } = observation;
+    const hasOwnArchive = (incarnation: string): boolean => catalogue.destinations.hasOwn(incarnation);
+    const { tasks, findings } = planOf({ ...observation, handovers: handovers(), hasOwnArchive });
+    // A task that ended while the tenants were read may not show in them yet.
+    const stillBusy = new Set(this.#queue.pending);
+    this.#queue.plan(tasks.filter(({ name }) => !busy.has(name) || stillBusy.has(name)));
+    const found = [...failures, ...findings];
+    if (this.#findings.some(({ cause, subject }) => cause === 'site' && remote.has(subject)))
+      this.returnedAt = clock.now();
+    this.#findings = this.#ages.dated(found, clock.wall());
+    this.unready = unreadyOf(observation);
+    this.unwritable = unwritableArchives(local);
+    for (const [site, listed] of remote) this.uncopied.set(site, uncopiedOf(local, listed));
+    const faults = found.length + this.unready.length + this.unwritable.size;
+    this.#isSettled = tasks.length + busy.size + faults === 0;
+    await onObserved?.(observation);
   }
 
   async #run(task: Task): Promise<void> {
@@ -319,9 +319,4 @@ export class Reconciler {
       await operations.backup(name, { reuse: { since: wallMicros(0), standbySince: null } }, () => {});
     await store.update(({ archiving }) => ({ archiving: others(archiving) }));
   }
-}
-
-function jointRevision(own: string, listings: readonly (SiteListing | null)[]): string | null {
-  const revisions = listings.map(listing => listing?.revision);
-  return revisions.includes(undefined) ? null : JSON.stringify([own, ...revisions]);
 }

@@ -85,7 +85,7 @@ export class SiteReplacement {
     const { site } = pairing;
     if (await catalogue.sites.ask(pairing, siteCallMs, true))
       throw refusedError(`${site} still responds`, 'stop its servers, and repeat the command');
-    const tenants = await ports.tenants();
+    const tenants = await ports.statuses.all();
     const standbys = tenants.filter(info => info.role !== 'PRIMARY' && usesCredential(info, pairing));
     const missing = (await catalogue.operations.missingTenants()).filter(each => each.site === site);
     const names = [...standbys, ...missing].map(({ name }) => name);

@@ -17,11 +17,9 @@ import type {
   SiteRoleChange,
 } from '../../api/site/site-types.ts';
 import { selectTenants } from '../../api/tenant-batch.ts';
-import type { Progress, TenantInfo } from '../../api/tenant-types.ts';
-import { publicLocation } from '../../archive/store/location.ts';
-import { splitAddresses } from '../../base/address.ts';
+import type { Progress } from '../../api/tenant-types.ts';
 import { must } from '../../base/assert.ts';
-import { isSurvivable, ObError } from '../../base/errors.ts';
+import { ObError } from '../../base/errors.ts';
 import { placeOf } from '../../base/location.ts';
 import type { NodeId } from '../../base/scalars.ts';
 import { currentPin } from '../../platform/pinned-tls.ts';
@@ -31,32 +29,27 @@ import { parseArchiveDest } from '../../sys/archive-dest.ts';
 import type { FailoverControl } from '../auto-failover/failover-control.ts';
 import { defaultAfter } from '../catalogue/destination-core.ts';
 import type { SiteCatalogue } from '../catalogue/site-catalogue.ts';
+import type { TenantStatuses } from '../cold/tenant-statuses.ts';
 import { stuckFindings } from '../stuck-findings.ts';
 import type { ArchiveKeeper } from './archive-keeper.ts';
 import { isCredential, isPinned, newCredential, userOf } from './credential.ts';
 import { type Invitation, isInvitation, parseInvitation, refusedError } from './invitation-text.ts';
 import { type InvitationPorts, Invitations } from './invitations.ts';
 import { cancelInvitedEnrolment, InvitedEnrolment } from './invited-enrolment.ts';
-import { listingPageMax } from './limits.ts';
+import { ListedTenants } from './listed-tenants.ts';
+import { OwnTenants } from './own-tenants.ts';
+import { PairingPolls, withoutKeys } from './pairing-polls.ts';
 import type { PromiseKeeper, SharedArchive } from './promise-keeper.ts';
 import { mustProtectNothing } from './protected-primaries.ts';
 import { PolicyKeeper } from './protection-policy.ts';
-import { listed } from './listed-tenants.ts';
 import type { RemoteTenant } from './reconcile-core.ts';
-import { type ListedTenants, Reconciler, type SiteListing } from './reconciler.ts';
+import { Reconciler } from './reconciler.ts';
 import { SiteReplacement } from './replacement.ts';
 import { RoleBatch, type RoleBatchOptions } from '../role-change/role-batch.ts';
 import { type KeyState, keyStateOf, rotateKey } from './site-keys.ts';
-import { addresses, type Listing, listingRequest, readListing, tenantName } from './site-listing.ts';
+import { addresses, type Listing } from './site-listing.ts';
 import { type OpenArchive, SiteRestore } from './site-restore.ts';
-import {
-  issuedPairing,
-  movedTo,
-  type Pairing,
-  type SiteState,
-  type SiteStore,
-  withPairing,
-} from './site-store.ts';
+import { issuedPairing, type Pairing, type SiteState, type SiteStore, withPairing } from './site-store.ts';
 import { unpaired } from './standby-report-core.ts';
 import { StandbyReports, type StandbyReportsOptions } from './standby-reports.ts';
 import type { Compared } from './uncopied.ts';
@@ -70,8 +63,7 @@ export interface SitePorts extends InvitationPorts {
   readonly requestListing: (from: string, secret: string, request: object) => Promise<unknown>;
   /** Throws OBS_SITE_KEY_NOT_ROTATED unless every server of this site has stored the keys. */
   readonly distributeKeys: (state: KeyState) => Promise<void>;
-  /** This site's tenants, with a status that is current as far as a comparison needs. */
-  readonly tenants: () => Promise<readonly TenantInfo[]>;
+  readonly statuses: TenantStatuses;
   readonly listArchive: (location: string) => Promise<readonly RemoteTenant[]>;
   /** Throws unless an archive can be started there. */
   readonly checkArchive: (location: string) => Promise<void>;
@@ -119,17 +111,15 @@ export class SiteControl extends Invitations implements Omit<SiteOperations, 'si
   readonly #replacement: SiteReplacement;
   readonly #batch: RoleBatch;
   readonly #reports: StandbyReports;
-  /** Listings cached by user while a paired site pages through them, as collecting tenants is expensive. */
-  readonly #listings = new Map<string, readonly RemoteTenant[]>();
-  /** The addresses that each followed site last sent, by its name. */
-  readonly #announced = new Map<string, string>();
+  readonly #polls: PairingPolls;
   #isRestoring = false;
 
   constructor(options: SiteControlOptions) {
     super({ ...options, replacement: () => this.#replacement });
     this.#options = options;
     this.#replacement = new SiteReplacement({ ...options, archiveToKeep: each => this.#archiveToKeep(each) });
-    const { sourceOf, changeGroup, promotions, coldRoles, tenants } = options.ports;
+    const { sourceOf, changeGroup, promotions, coldRoles, statuses } = options.ports;
+    const tenants = (): ReturnType<TenantStatuses['all']> => statuses.all();
     this.#batch = new RoleBatch({ ...options, sourceOf, changeGroup, promotions, coldRoles, tenants });
     this.#policies = new PolicyKeeper(options);
     this.#enrolment = new InvitedEnrolment({
@@ -143,12 +133,26 @@ export class SiteControl extends Invitations implements Omit<SiteOperations, 'si
       recordedNames: () => this.catalogue.siteNames,
       onPaired: () => this.#reconciler.restart(),
     });
+    const listed = new ListedTenants(
+      `${options.self} ${options.clock.wall()}`,
+      () => this.catalogue.unfinished,
+    );
+    const own = new OwnTenants({ ...options, statuses, onChange: (id, info) => listed.note(id, info) });
+    this.#polls = new PairingPolls({
+      ...options,
+      own,
+      listed,
+      policies: this.#policies,
+      archiveAfter: id => this.archiveAfter(id),
+      onSettingsChanged: () => this.#reconciler.restart(),
+    });
     this.#reconciler = new Reconciler({
       ...options,
-      list: (pairing, tenants) => this.#observe(pairing, tenants),
-      ownRevision: () => this.catalogue.revision,
-      local: options.ports.tenants,
-      changes: () => this.catalogue.changes,
+      own,
+      local: tenants,
+      poll: (pairing, need) => this.#polls.poll(pairing, need),
+      hasWork: () =>
+        this.#reports.hasReplaced || this.#policies.findings.length + this.#enrolment.findings.length > 0,
       handovers: () => this.catalogue.sites.handovers,
       isRestoring: () => this.#isRestoring,
       onObserved: async observation => {
@@ -244,7 +248,7 @@ export class SiteControl extends Invitations implements Omit<SiteOperations, 'si
   }
 
   async incarnationsAt(user: string): Promise<readonly string[]> {
-    return (await this.#list(this.routeTo(user), null)).tenants.map(({ incarnation }) => incarnation);
+    return (await this.#polls.list(this.routeTo(user))).tenants.map(({ incarnation }) => incarnation);
   }
 
   get #transition(): Transition | undefined {
@@ -324,7 +328,7 @@ export class SiteControl extends Invitations implements Omit<SiteOperations, 'si
     if (archive !== null && from !== null) await ports.listArchive(archive);
     const draft = { secret: from === null ? null : secret, from, pattern, archive };
     // The other site learns of the pairing only once it is stored here.
-    const { site, tenants, archive: reportedArchive, archiveIds } = await this.#list(draft, null);
+    const { site, tenants, archive: reportedArchive, archiveIds } = await this.#polls.list(draft);
     const matching = tenants.length === 0 && pattern === '*' ? [] : selectTenants(tenants, pattern);
     await this.#options.archives.learn({ site, archive }, archiveIds);
     const replaced = this.pairings.find(each => each.site === site && each.secret !== draft.secret);
@@ -334,7 +338,7 @@ export class SiteControl extends Invitations implements Omit<SiteOperations, 'si
       pairings: withPairing(pairings, { ...draft, site, reportedArchive, isFollower: true, isMutual }),
       ...kept,
     }));
-    this.#announced.delete(site);
+    this.#polls.forgetAddresses(site);
     ports.publishMoves();
     this.#reconciler.restart();
     return {
@@ -450,51 +454,8 @@ export class SiteControl extends Invitations implements Omit<SiteOperations, 'si
     return this.#pairingOf(user)?.secret ?? null;
   }
 
-  /** Answers a paired site, and records where it is, so that this site can follow it after a role change. */
-  async serveListing(user: string, body: unknown): Promise<Listing> {
-    const { ports } = this.#options;
-    const request = listingRequest.safeParse(body);
-    const pairing = this.#pairingOf(user);
-    if (!request.success || pairing === undefined)
-      throw new ObError('OBS_PEER_BAD_REQUEST', {
-        what: 'the request for a list of tenants is malformed, or its credential was revoked',
-      });
-    const { from, pattern, after, protection, omitsTenants, mayPutOff } = request.data;
-    if (await this.#policies.adopt(pairing.site, protection)) this.#reconciler.restart();
-    if (!pairing.isFollower && from !== null && (from !== pairing.from || pattern !== pairing.pattern)) {
-      await this.#amend(pairing, { ...movedTo(pairing, from), pattern });
-      ports.publishMoves();
-      this.#reconciler.restart();
-    } else if (pairing.isFollower && from !== null && from !== this.#announced.get(pairing.site)) {
-      if (hasGrown(pairing, from)) await this.#amend(pairing, movedTo(pairing, from));
-      this.#announced.set(pairing.site, from);
-      if (isNewAddress(pairing, from)) this.#reconciler.restart();
-    }
-    const isPutOff = mayPutOff === true && after === '' && this.#options.isRecovering();
-    const { revision } = this.catalogue;
-    const tenants = omitsTenants === true || isPutOff ? [] : await this.#pageFor(user, after);
-    return {
-      id: this.#options.siteId,
-      site: ports.name,
-      pin: ports.pin,
-      protection: pairing.protection,
-      promise: pairing.id === undefined ? undefined : this.#options.promises.messageFor(pairing.id),
-      archive: withoutKeys(this.catalogue.archiveFor(pairing)),
-      archiveIds: await this.#options.archives.shared(),
-      revision,
-      ...(isPutOff && { isPutOff }),
-      tenants,
-    };
-  }
-
-  async #pageFor(user: string, after: string): Promise<RemoteTenant[]> {
-    const all =
-      (after === '' ? undefined : this.#listings.get(user)) ??
-      listed(await this.#options.ports.tenants(), this.catalogue.unfinished);
-    const tenants = all.filter(({ name }) => name > after).slice(0, listingPageMax);
-    if (tenants.length < listingPageMax) this.#listings.delete(user);
-    else this.#listings.set(user, all);
-    return tenants;
+  serveListing(user: string, body: unknown): Promise<Listing> {
+    return this.#polls.serve(this.#pairingOf(user), body);
   }
 
   #pairingOf(user: string): Pairing | undefined {
@@ -502,91 +463,6 @@ export class SiteControl extends Invitations implements Omit<SiteOperations, 'si
       ({ secret }) => secret !== null && userOf(secret) === user,
     );
   }
-
-  /** Changes nothing if the pairing has got other addresses meanwhile. */
-  #amend({ site, from }: Pairing, change: Partial<Pairing>): Promise<void> {
-    return this.#options.store.update(({ pairings }) => ({
-      pairings: pairings.map(each =>
-        each.site === site && each.from === from ? { ...each, ...change } : each,
-      ),
-    }));
-  }
-
-  /** An announced address replaces the operator's only if the old address fails and the new one works. */
-  async #observe(pairing: Pairing, wanted: ListedTenants): Promise<SiteListing> {
-    const { ports, promises, logger } = this.#options;
-    const announced = this.#announced.get(pairing.site);
-    const listAt = async (place: Pick<Pairing, 'from' | 'advertised'>): Promise<SiteListing> => {
-      const {
-        id = '',
-        site,
-        tenants,
-        archive,
-        archiveIds,
-        pin = pairing.pin,
-        protection,
-        promise,
-        revision,
-        isPutOff,
-      } = await this.#list({ ...pairing, ...place }, ports.advertise(), wanted);
-      // Store the archive's id before its location, so that nothing uses the location without the id.
-      await this.#options.archives.learn(pairing, archiveIds);
-      await this.#amend(pairing, { ...place, reportedArchive: archive, pin, ...(id !== '' && { id }) });
-      await this.#policies.adopt(pairing.site, protection);
-      if (id !== '') promises.heard(id, { message: promise, archive }, this.archiveAfter(id));
-      if (wanted === 'none' || isPutOff === true) return { tenants: [], revision, isPutOff };
-      const placed = tenants.map(each => (each.obstacle ? { ...each, at: { id, site } } : each));
-      return { tenants: this.catalogue.withHistory(placed), revision };
-    };
-    try {
-      return await listAt({ from: pairing.from, advertised: pairing.advertised ?? announced });
-    } catch (error) {
-      if (!isSurvivable(error) || announced === undefined || !isNewAddress(pairing, announced)) throw error;
-      const found = await listAt(movedTo(pairing, announced));
-      logger.info({ site: pairing.site, from: pairing.from, to: announced }, 'a paired site has moved');
-      ports.publishMoves();
-      return found;
-    }
-  }
-
-  async #list(
-    {
-      from,
-      secret,
-      pattern,
-      archive,
-      protection,
-    }: Pick<Pairing, 'from' | 'secret' | 'pattern' | 'archive' | 'protection'>,
-    ownAddresses: string | null,
-    wanted: ListedTenants = 'all',
-  ): Promise<Listing> {
-    const { ports } = this.#options;
-    if (from === null || secret === null) {
-      const found = await this.catalogue.living(archive ?? '', await ports.listArchive(archive ?? ''));
-      const tenants = found.filter(({ name }) => tenantName.safeParse(name).success);
-      return { site: publicLocation(archive ?? ''), archive: null, tenants };
-    }
-    const request = {
-      from: ownAddresses,
-      pattern,
-      protection,
-      omitsTenants: wanted === 'none',
-      mayPutOff: wanted === 'unless recovering',
-    };
-    return readListing(from, after => ports.requestListing(from, secret, { ...request, after }));
-  }
 }
-
-const isNewAddress = ({ from, advertised }: Pairing, announced: string): boolean =>
-  announced !== from && announced !== advertised;
-
-/** An invitation lists the addresses at its time of issue. A list that only adds to them needs no test. */
-const hasGrown = ({ from, secret }: Pairing, announced: string): boolean =>
-  isPinned(secret) &&
-  from !== announced &&
-  splitAddresses(from ?? '').every(address => splitAddresses(announced).includes(address));
-
-const withoutKeys = (location: string | null): string | null =>
-  location === null ? null : publicLocation(location);
 
 const invalid = (why: string): ObError => new ObError('OBS_SITE_PAIRING_INVALID', { why });

@@ -43,7 +43,7 @@ export function reportOf(
     ...own,
     pattern,
     // The comparisons of a large site are further apart than its reports would be.
-    validMs: 3 * Math.max(standbyReportMs, local.length * reconcileMsPerTenant.max),
+    validMs: 3 * Math.max(standbyReportMs, 2 * local.length * reconcileMsPerTenant.archive),
     ready: ready.map(({ incarnation }) => incarnation),
     lagMs: Math.ceil(ready.reduce((most, { lossSeconds = 0 }) => Math.max(most, lossSeconds), 0) * 1_000),
     unready: standbys.flatMap(({ verdict, incarnation }) => (verdict === 'yes' ? [] : incarnation)),

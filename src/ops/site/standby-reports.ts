@@ -49,6 +49,8 @@ export interface StandbyReportsOptions extends ServicePorts {
 }
 
 export class StandbyReports {
+  /** Another site may have taken a tenant over through the archive, so `observe` must look for its report. */
+  hasReplaced = false;
   readonly #options: StandbyReportsOptions;
   readonly #writes: BackgroundWork;
   readonly #reads: BackgroundWork;
@@ -89,8 +91,9 @@ export class StandbyReports {
       this.#writes.run(archive, () => this.#write(archive, report)).catch(onFatal);
     }
     const replaced = replacedAmong(observation.local);
-    if (replaced.length === 0) return;
-    for (const location of this.#locations()) {
+    const locations = replaced.length === 0 ? [] : this.#locations();
+    this.hasReplaced = locations.length > 0;
+    for (const location of locations) {
       if (!mayPairBack(observation.state, location) || !this.#reads.isDue(location)) continue;
       this.#reads.run(location, () => this.#pairBack(location, replaced)).catch(onFatal);
     }

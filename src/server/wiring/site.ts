@@ -87,7 +87,7 @@ export interface SiteComponentsOptions {
   readonly changeGroup: SitePorts['changeGroup'];
   readonly coldRoles: SitePorts['coldRoles'];
   /** Called once for each leadership. */
-  readonly newListing: () => SitePorts['tenants'];
+  readonly newStatuses: () => SitePorts['statuses'];
 }
 
 const timing = { requestMs: storePreflightRequestMs, operationMs: storePreflightMs };
@@ -413,7 +413,7 @@ export class SiteComponents implements Service {
       autoFailover: this.#options.autoFailover,
       changeGroup: this.#options.changeGroup,
       coldRoles: this.#options.coldRoles,
-      tenants: this.#options.newListing(),
+      statuses: this.#options.newStatuses(),
       promotions: this.#promotionQueue(),
       tokens: this.#options.tokens,
       describeForProxy: () => this.#describeForProxy(),

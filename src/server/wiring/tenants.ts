@@ -34,7 +34,7 @@ import { LeaseCeiling } from '../../logstream/lease-ceiling.ts';
 import { nodeRandom } from '../../platform/random.ts';
 import type { TenantHost, TenantSettings } from '../../replica/host.ts';
 import { flushArchives } from '../../replica/lifecycle/final-flush.ts';
-import { comparedTenants } from '../../ops/cold/compared-tenants.ts';
+import { tenantStatuses } from '../../ops/cold/tenant-statuses.ts';
 import { StandbyArchives } from '../../ops/cold/standby-archives.ts';
 import { reclaimColdLog } from '../../replica/storage/cold-log.ts';
 import { checkpointInMinority } from '../../replica/storage/minority-checkpoints.ts';
@@ -209,8 +209,7 @@ export class TenantComponents {
       secretKey: directory.secretKey,
       clusterSecret: cluster?.identity.secret ?? null,
       setSchedule: (...change) => this.control.jobs.scheduler().setSchedule(...change),
-      newListing: () =>
-        comparedTenants(this.cold.view, ids => operations.tenantsExcept(ids), new StandbyArchives(host)),
+      newStatuses: () => tenantStatuses(this.cold.view, operations, new StandbyArchives(host)),
       autoFailover: () => this.failover.control(),
     });
     this.failover = new FailoverComponents({

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { planOf, ComparisonPace, FindingAges } from '../../../../src/ops/site/reconcile-core.ts';
+import { planOf, FindingAges } from '../../../../src/ops/site/reconcile-core.ts';
 import { tenantInfo } from '../../../support/tenant-info.ts';
 
 const secret = `obsite_${'1'.repeat(16)}_${'2'.repeat(64)}`;
@@ -136,19 +136,6 @@ test("a site that only follows keeps its own primaries out of production's archi
       expect(plan([...own, standby('s'), standby('t')], listing, pairing)).toEqual([]);
   expect(plan([...own, standby('s'), taken('t')], listed, archiveOnly)).toEqual(['archive t']);
   expect(plan([...own, taken('s'), taken('t')], listed, archiveOnly)).toHaveLength(4);
-});
-
-test('20,000 tenants are compared soon after a change, and rarely at rest', () => {
-  const pace = new ComparisonPace();
-  const observation = { local: Array.from({ length: 20_000 }), remote: new Map() };
-  const seconds: number[] = [];
-  for (let now = 0; now <= 1_300_000; now += pace.pollMs) {
-    const changes = now < 1_160_000 ? 1 : 2;
-    if (!pace.isDue(changes, now)) continue;
-    pace.compared(observation, changes, now);
-    seconds.push(now / 1_000);
-  }
-  expect(seconds).toEqual([0, 50, 150, 350, 750, 1_150, 1_200, 1_250]);
 });
 
 test.each([

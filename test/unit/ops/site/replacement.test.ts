@@ -13,7 +13,7 @@ const survivor = (tenants, disableAutoFailover = async () => {}) =>
     store: { state: { pairings: [{ site: 'rome', id: 's1', secret }] } },
     catalogue: { sites: { ask: async () => false }, operations: { missingTenants: async () => [] } },
     ports: {
-      tenants: async () => tenants,
+      statuses: { all: async () => tenants },
       autoFailover: () => ({ settingsWith: () => ({ others: 'leave' }), disableAutoFailover }),
     },
     archiveToKeep: async () => ({}),

@@ -1,16 +1,17 @@
 import { expect, test } from 'vitest';
-import { comparedTenants } from '../../../src/ops/cold/compared-tenants.ts';
+import { tenantStatuses } from '../../../src/ops/cold/tenant-statuses.ts';
 
 test("a cold tenant's status is read again only while it may differ from its entry", async () => {
   const entry = { id: 7, number: 2, peer: 'b', role: 'STANDBY', epoch: 1 };
   const view = { head: { run: 1, contacts: {} }, entries: new Map([[7, entry]]) };
   const healthy = { tenantId: 7, cold: true, writesRefused: null, switchoverStatus: 'NORMAL' };
   let [reported, reads] = [{ role: 'STANDBY', roleEpoch: 1 }, 0];
-  const list = comparedTenants(view, async except => {
+  const tenantsExcept = async except => {
     if (except.has(7)) return [];
     reads += 1;
     return [{ ...healthy, ...reported }];
-  });
+  };
+  const list = tenantStatuses(view, { tenantsExcept }).all;
   const readsOfTwoListings = async () => {
     reads = 0;
     expect([await list(), await list()]).toMatchObject([[reported], [reported]]);

@@ -1,16 +1,25 @@
 /**
- * Lists this site's tenants for the comparisons with its paired sites. The status of a healthy cold tenant is
- * reused until its record or role row changes, so its lag, SCNs and contacts may be old. Whether a standby
- * can use its archive is kept current, and one primary of each failing archive shows that.
+ * Reads the status of this site's tenants for the root service. A failover begins with a complete list, so
+ * that reuses the status of a healthy cold tenant until its record or role row changes. Its lag, SCNs and
+ * contacts may therefore be old. Whether a standby can use its archive is kept current, and one primary of
+ * each failing archive shows that.
  */
 import type { TenantInfo } from '../../api/tenant-types.ts';
 import type { TenantId } from '../../base/scalars.ts';
 import { owesStandbyCheck } from '../../replica/cold/restart-forecast.ts';
 import type { ColdView } from '../../replica/cold/view.ts';
 import { type ColdEntry, watermarkKeyOf } from '../../sys/cold-record.ts';
+import type { Router } from '../router.ts';
 import type { StandbyArchives } from './standby-archives.ts';
 
-type List = (except: ReadonlySet<TenantId>) => Promise<readonly TenantInfo[]>;
+export interface TenantStatuses {
+  all(): Promise<readonly TenantInfo[]>;
+  /** `ids` must be in ascending order. */
+  among(ids: readonly TenantId[]): Promise<readonly TenantInfo[]>;
+  inUse(): Promise<readonly TenantInfo[]>;
+}
+
+type Source = Pick<Router, 'tenantsExcept' | 'tenantsAmong' | 'tenantsInUse'>;
 
 /**
  * Whether the status may be reused: it shows a healthy cold tenant, and agrees with the cold entry. The
@@ -25,13 +34,25 @@ const isSettled = (info: TenantInfo, entry: ColdEntry): boolean =>
   info.roleEpoch === entry.epoch &&
   entry.isPending !== true;
 
-export function comparedTenants(
+export function tenantStatuses(
   view: Pick<ColdView, 'entries' | 'head'>,
-  list: List,
+  source: Source,
   archives?: StandbyArchives,
-): () => Promise<readonly TenantInfo[]> {
+): TenantStatuses {
   const known = new WeakMap<ColdEntry, TenantInfo>();
-  return async () => {
+  /** `entries` must be from before the read. */
+  const remember = (infos: readonly TenantInfo[], entries: ReadonlyMap<TenantId, ColdEntry | undefined>) => {
+    for (const info of infos) {
+      const entry = entries.get(info.tenantId);
+      if (entry !== undefined && isSettled(info, entry)) known.set(entry, info);
+    }
+    return infos;
+  };
+  const among: TenantStatuses['among'] = async ids => {
+    const entries = new Map(ids.map(id => [id, view.entries.get(id)]));
+    return remember(await source.tenantsAmong(ids), entries);
+  };
+  const all: TenantStatuses['all'] = async () => {
     const { head, entries } = view;
     const reused = new Map<TenantId, TenantInfo>();
     const unknown = new Map<TenantId, ColdEntry>();
@@ -46,11 +67,8 @@ export function comparedTenants(
       if (info === undefined) unknown.set(entry.id, entry);
       else reused.set(entry.id, archives?.withObstacle(info, entry) ?? info);
     }
-    const fresh = await list(new Set(reused.keys()));
-    for (const info of fresh) {
-      const entry = unknown.get(info.tenantId);
-      if (entry !== undefined && isSettled(info, entry)) known.set(entry, info);
-    }
+    const fresh = remember(await source.tenantsExcept(new Set(reused.keys())), unknown);
     return [...reused.values(), ...fresh];
   };
+  return { all, among, inUse: () => source.tenantsInUse() };
 }
