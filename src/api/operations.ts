@@ -17,6 +17,7 @@ import { tenantTokenName } from '../base/tenant-token.ts';
 import type { CommandResult, RoleCommand } from '../role/commands.ts';
 import type { ArbitrationRecords, ServerEventInfo } from './cluster/cluster-types.ts';
 import { balanceOperations } from './cluster/balance-operations.ts';
+import { changeOperations } from './changed-tenants.ts';
 import { dataOperations } from './data-operations.ts';
 import { catalogueOperations } from './site/catalogue-types.ts';
 import { eventModules } from './cluster/event-types.ts';
@@ -715,6 +716,7 @@ export const operations = {
   ...fleetOperations,
   ...groupOperations,
   ...openOperations,
+  ...changeOperations,
   ...catalogueOperations,
   ...dataOperations,
   ...signUpOperations,

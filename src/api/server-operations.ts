@@ -2,6 +2,7 @@
  * The operations as methods, which both SQL statements and the HTTP API call. Each is idempotent or a
  * compare-and-set, so the operator can run an interrupted one again.
  */
+import type { ChangeOperations } from './changed-tenants.ts';
 import type { PurgeOutcome } from '../archive/purge.ts';
 import type { ArchiveAudit } from '../archive/verify.ts';
 import type { Lsn, Scn } from '../base/scalars.ts';
@@ -69,6 +70,7 @@ export interface ServerOperations
     CatalogueOperations,
     FleetOperations,
     OpenOperations,
+    ChangeOperations,
     AutoFailoverOperations,
     GroupOperations {
   tenants(): Promise<readonly TenantInfo[]>;

@@ -134,7 +134,10 @@ export interface TenantInfo {
   readonly staysWarm?: string;
   /** Present if a cold tenant is known to have no column families. */
   readonly lacksFamilies?: true;
-  /** A cold tenant's data has not changed after this SCN. Its log may end later, after a role change. */
+  /**
+   * The data has not changed after this SCN. The log may end later, after a role change. The status has it
+   * only for a cold tenant.
+   */
   readonly changeScn?: Scn;
   /** The size of the database, free pages included. Absent if it is not known. */
   readonly databaseBytes?: number | undefined;

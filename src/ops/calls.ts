@@ -49,6 +49,8 @@ const pageRequest = z.object({
   only: z.array(tenantShape).optional(),
   /** Idle tenants may be left out. */
   skipsIdle: z.boolean().optional(),
+  /** Asks the leaders for `changeScn`. Without it, the end of the log takes its place. */
+  withChanges: z.boolean().optional(),
 });
 
 const worker = repeated(workerCallMs);

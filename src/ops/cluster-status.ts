@@ -3,6 +3,7 @@
  * this server's reports to the others, in pages.
  */
 import { setImmediate } from 'node:timers/promises';
+import type { ChangedTenants } from '../api/changed-tenants.ts';
 import type { ClusterInfo, PlacedTenant, ReplicaInfo } from '../api/cluster/cluster-types.ts';
 import type { ColumnstoreInfo } from '../api/columnstore-types.ts';
 import { lagsOf } from '../api/status/lags.ts';
@@ -10,8 +11,8 @@ import type { LimitWarning } from '../api/status/limit-warnings.ts';
 import type { Lags } from '../api/status/overview-types.ts';
 import { isLed, stateOf, type TenantState } from '../api/status/tenant-state.ts';
 import type { TenantInfo } from '../api/tenant-types.ts';
-import { isObError, ObError } from '../base/errors.ts';
-import { type NodeId, type TenantId, wallMicros } from '../base/scalars.ts';
+import { isObError, ObError, unlessFailed } from '../base/errors.ts';
+import { type NodeId, type Scn, type TenantId, wallMicros } from '../base/scalars.ts';
 import type { ClusterNode } from '../cluster/cluster-node.ts';
 import { sysTenant } from '../cluster/root/root-state.ts';
 import type { ServerEntry, TenantEntry, Topology } from '../cluster/topology.ts';
@@ -21,6 +22,7 @@ import { tenantJson } from '../replica/status/tenant-json.ts';
 import { type RequestOf, type ResponseOf, toServer } from '../rpc/call-table.ts';
 import type { NodeCalls } from '../rpc/node-calls.ts';
 import { opsCalls } from './calls.ts';
+import { changedSince } from './changed-tenants.ts';
 import { noReplicaStep } from './cluster-steps.ts';
 import { nodeTenantsBytes, nodeTenantsMax } from './limits.ts';
 
@@ -52,6 +54,8 @@ export interface LocalTenants {
   tenantInfo(id: TenantId, withFollowers: boolean): TenantInfo | undefined;
   /** Whether the replica here is cold, or has closed its database for lack of use. */
   isIdle(id: TenantId): boolean;
+  /** Reads the end of the log, without opening the database. Undefined if the replica is not open. */
+  changeScn(id: TenantId): Promise<Scn | undefined>;
   columnstoreInfo?(id: TenantId): ColumnstoreInfo | undefined;
 }
 
@@ -100,6 +104,21 @@ export class ClusterStatus {
     return reports.map(({ info }) => info);
   }
 
+  /** `time` is the present. Throws OBS_CLUSTER_NO_LEADER. */
+  async changedTenants(since: string, time: number): Promise<ChangedTenants> {
+    const { node, clusterId } = this.#options;
+    const topology = await node.freshTopology();
+    if (topology === null || node.problem !== null)
+      throw new ObError('OBS_CLUSTER_NO_LEADER', { what: 'the root service', why: node.problem ?? '' });
+    const reports = await this.#bestReports(topology, { withFollowers: false, withChanges: true }, new Set());
+    const entries = topology.tenants.filter(({ tenantId }) => tenantId !== sysTenant.id);
+    const tenants = entries.map(entry => {
+      const { info = tenantJson(unreachableState(entry)) } = reports.get(entry.tenantId) ?? {};
+      return entry.status === 'NORMAL' ? info : { ...info, status: entry.status };
+    });
+    return changedSince(since, { id: clusterId, time, tenants });
+  }
+
   /** The status of all tenants but the exceptions, or of those with these ids. */
   async #infos(
     ids?: readonly TenantId[],
@@ -143,7 +162,7 @@ export class ClusterStatus {
 
   async #bestReports(
     topology: Topology | null,
-    request: Pick<PageRequest, 'withFollowers' | 'only'>,
+    request: Pick<PageRequest, 'withFollowers' | 'only' | 'withChanges'>,
     lost: Set<NodeId>,
   ): Promise<Map<TenantId, Report<TenantInfo>>> {
     const best = new Map<TenantId, Report<TenantInfo>>();
@@ -282,13 +301,24 @@ export class ClusterStatus {
     return (this.#ids ??= this.#options.replicas.ids().toSorted((one, other) => one - other));
   }
 
-  #serveTenants(request: PageRequest): Page<TenantInfo> {
+  #serveTenants(request: PageRequest): Page<TenantInfo> | Promise<Page<TenantInfo>> {
     const { local } = this.#options;
-    return pageOf(this.#idsFor(request), request, id =>
+    const page = pageOf(this.#idsFor(request), request, id =>
       request.skipsIdle === true && local.isIdle(id)
         ? undefined
         : local.tenantInfo(id, request.withFollowers),
     );
+    return request.withChanges === true ? this.#withChanges(page) : page;
+  }
+
+  /** The log is read after the status, so it has every commit up to the status's readable SCN. */
+  async #withChanges(page: Page<TenantInfo>): Promise<Page<TenantInfo>> {
+    const infos: TenantInfo[] = [];
+    for (const info of page.infos) {
+      const changeScn = info.changeScn ?? (await unlessFailed(this.#options.local.changeScn(info.tenantId)));
+      infos.push(changeScn === undefined ? info : { ...info, changeScn });
+    }
+    return { ...page, infos };
   }
 
   #serveLags(request: PageRequest): Page<Omit<TenantLags, 'name'>> {

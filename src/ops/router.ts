@@ -11,6 +11,7 @@
  * removal.
  */
 import { z } from 'zod';
+import type { ChangedTenants } from '../api/changed-tenants.ts';
 import type {
   ArbitrationInfo,
   BootstrapReport,
@@ -233,6 +234,10 @@ export class Router extends Forwarder implements ServerOperations {
 
   tenantsInUse(): Promise<readonly TenantInfo[]> {
     return this.#status.tenantsInUse();
+  }
+
+  changedTenants(since: string): Promise<ChangedTenants> {
+    return this.#status.changedTenants(since, this.#options.clock.wall());
   }
 
   lags(): Promise<readonly TenantLags[]> {

@@ -33,11 +33,13 @@ import type { ArchiveAudit } from '../archive/verify.ts';
 import { ObError } from '../base/errors.ts';
 import { storePreflightMs, storePreflightRequestMs } from '../base/limits.ts';
 import { type Lsn, type Scn, scnUnlimited, type TenantId } from '../base/scalars.ts';
+import { changeSearchBytes } from '../replica/cold/limits.ts';
 import type { TenantHost } from '../replica/host.ts';
 import { withHostStore } from '../replica/sites/host-store.ts';
 import { mustKeepConfirming, mustNotBeAwaited } from '../replica/leader/awaited-standby.ts';
 import { encryptedArchiveOf, mustKeepEncryption } from '../replica/leader/encryption-guard.ts';
 import { isOfOwnHistory } from '../replica/leader/leader-services.ts';
+import { lastChangeScn } from '../replica/leader/log-suffix.ts';
 import { storedSource } from '../replica/leader/restore-source-text.ts';
 import { refuseDeferred } from '../replica/leader/tenant-archive.ts';
 import { expireTenantCells } from '../replica/cell-expiry.ts';
@@ -148,6 +150,11 @@ export class TenantHandlers implements LocalOperations {
     const replica = hosted?.userTenant?.replica;
     if (replica === undefined) return hosted?.failed === undefined;
     return replica.problem === null && replica.hasEngine && replica.engine.state().isSuspended;
+  }
+
+  async changeScn(id: TenantId): Promise<Scn | undefined> {
+    const log = this.#registry.replica(id)?.userTenant?.log;
+    return log && lastChangeScn(log, changeSearchBytes);
   }
 
   columnstoreInfo(id: TenantId): ColumnstoreInfo | undefined {

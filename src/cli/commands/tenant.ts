@@ -1,6 +1,7 @@
 /** `obstandby tenant create|alter|jobs|transfer-leader|list|open|checkpoint`: manages tenants. */
 import { randomUUID } from 'node:crypto';
 import { Option } from 'commander';
+import { firstCursor } from '../../api/changed-tenants.ts';
 import type { TenantPlacement } from '../../api/cluster/cluster-types.ts';
 import type { OperationInput } from '../../api/operations.ts';
 import { isWildcardHost, parseAddress } from '../../base/address.ts';
@@ -113,6 +114,20 @@ async function signUp(
     made.token,
   );
   return exitCodes.done;
+}
+
+async function listChanged({ api, output }: CommandContext, since: string): Promise<void> {
+  const changed = await api.call('tenant-list-changed', { since });
+  const { tenants, cursor, unknown } = changed;
+  if (unknown.length > 0)
+    output.note(
+      `The cursor stays, because ${unknown[0]}${unknown.length > 1 ? ` and ${unknown.length - 1} more` : ''} cannot be judged now. If that lasts, see obstandby status ${unknown[0]}.`,
+    );
+  const rows = tenants.map(name => [name]);
+  output.result(changed, [
+    tenants.length === 0 ? 'No tenant has changed.' : table(['TENANT'], rows),
+    `Next cursor: ${cursor}`,
+  ]);
 }
 
 export function addTenant(program: CliCommand): void {
@@ -272,8 +287,15 @@ export function addTenant(program: CliCommand): void {
   withTarget(tenant.command('list'))
     .description('List tenants with their roles and sizes')
     .option('--dropped', 'list the dropped tenants instead')
-    .examples('tenant list --config site-a.yaml')
-    .runOnServer(async ({ api, output }, options: { dropped?: boolean }) => {
+    .addOption(
+      new Option(
+        '--changed-since <cursor>',
+        `name the tenants whose data has changed, and print the next cursor; begin with ${firstCursor}`,
+      ).conflicts('dropped'),
+    )
+    .examples('tenant list --config site-a.yaml', `tenant list --changed-since ${firstCursor} --json`)
+    .runOnServer(async ({ api, output }, options: { dropped?: boolean; changedSince?: string }) => {
+      if (options.changedSince !== undefined) return listChanged({ api, output }, options.changedSince);
       if (options.dropped === true) return listDropped({ api, output });
       const tenants = await api.call('tenant-list', {});
       const rows = tenants.map(info => [

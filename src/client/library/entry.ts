@@ -1,5 +1,7 @@
 /** `obstandby/client`: what applications import. It must load nothing of the server. */
+export type { ChangedTenants } from '../../api/changed-tenants.ts';
 export { isObError, ObError } from '../../base/errors.ts';
+export { changedTenants, type ChangedTenantsOptions } from './changed-tenants.ts';
 export { type Client, connect, type TransactionOptions } from './client.ts';
 export type { Row, Value } from './link.ts';
 export type { CallOptions, ClientOptions, DirectOptions, ProxyOptions, ReadOptions } from './options.ts';

@@ -1,0 +1,37 @@
+/** `changedTenants`: names the tenants whose data has changed since a cursor. */
+import { z } from 'zod';
+import type { ChangedTenants } from '../../api/changed-tenants.ts';
+import { isObError } from '../../base/errors.ts';
+import { connectApi } from '../http-request.ts';
+import { checked, milliseconds, sitesSchema } from './options.ts';
+
+export interface ChangedTenantsOptions {
+  /** For each site of one pair, the API URLs of one or more servers, and a token. They are tried in order. */
+  readonly sites: readonly { readonly urls: readonly string[]; readonly token: string }[];
+  /** The cursor of the last call. Without one, all tenants are listed. */
+  readonly since?: string | undefined;
+  /** How long to wait for each server. Default: 30,000. */
+  readonly timeoutMs?: number | undefined;
+}
+
+const schema = z.strictObject({
+  sites: sitesSchema.min(1),
+  since: z.string().optional(),
+  timeoutMs: milliseconds.default(30_000),
+});
+
+/** If no server can respond, it throws the error of the first. */
+export async function changedTenants(options: ChangedTenantsOptions): Promise<ChangedTenants> {
+  const { sites, since, timeoutMs } = checked(schema, options);
+  const errors: unknown[] = [];
+  for (const { urls, token } of sites)
+    for (const url of urls)
+      try {
+        const api = connectApi({ url, token, signal: AbortSignal.timeout(timeoutMs) });
+        return await api.call('tenant-list-changed', { since });
+      } catch (error) {
+        if (!isObError(error) || !['unavailable', 'not-leader', 'unknown'].includes(error.kind)) throw error;
+        errors.push(error);
+      }
+  throw errors[0];
+}

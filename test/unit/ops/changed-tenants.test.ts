@@ -1,0 +1,102 @@
+import { expect, test } from 'vitest';
+import { changeOperations, cursorChangesMax } from '../../../src/api/changed-tenants.ts';
+import { changedSince } from '../../../src/ops/changed-tenants.ts';
+import { tenantInfo } from '../../support/tenant-info.ts';
+
+/** Times and SCNs are given in seconds. */
+const at = (seconds: number): number => 1_700_000_000_000_000 + seconds * 1_000_000;
+const tenant = (name: string, change: number, readable: number, differences: object = {}) =>
+  tenantInfo({ name, changeScn: at(change), readableScn: at(readable), ...differences });
+const ask = (id: string, since: string, time: number, tenants) =>
+  changedSince(since, { id, time: at(time), tenants });
+const failover = (time: number, kept: number, differences: object = {}) => ({
+  roleEpoch: 2,
+  failover: { epoch: 2, time: at(time), keptScn: at(kept), lostTransactions: null, ...differences },
+});
+const { input } = changeOperations['tenant-list-changed'];
+
+/** Site A at the time 100. More tenants have changed than the cursor names, and `busy` did so last. */
+const crowd = Array.from({ length: cursorChangesMax }, (_, index) => tenant(`c${index}`, 60, 98));
+const first = ask('a', 'start', 100, [tenant('idle', 10, 98), tenant('busy', 99, 100), ...crowd]);
+
+test('the first call lists all, and its cursor is a valid input', () => {
+  expect(first.tenants).toHaveLength(cursorChangesMax + 2);
+  expect(input.parse({ since: first.cursor })).toEqual({ since: first.cursor });
+});
+
+test.for(['', '17', 'c1-', `${first.cursor}-0123456789abz`])('%j is no cursor', since => {
+  expect(input.safeParse({ since }).success).toBe(false);
+});
+
+test.for([
+  ['nothing has changed', 'a', tenant('idle', 10, 200), false],
+  ['a change above the slowest tenant was listed before', 'a', tenant('busy', 99, 200), false],
+  ['a commit was not readable yet', 'a', tenant('idle', 99, 200), true],
+  ['it has changed again', 'a', tenant('busy', 99.5, 200), true],
+  ['a new copy has an old state', 'a', tenant('busy', 5, 200, { createTime: at(150) }), true],
+  [
+    'a server reports only the end of the log',
+    'a',
+    tenant('idle', 0, 200, { changeScn: undefined, log: { endScn: at(150) } }),
+    true,
+  ],
+  ['a switchover', 'b', tenant('busy', 99, 200, { roleEpoch: 2 }), false],
+  ['the other site had not heard of it', 'b', tenant('new', 95, 200, { createTime: at(94) }), true],
+  ['a standby lacks a listed commit', 'b', tenant('busy', 50, 97, { role: 'STANDBY' }), true],
+  ['a standby only lags', 'b', tenant('idle', 10, 97, { role: 'STANDBY' }), false],
+  ['a failover has lost a listed commit', 'b', tenant('busy', 50, 200, failover(110, 97)), true],
+  ["a failover has lost another tenant's commit", 'b', tenant('idle', 10, 200, failover(110, 97)), false],
+  ['a failover may have lost an early commit', 'b', tenant('idle', 5, 200, failover(110, 8)), true],
+  [
+    'that failover is certified',
+    'b',
+    tenant('idle', 10, 200, failover(110, 20, { isCertified: true })),
+    false,
+  ],
+  [
+    'that failover has lost nothing',
+    'b',
+    tenant('idle', 10, 200, failover(110, 20, { lostTransactions: 0 })),
+    false,
+  ],
+  [
+    'the cursor is from a primary that had been replaced',
+    'b',
+    tenant('idle', 80, 200, failover(75, 70)),
+    true,
+  ],
+  [
+    'a failover was before the last switchover',
+    'b',
+    tenant('idle', 10, 200, { ...failover(5, 4), roleEpoch: 4 }),
+    false,
+  ],
+] as const)('%s, asked at %s', ([, site, info, isListed]) => {
+  expect(ask(site, first.cursor, 200, [info]).tenants).toEqual(isListed ? [info.name] : []);
+});
+
+test('a commit that a standby has not applied is listed until it has', () => {
+  let { cursor } = first;
+  const lists = [140, 160, 170].map(readable => {
+    const result = ask('a', cursor, 200, [tenant('idle', 150, readable, { role: 'STANDBY' })]);
+    cursor = result.cursor;
+    return result.tenants;
+  });
+  expect(lists).toEqual([['idle'], ['idle'], []]);
+});
+
+test.for([{ roleEpoch: 0 }, { fenced: true }, { status: 'CREATING' }])(
+  'the cursor stays for a tenant with %o',
+  state => {
+    const tenants = [
+      tenant('idle', 150, 200, state),
+      tenant('busy', 150, 200),
+      tenant('x', 150, 200, { status: 'DROPPING' }),
+    ];
+    expect(ask('a', first.cursor, 200, tenants)).toEqual({
+      tenants: ['busy'],
+      cursor: first.cursor,
+      unknown: ['idle'],
+    });
+  },
+);
