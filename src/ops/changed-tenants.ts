@@ -3,8 +3,8 @@
  * out; where that cannot be told, the tenant is listed, or the cursor stays.
  *
  * A tenant's SCNs are the same at all its sites, and only commits advance its `changeScn`. At the site that
- * issued the cursor, comparing the two is enough, because a copy never loses what it has shown. The other site
- * may lack commits that the cursor covers, and may have made its own with lower SCNs after a failover.
+ * issued the cursor, comparing the two is enough, because a copy never loses what it has shown. The other
+ * site may lack commits that the cursor covers, and may have made its own with lower SCNs after a failover.
  */
 import { createHash } from 'node:crypto';
 import { type ChangedTenants, cursorChangesMax, firstCursor } from '../api/changed-tenants.ts';
@@ -20,8 +20,8 @@ interface Cursor {
   /** Every tenant showed all its commits up to this SCN. */
   readonly upTo: number;
   /**
-   * The SCNs of the latest changes, by the keys of their tenants. Without them, a change above `upTo` would be
-   * listed twice, and one busy tenant would make every other look as if a failover had lost its commits.
+   * The SCNs of the latest changes, by the keys of their tenants. Without them, a change above `upTo` would
+   * be listed twice, and one busy tenant would make every other look as if a failover had lost its commits.
    */
   readonly latest: ReadonlyMap<string, number>;
   /** No other tenant showed a later change. */

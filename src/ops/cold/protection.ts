@@ -45,8 +45,8 @@ export class ColdProtector {
   }
 
   /**
-   * `copies` is by token, from a poll that began at the moment `asked`. The caller passes another map whenever
-   * a record of either site has changed.
+   * `copies` is by token, from a poll that began at the moment `asked`. The caller passes another map
+   * whenever a record of either site has changed.
    */
   async update(
     entries: Iterable<ColdEntry>,

@@ -52,7 +52,7 @@ export class ListedTenants {
    * `term` must differ for each root service. `unfinished` returns the tenants whose creation or removal has
    * not ended. They are listed without a role, so that the paired site creates no standby of them. Their own
    * status is not enough: a replica that has restarted does not know that its tenant's creation was
-   * interrupted. The root service removes such a tenant, and a standby would block the name at the other site.
+   * interrupted. The root service removes such a tenant, and a standby would block its name.
    */
   constructor(term: string, unfinished: () => readonly number[]) {
     this.#term = term;
