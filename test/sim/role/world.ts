@@ -18,7 +18,7 @@ import type { Outcome, RoleOutput } from '../../../src/role/core.ts';
 import type { ChainHead, EpochClaim } from '../../../src/role/ports.ts';
 import type { EpochSign, RoleEffect } from '../../../src/role/procedure.ts';
 import { newPrimaryRow, newStandbyRow, type SealRecord, supersedes } from '../../../src/role/row.ts';
-import { beginsOnSeal, sealTaken } from '../../../src/role/switchover/seal-holder.ts';
+import { beginsOnSeal, sealTaken } from '../../../src/sys/seal-holder.ts';
 import { archiveUnavailable, chainName, ModelChain } from './chain.ts';
 import { ModelSignChannels } from './sign-channels.ts';
 import { endOf, ModelSite, type ModelEntry, type PendingEffect } from './site.ts';

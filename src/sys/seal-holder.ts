@@ -4,9 +4,9 @@
  *
  * Must never let two copies at one site open on one seal (W1).
  */
-import { ObError } from '../../base/errors.ts';
-import type { RoleRow } from '../row.ts';
-import type { RowChange } from '../transition.ts';
+import { ObError } from '../base/errors.ts';
+import type { RoleRow } from '../role/row.ts';
+import type { RowChange } from '../role/transition.ts';
 
 const preparesOn = ({ switchoverStatus, operation }: RoleRow): string | undefined =>
   switchoverStatus === 'PREPARE SWITCHING TO PRIMARY' ? operation?.id : undefined;
