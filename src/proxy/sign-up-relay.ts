@@ -183,7 +183,7 @@ export class SignUpRelay {
     };
   }
 
-  /** Throws OBS_PROXY_PAIR_UNKNOWN, OBS_PROXY_AMBIGUOUS_TENANT, and OBS_API_UNAUTHORIZED if no pair has it. */
+  /** Throws OBS_PROXY_PAIR_UNKNOWN, OBS_PROXY_AMBIGUOUS_TENANT, or OBS_API_UNAUTHORIZED if none has it. */
   async #pairOf(template: string): Promise<string> {
     const { clock } = this.#options;
     const deadline = clock.now() + signUpRoutesMs;

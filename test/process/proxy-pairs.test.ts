@@ -1,16 +1,28 @@
-/** One invited proxy in front of two unrelated pairs of real servers. The tests run in order. */
+/** One invited proxy in front of two unrelated pairs of real servers, each with its own CA. The tests run in order. */
 import { randomUUID } from 'node:crypto';
-import { appendFileSync, chmodSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
+import {
+  appendFileSync,
+  chmodSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { setDefaultCACertificates } from 'node:tls';
 import { createClient } from '@libsql/client';
 import { createConnection } from 'mysql2/promise';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { parse } from 'yaml';
+import { connectApi } from '../../src/client/http-request.ts';
 import { freePort } from '../../src/lab/free-port.ts';
 import { LocalProcess } from '../../src/lab/local-process.ts';
 import { LocalSite } from '../../src/lab/local-site.ts';
 import { untilFollowing } from '../../src/lab/paired-sites.ts';
+import { makeCertificate } from '../support/certificate.ts';
 import { runProgram } from '../support/command.ts';
 import { until } from '../support/wait.ts';
 
@@ -34,8 +46,29 @@ class ProxyProcess extends LocalProcess {
   }
 }
 
+/** Its SQL and HTTP ports have a certificate of its pair's CA. */
+class CertifiedSite extends LocalSite {
+  constructor(name, issuer) {
+    const { certificate, key } = makeCertificate({ issuer });
+    const tls = { tlsCertFile: join(directory, `${name}.crt`), tlsKeyFile: join(directory, `${name}.key`) };
+    writeFileSync(tls.tlsCertFile, certificate);
+    writeFileSync(tls.tlsKeyFile, key, { mode: 0o600 });
+    super(name, directory, process.env, { sql: tls, http: tls });
+  }
+
+  override get api() {
+    return connectApi({ token: this.token, url: `https://${this.addresses.httpAddress}` });
+  }
+}
+
+const [firstCa, secondCa] = [makeCertificate(), makeCertificate()];
+setDefaultCACertificates([firstCa.certificate, secondCa.certificate]);
 const proxy = new ProxyProcess('app', join(directory, 'app.log'));
-const sites = ['rome', 'paris', 'lyon'].map(name => new LocalSite(name, directory));
+const sites = [
+  new CertifiedSite('rome', firstCa),
+  new CertifiedSite('paris', secondCa),
+  new CertifiedSite('lyon', secondCa),
+];
 const [rome, paris, lyon] = sites;
 /** By template: its pair's sign-up token. */
 const backends = {};
@@ -101,7 +134,17 @@ afterAll(async () => {
 test('a running proxy takes a second pair, and keeps its sessions and its file', async () => {
   const second = await invite(paris);
   expect((await joinWith(second, '--add')).error.code).toBe('OBS_CLI_USAGE');
-  await joinWith(await invite(rome), '--exit', '--port', String(await freePort()), '--no-libsql');
+  const caFile = join(directory, 'first-ca.pem');
+  writeFileSync(caFile, firstCa.certificate);
+  await joinWith(
+    await invite(rome),
+    '--exit',
+    '--ca-file',
+    caFile,
+    '--port',
+    String(await freePort()),
+    '--no-libsql',
+  );
   appendFileSync(configFile, '# a note of the operator\n');
   chmodSync(configFile, 0o640);
   await proxy.start();
@@ -114,6 +157,7 @@ test('a running proxy takes a second pair, and keeps its sessions and its file',
   const text = readFileSync(configFile, 'utf8');
   const pair = expect.stringMatching(/^paris-/);
   expect(parse(text).sites.map(site => site.pair)).toEqual([undefined, pair, pair]);
+  expect(parse(text).servers).toEqual({ tls: true, tlsCaFile: caFile });
   expect(text).toContain('# a note of the operator');
   expect(statSync(configFile).mode & 0o777).toBe(0o640);
   expect(await joinWith(second, '--add')).toMatchObject({ ok: true, sites: [] });

@@ -15,7 +15,7 @@ import { type ProxySite, readProxyConfig } from './config.ts';
 export const pairNameOf = ({ site, id }: Pick<Invitation, 'site' | 'id'>): string =>
   `${site}-${id.slice(0, 8)}`;
 
-/** Whether the file has this pair. Call it before the invitation is used. Throws if the file cannot change. */
+/** Call it before the invitation is used. Throws if the file lacks this pair and cannot be changed. */
 export async function hasPair(path: string, pair: string): Promise<boolean> {
   const { sites, file } = readProxyConfig(path);
   if (file === undefined)

@@ -124,9 +124,11 @@ export class LearnedSites {
   async #readAddedPairs(onChange: () => Promise<void>): Promise<void> {
     const path = this.#configFile;
     if (path === undefined) return;
-    const { ino, ctimeMs } = await stat(path);
-    if (this.#configStamp === `${ino} ${ctimeMs}`) return;
-    this.#configStamp = `${ino} ${ctimeMs}`;
+    const status = await stat(path);
+    const stamp = `${status.ino} ${status.ctimeMs}`;
+    // A second read of a pipe would block.
+    if (!status.isFile() || stamp === this.#configStamp) return;
+    this.#configStamp = stamp;
     let listed: readonly ProxySite[];
     try {
       listed = readProxyConfig(path).sites;
