@@ -10,7 +10,7 @@
 
 import { z } from 'zod';
 import { tenantCollations } from '../base/collations.ts';
-import { historyPerModuleMax, localityLengthMax, verifyRateDefault, verifyRateMin } from '../base/limits.ts';
+import { localityLengthMax, verifyRateDefault, verifyRateMin } from '../base/limits.ts';
 import { scn } from '../base/scalars.ts';
 import { isTenantName } from '../base/tenant-name.ts';
 import { tenantTokenName } from '../base/tenant-token.ts';
@@ -20,7 +20,7 @@ import { balanceOperations } from './cluster/balance-operations.ts';
 import { changeOperations } from './changed-tenants.ts';
 import { dataOperations } from './data-operations.ts';
 import { catalogueOperations } from './site/catalogue-types.ts';
-import { eventModules } from './cluster/event-types.ts';
+import { eventFilter } from './cluster/event-filter.ts';
 import { fleetOperations, proxyName } from './proxy/fleet-operations.ts';
 import { autoFailoverOperations } from './site/auto-failover-types.ts';
 import { groupOperations } from './site/group-types.ts';
@@ -244,11 +244,7 @@ export const operations = {
   }),
   'event-list': operation({
     summary: 'List the newest events and audit records that match a filter, oldest first.',
-    input: z.strictObject({
-      module: z.enum(eventModules).nullable().default(null),
-      tenant: name.nullable().default(null),
-      limit: z.int().min(1).max(historyPerModuleMax).default(100),
-    }),
+    input: eventFilter,
     changes: false,
     method: 'latestEvents',
     parameters: filter => [filter],

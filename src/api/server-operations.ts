@@ -18,7 +18,8 @@ import type {
 import type { BalanceOperations } from './cluster/balance-operations.ts';
 import type { SignUpOperations } from './sign-up.ts';
 import type { DataOperations } from './data-operations.ts';
-import type { ClusterEvent, EventFilter } from './cluster/event-types.ts';
+import type { EventFilter } from './cluster/event-filter.ts';
+import type { ClusterEvent } from './cluster/event-types.ts';
 import type { FleetOperations } from './proxy/fleet-operations.ts';
 import type { GroupOperations } from './site/group-types.ts';
 import type {

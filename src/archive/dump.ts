@@ -14,7 +14,7 @@ import { type ArchiveKey, keyIdOf } from './encryption.ts';
 import { decodeStamp } from './identity/stamps.ts';
 import { sha256 } from './segment-file.ts';
 import { decodeSiteReport } from './site-reports.ts';
-import { decodeCatalogueObject } from './catalogue/objects.ts';
+import { decodeRecordObject } from './record-objects.ts';
 import { decodeMarker, decodeWatermark } from './watermark/format.ts';
 
 interface Dumped {
@@ -59,8 +59,8 @@ const idPattern = /^[\da-f-]{36}\n$/;
 
 /** `format` or a tenant's pointer, which agree; `head`; a marker, a watermark, a stamp, a flag or the id. */
 function dumpText(bytes: Uint8Array): Dumped | undefined {
-  const catalogue = bytes[0] === 0x7b ? decodeCatalogueObject(bytes) : undefined;
-  if (catalogue !== undefined) return { kind: 'catalogue', ...catalogue };
+  const records = bytes[0] === 0x7b ? decodeRecordObject(bytes) : undefined;
+  if (records !== undefined) return { kind: records.magic.replace('obstandby ', ''), ...records };
   const report = bytes[0] === 0x7b ? decodeSiteReport(bytes) : undefined;
   if (report !== undefined) return report;
   if (bytes.length > textBytesMax) return undefined;

@@ -16,6 +16,7 @@
  *     tenant-<incarnation>/round-…/piece-…/stream-…/<start LSN>-<end LSN>.<hash>   segments
  *     tenant-<incarnation>/backup/<start SCN>-<nonce>/{record,piece-…}             base backups
  *     catalogue/<key id>/{small,full}-<nonce>.<hash>   the catalogue of the sites that write here
+ *     events/<key id>/<site>/{small,full}-<label>.<hash>   see `events/objects.ts`
  *     quiet/<incarnation>/<epoch>-<SCN>{.<writer>.<ticket>,=final}   marker of an idle tenant
  *     quiet/<incarnation>/<epoch>-<SCN>.<writer>.<ticket>.beacon     see `beacon.ts`
  *     quiet/<incarnation>/0-awake                      see `watermark/cold-markers.ts`
@@ -74,7 +75,7 @@ export const cataloguePrefix = 'catalogue/';
 export const standbyReportsPrefix = 'standbys/';
 
 export const holdsData = (key: string): boolean =>
-  key.startsWith(cataloguePrefix) || /^tenant-[^/]+\/(round-|backup\/[^/]+\/piece-)/.test(key);
+  /^(catalogue\/|events\/|tenant-[^/]+\/(round-|backup\/[^/]+\/piece-))/.test(key);
 
 export const isManifestKey = (key: string): boolean => /^tenant-[^/]+\/manifest\//.test(key);
 

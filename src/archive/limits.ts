@@ -171,12 +171,15 @@ export const archivePollMs = 250;
 /** Log that a restore reads at a time while it looks for the end of an adoption. */
 export const adoptionScanBytes = 1_048_576;
 
-/** The records per catalogue object, and the number of smaller objects at which a writer merges them. */
-export const catalogueObjectRecordsMax = 2_000;
+/** The records in one object of the catalogue or the events. */
+export const objectRecordsMax = 2_000;
+/** How often a reader lists those objects while writers replace them. */
+export const recordListingsMax = 8;
+/** The number of smaller catalogue objects at which a writer merges them. */
 export const catalogueSmallObjectsMax = 32;
 /** The same for a catalogue that fits one object. */
 export const smallCatalogueObjectsMax = 8;
-/** How often a reader lists the catalogue while writers replace its objects. */
-export const catalogueListingsMax = 8;
+/** The same for the events of one site. */
+export const smallEventObjectsMax = 8;
 /** The most sites whose reports are read at one location. */
 export const siteReportsMax = 32;

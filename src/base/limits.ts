@@ -127,6 +127,8 @@ export const sysRowsMax = 100_000;
 export const sysEventsMax = 10_000;
 /** Events that the history keeps of each module, such as audit records. */
 export const historyPerModuleMax = 10_000;
+/** The same while events wait for an archive that is unavailable. */
+export const unarchivedPerModuleMax = 200_000;
 /** How long a failover's loss is kept for the dashboard's front page. */
 export const failoverShownMs = 604_800_000;
 /** Degrades of one server within this time are listed as one event. */

@@ -15,7 +15,9 @@ export interface EventText {
 
 export function eventText({ module, event, tenant, address, detail }: ClusterEvent): EventText {
   const field = (key: string): string => String(detail[key] ?? '');
-  const subject = 'tenants' in detail ? `${field('tenants')} tenants` : tenantText(tenant ?? '');
+  const many =
+    detail['tenants'] === 1 && 'changed' in detail ? field('changed') : `${field('tenants')} tenants`;
+  const subject = 'tenants' in detail ? many : tenantText(tenant ?? '');
   const text = (what: string, note = ''): EventText => ({ subject, what, note, error: null });
   if (module === 'AUDIT' || event === 'COMMAND') {
     const [site, operation] =
@@ -26,25 +28,36 @@ export function eventText({ module, event, tenant, address, detail }: ClusterEve
   }
   if (module === 'DRILL')
     return text(`Drill ${event.toLowerCase()}`, `first write after ${field('firstWriteMs')} ms`);
+  if (module === 'RESTORE')
+    return event === 'PASSED'
+      ? text('Restore test passed', field('result'))
+      : { ...text('Restore test'), error: field('code') };
   if (module === 'JOB')
     return { ...text(`Run ${field('runId')} of the ${field('kind')} job`), error: field('code') };
   const failover = autoFailoverText(event, field);
   if (failover !== null) return { ...text(...failover), subject: '' };
   const replica = `The replica on ${field('server') || field('replica')}`;
+  const timed = (key: string, words: string): string =>
+    key in detail ? `${words} ${secondsText(Number(detail[key]) / 1_000)}` : '';
+  const how = `${field('trigger')} ${field('operation')}`.trim();
+  const [outage, unprotected] = [
+    timed('outageMs', 'outage of up to'),
+    timed('unprotectedMs', 'unprotected for'),
+  ];
   switch (event) {
     case 'ROLE_CHANGE':
       return text(
         `Role changed from ${field('from').toLowerCase()} to ${field('to').toLowerCase()}`,
-        [`${field('trigger')} ${field('operation')}`.trim(), `epoch ${field('epoch')}`]
-          .filter(part => part !== '')
-          .join(', '),
+        listed(how, `epoch ${field('epoch')}`, outage),
       );
+    case 'COLD_PROMOTION':
+      return text('Role changed from standby to primary while cold', listed(how, outage));
     case 'PROTECTION_MODE':
-      return text(`Protection mode changed from ${field('from')} to ${field('to')}`);
+      return text(`Protection mode changed from ${field('from')} to ${field('to')}`, unprotected);
     case 'PROTECTION_DEGRADED':
       return text('Commits no longer wait for the standby', `site ${field('standby')}`);
     case 'PROTECTION_RESTORED':
-      return text('Commits wait for the standby again', `site ${field('standby')}`);
+      return text('Commits wait for the standby again', listed(`site ${field('standby')}`, unprotected));
     case 'FENCED':
       return text(`Fenced, because site ${field('by')} was promoted`, `epoch ${field('epoch')}`);
     case 'DIVERGED_DATA_SAVED':
@@ -66,6 +79,8 @@ export function eventText({ module, event, tenant, address, detail }: ClusterEve
       return text(`${module} ${event}`, JSON.stringify(detail));
   }
 }
+
+const listed = (...parts: string[]): string => parts.filter(part => part !== '').join(', ');
 
 /** `reinstate` builds a tenant's new replicas under a name that no user can give. */
 export const tenantText = (name: string): string =>

@@ -18,6 +18,7 @@ const filters: readonly (readonly [EventModule | null, string])[] = [
   ['ROLE', 'Roles'],
   ['ELECTION', 'Leaders'],
   ['ARBITRATION', 'Degrades'],
+  ['RESTORE', 'Restore tests'],
   ['JOB', 'Failed jobs'],
 ];
 

@@ -18,7 +18,8 @@ import type {
   ClusterInfo,
   ServerEventInfo,
 } from '../api/cluster/cluster-types.ts';
-import type { ClusterEvent, EventFilter } from '../api/cluster/event-types.ts';
+import type { EventFilter } from '../api/cluster/event-filter.ts';
+import type { ClusterEvent } from '../api/cluster/event-types.ts';
 import type { JobFilter, JobList } from '../api/cluster/job-types.ts';
 import {
   type ForwardedRoute,

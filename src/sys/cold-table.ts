@@ -27,6 +27,7 @@ import {
   coldRoleOf,
   type WakeInfo,
 } from './cold-record.ts';
+import { insertHistory, type NewHistoryEvent } from './history-table.ts';
 import { restartCheckWaiverMs } from './limits.ts';
 import { OpenDecisions } from './open-decisions.ts';
 import type { PolledQueries } from './polled-queries.ts';
@@ -203,25 +204,32 @@ export class ColdTable {
   /**
    * Changes the role rows of those tenants whose records stand, in one transaction. Returns the new rows.
    * If a tenant changes or wakes meanwhile, the results of `change` are discarded and it is called again, so
-   * only the returned rows show what was stored.
+   * only the returned rows show what was stored. The same transaction stores the events of `eventsOf`.
    */
   rewrite(
     ids: readonly TenantId[],
     change: (row: RoleRow, record: ColdRecord) => RoleRow | null,
     keepsRole = false,
+    eventsOf: (
+      changes: readonly (readonly [before: RoleRow, after: RoleRow])[],
+    ) => NewHistoryEvent[] = () => [],
   ): Promise<RoleRow[]> {
     return this.#session.changeFor(ids, async draft => {
       const rows = new Map<TenantId, RoleRow>();
       const kept: ColdRecord[] = [];
+      const changes: [RoleRow, RoleRow][] = [];
       for (const { record, row } of await read(draft, ids)) {
         const changed = record.isPending === true ? null : change(row, record);
         if (changed === null) continue;
         const revision = row.revision + 1;
         rows.set(record.id, { ...changed, revision });
+        changes.push([row, changed]);
         if (keepsRole && record.revision === row.revision) kept.push({ ...record, revision });
       }
       replaceRoles(draft, rows);
       this.#replace(draft, kept);
+      const events = eventsOf(changes);
+      if (events.length > 0) insertHistory(draft, events);
       return [...rows.values()];
     });
   }

@@ -2,9 +2,12 @@
  * The cluster's event history in the sys tenant: audit records, leader changes, role changes and server
  * starts. Each module has its own retention, so a burst in one does not evict another's events. Degrades and
  * upgrades have a table of their own, which the root service writes.
+ *
+ * Some modules are *evidence*, which the root service also copies to the archive.
  */
-import { degradeFoldMicros, historyPerModuleMax } from '../base/limits.ts';
+import { degradeFoldMicros, historyPerModuleMax, unarchivedPerModuleMax } from '../base/limits.ts';
 import { sysTenantId, type TenantId, tenantId } from '../base/scalars.ts';
+import { historyPageMax } from './limits.ts';
 import type { Draft } from './sys-plan.ts';
 import type { SysRow, SysSession } from './sys-session.ts';
 
@@ -22,17 +25,24 @@ export interface HistoryEvent {
 /** An event that is sent twice is stored once, because of `uuid`. */
 export type NewHistoryEvent = HistoryEvent & { readonly uuid: string };
 export type StoredHistoryEvent = HistoryEvent & { readonly id: number };
+export type HistoryRow = NewHistoryEvent & StoredHistoryEvent;
 
 /** A null field matches every event. */
 export interface HistoryQuery {
   readonly module: string | null;
   readonly tenant: string | null;
+  readonly since?: number | undefined;
+  readonly until?: number | undefined;
   readonly beforeId: number | null;
   readonly limit: number;
 }
 
-export function insertHistory({ write }: Draft, lists: readonly (readonly NewHistoryEvent[])[]): undefined[] {
-  const events = lists.flat();
+const evidenceModules: readonly string[] = ['AUDIT', 'ROLE', 'DRILL', 'RESTORE'];
+// The plus makes SQLite scan by id, which is the order that a page needs.
+const isEvidence = `+module IN (${evidenceModules.map(module => `'${module}'`).join(', ')})`;
+
+/** Adds events as part of another change. Call `HistoryTable.noteAdded` once that is committed. */
+export function insertHistory({ write }: Draft, events: readonly NewHistoryEvent[]): void {
   write(
     `INSERT OR IGNORE INTO __obs_history (uuid, time, address, tenant_id, tenant, module, event, detail)
      SELECT value ->> 'uuid', value ->> 'time', value ->> 'address', value ->> 'tenantId', value ->> 'tenant',
@@ -40,25 +50,107 @@ export function insertHistory({ write }: Draft, lists: readonly (readonly NewHis
      FROM json_each(?) ORDER BY key`,
     JSON.stringify(events),
   );
-  for (const module of new Set(events.map(each => each.module)))
-    write(
-      `DELETE FROM __obs_history WHERE module = ?
-       AND id <= (SELECT id FROM __obs_history WHERE module = ? ORDER BY id DESC LIMIT 1 OFFSET ?)`,
-      module,
-      module,
-      historyPerModuleMax,
-    );
-  return [];
+}
+
+export class HistoryTable {
+  /** Evidence with a higher id is not known to be archived, and is kept beyond its module's usual limit. */
+  archivedId = 0;
+  /** Grows whenever evidence has been added under this leader. */
+  additions = 0;
+  readonly #session: SysSession;
+
+  constructor(session: SysSession) {
+    this.#session = session;
+  }
+
+  async add(events: readonly NewHistoryEvent[]): Promise<void> {
+    await this.#session.batched(this.#addAll, events, null);
+    if (events.some(({ module }) => evidenceModules.includes(module))) this.noteAdded();
+  }
+
+  noteAdded(): void {
+    this.additions += 1;
+  }
+
+  async hasEvidence(since: number): Promise<boolean> {
+    const sql = `SELECT 1 FROM __obs_history WHERE time >= ? AND ${isEvidence} ORDER BY id DESC LIMIT 1`;
+    return (await this.#session.query(sql, since)).length > 0;
+  }
+
+  /** The next page, in the order of the ids. Empty at the end. */
+  evidenceAfter(id: number, since: number): Promise<HistoryRow[]> {
+    return this.#page(id, 'time >= ?', since);
+  }
+
+  /** Leaves out the ids that no event has. */
+  async uuidsOf(ids: readonly number[]): Promise<Map<number, string>> {
+    const rows = await this.#among('id', ids);
+    return new Map(rows.map(({ id, uuid }) => [Number(id), String(uuid)]));
+  }
+
+  /** Those of the uuids that the history has. */
+  async known(uuids: readonly string[]): Promise<Set<string>> {
+    return new Set((await this.#among('uuid', uuids)).map(({ uuid }) => String(uuid)));
+  }
+
+  /** Gives the evidence that contains `name` the tenant and the details that `change` returns. */
+  async rewrite(name: string, change: (event: HistoryRow) => HistoryRow): Promise<void> {
+    for (let after = 0, isFull = true; isFull;) {
+      const rows = await this.#page(after, "instr(coalesce(tenant, '') || ' ' || detail, ?)", name);
+      const changed = rows.map(change).filter((row, at) => row !== rows[at]);
+      if (changed.length > 0)
+        await this.#session.run(
+          `UPDATE __obs_history SET tenant = value ->> 'tenant', detail = value -> 'detail'
+           FROM json_each(?) WHERE uuid = value ->> 'uuid'`,
+          JSON.stringify(changed),
+        );
+      [after, isFull] = [rows.at(-1)?.id ?? after, rows.length === historyPageMax];
+    }
+  }
+
+  readonly #addAll = (draft: Draft, lists: readonly (readonly NewHistoryEvent[])[]): undefined[] => {
+    const events = lists.flat();
+    insertHistory(draft, events);
+    const newest = 'SELECT id FROM __obs_history WHERE module = ? ORDER BY id DESC LIMIT 1 OFFSET ?';
+    for (const module of new Set(events.map(each => each.module)))
+      draft.write(
+        `DELETE FROM __obs_history WHERE module = ?
+         AND id <= min((${newest}), max(?, coalesce((${newest}), 0)))`,
+        module,
+        module,
+        historyPerModuleMax,
+        evidenceModules.includes(module) ? this.archivedId : Number.MAX_SAFE_INTEGER,
+        module,
+        unarchivedPerModuleMax,
+      );
+    return [];
+  };
+
+  async #page(after: number, condition: string, value: string | number): Promise<HistoryRow[]> {
+    const sql = `SELECT * FROM __obs_history WHERE id > ? AND ${isEvidence} AND ${condition} ORDER BY id LIMIT ?`;
+    const rows = await this.#session.query(sql, after, value, historyPageMax);
+    return rows.map(row => ({ ...eventOf(row), uuid: String(row['uuid']) }));
+  }
+
+  async #among(column: 'id' | 'uuid', values: readonly (number | string)[]): Promise<SysRow[]> {
+    const sql = `SELECT id, uuid FROM __obs_history WHERE ${column} IN (SELECT value FROM json_each(?))`;
+    const rows: SysRow[] = [];
+    for (let at = 0; at < values.length; at += historyPageMax)
+      rows.push(...(await this.#session.query(sql, JSON.stringify(values.slice(at, at + historyPageMax)))));
+    return rows;
+  }
 }
 
 /** Newest first. */
 export async function readHistory(session: SysSession, query: HistoryQuery): Promise<StoredHistoryEvent[]> {
   const rows = await session.query(
     `SELECT * FROM __obs_history WHERE id < ? AND module = coalesce(?, module) AND tenant IS coalesce(?, tenant)
-     ORDER BY id DESC LIMIT ?`,
+     AND time BETWEEN ? AND ? ORDER BY id DESC LIMIT ?`,
     query.beforeId ?? Number.MAX_SAFE_INTEGER,
     query.module,
     query.tenant,
+    query.since ?? 0,
+    query.until ?? Number.MAX_SAFE_INTEGER,
     query.limit,
   );
   return rows.map(eventOf);

@@ -17,3 +17,6 @@ export const namedPrimariesMax = 8;
 export const failedStoresMax = 4_096;
 /** Archive ids in one message to a paired site. */
 export const sharedArchiveIdsMax = 16;
+
+/** The events that one query or transaction of the root service takes from the history. */
+export const historyPageMax = 500;

@@ -26,7 +26,7 @@ import type { ArchivePromises } from '../role/fencing/archive-promise.ts';
 import { ColdTable } from './cold-table.ts';
 import {
   type HistoryQuery,
-  insertHistory,
+  HistoryTable,
   type NewHistoryEvent,
   readDegrades,
   readHistory,
@@ -68,6 +68,7 @@ const sourceEndsPerWriteMax = 500;
 export class SysTables implements SysStore {
   readonly cold: ColdTable;
   readonly failedStores: FailedStoreTable;
+  readonly historyTable: HistoryTable;
   readonly #archiveIds: ArchiveIdTable;
   readonly #session: SysSession;
   readonly #polled: PolledQueries;
@@ -106,6 +107,7 @@ export class SysTables implements SysStore {
   ) {
     this.#archiveIds = new ArchiveIdTable(session, clock, () => this.#destinations());
     this.failedStores = new FailedStoreTable(session);
+    this.historyTable = new HistoryTable(session);
     this.#polled = polled;
     this.cold = cold;
     this.#followerReads = new SysSession(engine);
@@ -466,7 +468,7 @@ export class SysTables implements SysStore {
   }
 
   addHistory(events: readonly NewHistoryEvent[]): Promise<void> {
-    return this.#session.batched(insertHistory, events, null);
+    return this.historyTable.add(events);
   }
 
   history(query: HistoryQuery): Promise<StoredHistoryEvent[]> {

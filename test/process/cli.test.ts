@@ -369,8 +369,10 @@ describe('dump', () => {
       expect({ ending, exitCode, records }).toMatchObject({ ending, exitCode: 0, records: [{ kind }] });
       expect(text.length).toBeGreaterThan(20);
     }
+    for (const file of all.filter(each => each.includes('/events/') && !transient.test(each)))
+      expect((await dump(file)).records).toMatchObject([{ kind: 'events' }]);
     const others = all.filter(
-      file => ![transient, ...Object.values(endings)].some(ending => ending.test(file)),
+      file => ![transient, /\/events\//, ...Object.values(endings)].some(ending => ending.test(file)),
     );
     for (const file of others) expect((await dump(file)).records).toMatchObject([{ kind: 'format' }]);
   });

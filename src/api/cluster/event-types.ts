@@ -1,7 +1,16 @@
 /** The cluster's events, as `event-list` reports them. */
 import type { ServerEventInfo } from './cluster-types.ts';
 
-export const eventModules = ['AUDIT', 'ROLE', 'ELECTION', 'ARBITRATION', 'SERVER', 'DRILL', 'JOB'] as const;
+export const eventModules = [
+  'AUDIT',
+  'ROLE',
+  'ELECTION',
+  'ARBITRATION',
+  'SERVER',
+  'DRILL',
+  'RESTORE',
+  'JOB',
+] as const;
 export type EventModule = (typeof eventModules)[number];
 
 export interface ClusterEvent extends ServerEventInfo {
@@ -9,17 +18,18 @@ export interface ClusterEvent extends ServerEventInfo {
   readonly tenant: string | null;
 }
 
+export interface ArchivedEvents {
+  /** Oldest first. `site` is the name of the site that recorded the event. */
+  readonly events: readonly (ClusterEvent & { readonly site: string })[];
+  /** Why some archives or objects could not be read. Events may be missing unless this is empty. */
+  readonly problems: readonly string[];
+  /** Why this site's newest events are not in the archive yet. Null unless the last attempt has failed. */
+  readonly writeProblem: string | null;
+}
+
 /** Whether an operation, as an audit record names it, changes roles. */
 export const isRoleCommand = (operation: string): boolean =>
   /^(switchover.*|failover|resume|rollback|reinstate|(site|group)-role-change)$/.test(operation);
-
-/** A null field matches every event. */
-export interface EventFilter {
-  readonly module: EventModule | null;
-  readonly tenant: string | null;
-  /** The number of events, counted from the newest. */
-  readonly limit: number;
-}
 
 /** The name of the data directory's token in messages and audit records. No named token can have it. */
 export const ownTokenName = '(http.token)';

@@ -4,6 +4,8 @@
  */
 import { z } from 'zod';
 import { tenantTokenName } from '../../base/tenant-token.ts';
+import { type EventFilter, eventFilter } from '../cluster/event-filter.ts';
+import type { ArchivedEvents } from '../cluster/event-types.ts';
 import { operation } from '../operation-row.ts';
 import type { TenantOutcome } from '../tenant-batch.ts';
 import type { Progress } from '../tenant-types.ts';
@@ -82,6 +84,7 @@ export interface CatalogueOperations {
   /** `notes` names what did not come back. */
   undropTenant(request: UndropRequest, progress?: Progress): Promise<{ readonly notes: readonly string[] }>;
   eraseTenant(request: EraseRequest): Promise<readonly ErasedTenant[]>;
+  archivedEvents(filter: EventFilter): Promise<ArchivedEvents>;
   /** Returns the sites and archives that have not confirmed the revocation of an API token. */
   publishRevocation(name: string): Promise<readonly string[]>;
   revokeInCopies(tenant: string | null, token: string): Promise<CopiesRevocation>;
@@ -102,6 +105,14 @@ export const catalogueOperations = {
     changes: false,
     method: 'droppedTenants',
     parameters: ({ name }) => [name],
+    route: { runsAt: 'root', arity: 1, repeatable: true },
+  }),
+  'event-list-archived': operation({
+    summary: "List the newest events in the archive, of all sites, that this site's own history lacks.",
+    input: eventFilter,
+    changes: false,
+    method: 'archivedEvents',
+    parameters: filter => [filter],
     route: { runsAt: 'root', arity: 1, repeatable: true },
   }),
   'tenant-undrop': operation({

@@ -27,11 +27,22 @@ export function untilScnOf({ untilScn, untilTime }: UntilOptions): number | unde
     if (Number.isSafeInteger(value)) return value;
     throw usageError(`'${untilScn}' is not a valid SCN (an integer); for a time, use --until-time`);
   }
-  return untilTime === undefined ? undefined : timeMicros(untilTime);
+  return untilTime === undefined ? undefined : timeMicros(untilTime, '--until-time');
+}
+
+/** A time, the start of a date in UTC, or a duration before `now`, in microseconds. Throws OBS_CLI_USAGE. */
+export function pastMicros(text: string, option: string, now: number): number {
+  if (text.includes(':')) return timeMicros(text, option);
+  const ms = parseDuration(text);
+  const micros = ms === null ? parseMoment(text)?.micros : Math.max(0, Math.round(now - ms * 1_000));
+  if (micros !== undefined) return micros;
+  throw usageError(
+    `'${text}' is not valid for ${option}; use a duration such as 7d, a date such as 2026-12-18, or a time such as 2026-12-18T15:13:00Z`,
+  );
 }
 
 /** A time without a zone may mean UTC, as in the tenant, or local time. The two must agree. */
-function timeMicros(text: string): number {
+function timeMicros(text: string, option: string): number {
   // A date alone could mean the start or the end of that day.
   const moment = text.includes(':') ? parseMoment(text) : null;
   if (moment === null)
@@ -44,7 +55,7 @@ function timeMicros(text: string): number {
   const local = Date.parse(utc.slice(0, 19)) * 1_000 + (moment.micros % 1_000_000);
   if (local === moment.micros) return local;
   throw usageError(
-    `'${text}' has no time zone, and this machine's zone is not UTC. If you mean UTC, as the tenant's NOW() prints it, use --until-time ${utc}. If you mean local time, use --until-time ${momentText(Math.max(local, 0))}`,
+    `'${text}' has no time zone, and this machine's zone is not UTC. If you mean UTC, as the tenant's NOW() prints it, use ${option} ${utc}. If you mean local time, use ${option} ${momentText(Math.max(local, 0))}`,
   );
 }
 

@@ -13,6 +13,7 @@ import { claimOf, eraseObjects, incarnationsOf } from '../../archive/erase.ts';
 import { publicLocation } from '../../archive/store/location.ts';
 import { failureOf, isSurvivable, ObError } from '../../base/errors.ts';
 import { placeOf } from '../../base/location.ts';
+import type { EventArchive } from '../events/event-archive.ts';
 import { isSiteUser } from '../site/credential.ts';
 import type { ArchiveExchange } from './archive-exchange.ts';
 import { type Copy, type Entry, endedIn, lostRecord, nameOf, tenantOf, withLocation } from './entries.ts';
@@ -53,13 +54,15 @@ export class Erasure {
   readonly #ports: CataloguePorts;
   readonly #sites: SiteExchange;
   readonly #archives: ArchiveExchange;
+  readonly #events: EventArchive;
   /** The archives that a retry need not visit again, by record and location. */
   readonly #cleaned = new WeakMap<object, Map<string, ErasedPlace>>();
 
-  constructor(ports: CataloguePorts, sites: SiteExchange, archives: ArchiveExchange) {
+  constructor(ports: CataloguePorts, sites: SiteExchange, archives: ArchiveExchange, events: EventArchive) {
     this.#ports = ports;
     this.#sites = sites;
     this.#archives = archives;
+    this.#events = events;
   }
 
   async erase(request: EraseRequest): Promise<ErasedTenant[]> {
@@ -136,6 +139,7 @@ export class Erasure {
       ...foreign.filter(place => !isDelegated || !isPending(place)),
       ...sites,
     ];
+    if (record.kind === 'erased' && !planOnly) places.push(...(await this.#events.erase(entry, places)));
     if (planOnly || (places.some(isPending) && !abandon)) return places;
     await store.amend(incarnation, now => (now.record === record ? { cleanup: undefined } : {}));
     return places.map(place => (isPending(place) ? { ...place, state: 'manual' } : place));

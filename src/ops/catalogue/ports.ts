@@ -11,6 +11,7 @@ import type { ObjectStore } from '../../platform/object-store.ts';
 import type { Random } from '../../platform/random.ts';
 import type { FailureLog } from '../../platform/failure-log.ts';
 import type { StoreFailure } from '../../sys/failed-store-table.ts';
+import type { HistoryTable } from '../../sys/history-table.ts';
 import type { SysStore } from '../../sys/sys-store.ts';
 import type { ApiTokens } from '../api-tokens.ts';
 import type { SiteState } from '../site/site-store.ts';
@@ -53,6 +54,7 @@ export interface CataloguePorts {
   readonly operations: ServerOperations;
   readonly tokens: Pick<ApiTokens, 'add' | 'revoke'>;
   readonly followers: SysStore['followers'];
+  readonly history: HistoryTable;
   readonly storeFailures: () => readonly StoreFailure[];
   /** `archive.location` of the configuration. */
   readonly configuredArchive: string | null;

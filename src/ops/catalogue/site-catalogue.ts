@@ -16,6 +16,7 @@ import { sleep, within } from '../../platform/clock.ts';
 import { Periodic } from '../../platform/periodic.ts';
 import { housekeepingMs, onTick } from '../../platform/tick.ts';
 import type { StoredTenant } from '../../sys/sys-store.ts';
+import { EventArchive } from '../events/event-archive.ts';
 import { userOf } from '../site/credential.ts';
 import { listedSources, type Observation, type RemoteTenant } from '../site/reconcile-core.ts';
 import type { Pairing } from '../site/site-store.ts';
@@ -71,6 +72,7 @@ export class SiteCatalogue {
   readonly strangers: Strangers;
   readonly #ports: CataloguePorts;
   readonly sites: SiteExchange;
+  readonly #events: EventArchive;
   readonly #erasure: Erasure;
   readonly #chores: Chores;
   #isStopped = false;
@@ -115,6 +117,7 @@ export class SiteCatalogue {
       return { notes };
     },
     eraseTenant: request => this.#erasure.erase(request),
+    archivedEvents: filter => this.#events.read(filter),
     publishRevocation: name => this.#revocations.publish(name),
     revokeInCopies: (tenant, token) =>
       this.#revocations.revokeInCopies(tenant, token, incarnation =>
@@ -132,7 +135,8 @@ export class SiteCatalogue {
     this.strangers = new Strangers(ports);
     this.archives = new ArchiveExchange(ports, this.windows, this.strangers);
     this.#silent = new SilentSites(ports, this.archives);
-    this.#erasure = new Erasure(ports, this.sites, this.archives);
+    this.#events = new EventArchive(ports, this.archives);
+    this.#erasure = new Erasure(ports, this.sites, this.archives, this.#events);
     this.names = new Names(ports, this.sites, this.archives, async () => {
       // The next tick does this work anyway. Doing it at once would compete with the tenants' first writes.
       await sleep(ports.clock, housekeepingMs);
@@ -168,7 +172,7 @@ export class SiteCatalogue {
     const publish = async (): Promise<void> => {
       await this.#tryUpdate();
       await Promise.all(this.archives.writes.running.values());
-      await this.archives.send();
+      await Promise.all([this.archives.send(), this.#events.send('now')]);
     };
     await within(this.#ports.clock, publishWaitMs, publish());
   }
@@ -208,6 +212,7 @@ export class SiteCatalogue {
       ...missing.map(each => missingFinding(store, each)),
       ...failedStoreFindings(this.#ports.storeFailures(), () => this.#locationsInUse()),
       ...this.archives.findings,
+      ...this.#events.findings,
       ...this.#silent.findings,
       ...this.sites.findings(silent),
       ...store.entries.flatMap(entry =>
@@ -549,6 +554,7 @@ export class SiteCatalogue {
     for (const work of [
       this.sites.send('due'),
       this.archives.send(),
+      this.#events.send('due'),
       this.#chores.run(),
       this.strangers.run(),
     ])

@@ -32,7 +32,7 @@ const takesLocation: ReadonlySet<string | symbol> = new Set<keyof ServerOperatio
   'setLogArchiveDest',
 ]);
 const locationField = /^(source|dest|from|archive)$/;
-const secretField = /password|secret|^sql$/i;
+const secretField = /password|secret|^(sql|checks)$/i;
 const removed = '***';
 
 /** `target`, with a record of what `caller` does through it. */
@@ -111,7 +111,9 @@ const isDryRun = (parameter: unknown): boolean =>
 function tenantOf(operation: string, [first, second]: readonly unknown[]): string | null {
   const subject = operation === 'job-run' || operation === 'job-schedule' ? second : first;
   const name = isFields(subject) ? (subject['name'] ?? subject['tenant']) : subject;
-  return typeof name === 'string' && !/^(cluster|token|group|proxy)-/.test(operation) ? name : null;
+  return typeof name === 'string' && !/^(cluster|token|group|proxy|invitation)-/.test(operation)
+    ? name
+    : null;
 }
 
 /** A parameter as the words of a command line. */
@@ -120,6 +122,7 @@ function wordsOf(value: unknown, isLocation: boolean): string[] {
   if (Array.isArray(value)) return value.flatMap(each => wordsOf(each, isLocation));
   if (isFields(value))
     return Object.entries(value).flatMap(([key, field]) => {
+      if (Array.isArray(field) && field.length === 0) return [];
       if (secretField.test(key)) return [`${key}=${removed}`];
       const words = wordsOf(field, locationField.test(key));
       return words.length === 0 ? [] : [key === 'name' ? words.join(' ') : `${key}=${words.join(' ')}`];

@@ -4,7 +4,8 @@
  * fail: a failover runs when things are broken.
  */
 import type { ServerEventInfo } from '../../api/cluster/cluster-types.ts';
-import type { ClusterEvent, EventFilter, EventModule } from '../../api/cluster/event-types.ts';
+import type { EventFilter } from '../../api/cluster/event-filter.ts';
+import type { ClusterEvent, EventModule } from '../../api/cluster/event-types.ts';
 import { isFatal } from '../../base/errors.ts';
 import { sysTenantId } from '../../base/scalars.ts';
 import type { Topology } from '../../cluster/topology.ts';
@@ -141,19 +142,17 @@ const byTime = <Event extends { readonly time: number }>(events: readonly Event[
 
 async function readPages(
   read: (query: HistoryQuery) => Promise<readonly StoredHistoryEvent[]>,
-  { module, tenant, limit }: EventFilter,
+  filter: EventFilter,
 ): Promise<ClusterEvent[]> {
+  const { since = 0, until = Number.POSITIVE_INFINITY } = filter;
   const events: StoredHistoryEvent[] = [];
-  while (events.length < limit) {
-    const beforeId = events.at(-1)?.id ?? null;
-    const page = await read({
-      module,
-      tenant,
-      beforeId,
-      limit: Math.min(eventBatchMax, limit - events.length),
-    });
-    events.push(...page);
-    if (page.length < eventBatchMax) break;
+  for (let beforeId: number | null = null; events.length < filter.limit;) {
+    const limit = Math.min(eventBatchMax, filter.limit - events.length);
+    const page = await read({ ...filter, beforeId, limit });
+    // The query of degrades ignores the period.
+    events.push(...page.filter(({ time }) => since <= time && time <= until));
+    if (page.length < limit) break;
+    beforeId = page.at(-1)?.id ?? null;
   }
   return events.reverse().map(({ id: _id, ...event }) => event);
 }

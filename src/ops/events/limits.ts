@@ -9,6 +9,8 @@ export const eventTextMax = 400;
 export const eventRetryMs = 1_000;
 /** How long a shutdown waits for events to be stored. */
 export const eventStopMs = 500;
+/** How long an event waits for others before they are archived. A role change has usually ended by then. */
+export const eventArchiveDelayMs = 5_000;
 /** Recorded events that `cluster-events` returns in addition to all degrades and upgrades. */
 export const recordedServerEventsMax = 1_000;
 /** Leader changes are collected until none occurs for `leaderQuietMs`, but for at most `leaderBatchMs`. */

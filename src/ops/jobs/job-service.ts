@@ -187,6 +187,13 @@ export class JobService {
       events.record({ module: 'JOB', event: 'FAILED', tenant, detail: { kind, runId, code: error.code } });
       if (kind === 'restore-test' && showsDamage(reviveError(error))) this.#options.onDamage(tenant);
     }
+    if (kind === 'restore-test' && (error !== null || state === 'succeeded'))
+      events.record({
+        module: 'RESTORE',
+        event: error === null ? 'PASSED' : 'FAILED',
+        tenant,
+        detail: error === null ? { runId, result: detail } : { runId, code: error.code },
+      });
     this.onFinished(run);
   }
 }

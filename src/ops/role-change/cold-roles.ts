@@ -48,6 +48,7 @@ import type { ColdRecord } from '../../sys/cold-record.ts';
 import type { ColdTable } from '../../sys/cold-table.ts';
 import type { SysTables } from '../../sys/sys-tables.ts';
 import type { Vouching } from '../cold/vouching.ts';
+import { coldPromotionEvents } from '../events/role-events.ts';
 import type { ArchiveReview, ColdArchives } from './cold-archives.ts';
 import { type ColdStandby, idsOf, pagesOf } from './cold-standby.ts';
 import { withLease } from './lapsed-lease.ts';
@@ -93,7 +94,9 @@ export interface ColdRolesOptions {
   ) => Promise<unknown>;
   /** A tenant without a write for this long may be idle in the warm set. Null if the site has none. */
   readonly idleAfterMs: number | null;
-  readonly store: Pick<SysTables, 'primariesOf'>;
+  readonly store: Pick<SysTables, 'primariesOf' | 'historyTable'>;
+  /** This server's cluster address. */
+  readonly address: string;
   readonly archives: ColdArchives;
   readonly vouching: Pick<Vouching, 'byMajority'>;
   readonly votersOf: (id: TenantId) => readonly NodeId[];
@@ -511,16 +514,18 @@ export class ColdRoles {
     standbys: readonly ColdStandby[],
     change: (row: RoleRow, standby: ColdStandby) => RoleRow | null,
   ): Promise<RoleRow[]> {
-    const { table, clock } = this.#options;
+    const { table, store, address, clock } = this.#options;
     const rows: RoleRow[] = [];
     for (const page of pagesOf(standbys)) {
       const byNumber = new Map(page.map(each => [each.record.number, each]));
+      const changeRow = (row: RoleRow, { number }: ColdRecord): RoleRow | null => {
+        const standby = byNumber.get(number);
+        return standby === undefined ? null : change(row, standby);
+      };
       const changed = await withLease(clock, () =>
-        table.rewrite(idsOf(page), (row, { number }) => {
-          const standby = byNumber.get(number);
-          return standby === undefined ? null : change(row, standby);
-        }),
+        table.rewrite(idsOf(page), changeRow, false, all => coldPromotionEvents(all, address, clock.wall())),
       );
+      if (changed.some(row => asPromoted(row).role === 'PRIMARY')) store.historyTable.noteAdded();
       rows.push(...changed);
     }
     return rows;

@@ -70,6 +70,7 @@ export function leadCatalogue(
     operations,
     tokens,
     followers: id => host.store.followers(id),
+    history: tables.historyTable,
     storeFailures: () => tables.failedStores.all,
     setSchedule,
     configuredArchive: config.archive.location,

@@ -42,6 +42,8 @@ export interface ColdComponentsOptions {
   readonly calls: NodeCalls;
   readonly site: SiteComponents;
   readonly policy: CoolingPolicy;
+  /** This server's cluster address. */
+  readonly address: string;
   /** Throws OBS_CLUSTER_NOT_LEADER unless this server leads the sys tenant. */
   readonly table: () => ColdTable;
 }
@@ -190,6 +192,7 @@ export class ColdComponents implements Service {
       store,
       table,
       view,
+      address: this.#options.address,
       askSite: (peer, request) => keeper.askSite(peer, request),
       idleAfterMs: hasWarmSet(policy) ? dueAfterMs(policy) : null,
       nextSitePoll: peer => keeper.nextSitePoll(peer),

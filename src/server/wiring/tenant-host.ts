@@ -55,7 +55,7 @@ export function createHost(
     remote: askRoot,
     clock: options.host.clock,
     onRoleRow: (before, after) => {
-      for (const event of roleEvents(before, after)) parts.events.record(event);
+      for (const event of roleEvents(before, after, options.host.clock.wall())) parts.events.record(event);
     },
   });
   return {

@@ -223,6 +223,7 @@ export class TenantComponents {
       ...shared,
       site: this.site,
       policy: config.tenant,
+      address,
       table: () => (this.replicas.sys?.store ?? notLeading()).cold,
     });
     this.handover = new StopService({

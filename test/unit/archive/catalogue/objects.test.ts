@@ -6,19 +6,7 @@ import { Catalogue, type CatalogueRecord } from '../../../../src/archive/catalog
 import { ArchiveKey, encryptedStore } from '../../../../src/archive/encryption.ts';
 import type { ObjectStore } from '../../../../src/platform/object-store.ts';
 import { tenantRecordOf } from '../../../support/catalogue-records.ts';
-
-function memoryStore() {
-  const objects = new Map<string, Uint8Array>();
-  const written: number[] = [];
-  const store = {
-    name: 'memory',
-    get: async key => objects.get(key),
-    put: async (key, bytes) => void (objects.set(key, bytes) && written.push(bytes.length)),
-    delete: async key => void objects.delete(key),
-    list: async prefix => [...objects.keys()].filter(key => key.startsWith(prefix)).sort(),
-  } as ObjectStore;
-  return { store, objects, written, text: () => Buffer.concat([...objects.values()]).toString() };
-}
+import { memoryStore } from '../../../support/record-store.ts';
 
 const stored = readFileSync(new URL('version-1.txt', import.meta.url), 'utf8');
 

@@ -70,6 +70,16 @@ test('events are listed oldest first, by module, tenant and count, with long tex
   });
 });
 
+test('a period includes both of its ends', async () => {
+  log.start();
+  for (const time of [1, 2, 3, 4]) log.record(audit(`${time}`), time);
+  await log.stop();
+  expect([await names({ since: 2, until: 3 }), await names({ since: 2, limit: 2 })]).toEqual([
+    ['2', '3'],
+    ['3', '4'],
+  ]);
+});
+
 test('a write whose outcome is unknown is retried, and stores each event once', async () => {
   const add = sys.addHistory.bind(sys);
   const written = Promise.withResolvers<void>();
@@ -95,7 +105,7 @@ test('the queue keeps the newest events while they cannot be stored', async () =
   expect([stored.length, stored[0]?.event]).toEqual([eventQueueMax, '7']);
 });
 
-test('a full module loses its oldest events, and evicts none of another module', async () => {
+test('a full module loses its oldest events once they are archived, and evicts none of another module', async () => {
   const session = new SysSession(engine.engine);
   log.record(audit('kept'));
   log.start();
@@ -106,10 +116,14 @@ test('a full module loses its oldest events, and evicts none of another module',
     historyPerModuleMax,
   );
   await session.close();
+  log.record({ ...audit('waiting'), module: 'ROLE' });
+  await expect.poll(() => names({ limit: 1 })).toEqual(['waiting']);
+  expect(await names({ module: 'ROLE', until: 1 })).toEqual(['1']);
+  sys.historyTable.archivedId = 2;
   log.record({ ...audit('newest'), module: 'ROLE' });
   await log.stop();
-  const roles = await names({ module: 'ROLE', limit: historyPerModuleMax + 1 });
-  expect([roles.length, Number(roles[0]), roles.at(-1)]).toEqual([historyPerModuleMax, 2, 'newest']);
+  const roles = await names({ module: 'ROLE', limit: historyPerModuleMax + 2 });
+  expect([roles.length, Number(roles[0]), roles.at(-1)]).toEqual([historyPerModuleMax + 1, 2, 'newest']);
   expect(await names({ module: 'AUDIT' })).toEqual(['kept']);
 });
 

@@ -1,0 +1,42 @@
+/** Removes the names of erased tenants from events. What happened, when, and who did it stay. Pure. */
+import type { ClusterEvent } from '../../api/cluster/event-types.ts';
+
+type Named = Pick<ClusterEvent, 'tenant' | 'detail'>;
+
+/** No tenant can have this name. */
+const removedName = '(removed)';
+
+/** The details that may name any tenant, and the paths that are made of the name of the event's own. */
+const textKeys: ReadonlySet<string> = new Set(['arguments', 'changed', 'firstFailure', 'why']);
+const pathKeys: ReadonlySet<string> = new Set(['database', 'report']);
+
+/** Returns the same object if it has none of the names. */
+export const withoutNames = <Event extends Named>(event: Event, names: readonly string[]): Event =>
+  names.reduce(withoutName, event);
+
+function withoutName<Event extends Named>(event: Event, name: string): Event {
+  const isOwn = event.tenant === name;
+  const cleaned = (key: string, value: string): string => {
+    if (pathKeys.has(key)) return isOwn ? removedName : value;
+    if (!value.includes(name)) return value;
+    if (key === 'caller')
+      return value.endsWith(`@${name}`) ? value.slice(0, -name.length) + removedName : value;
+    // A hyphen may be part of a name, or mark an exception in `changed`. A word before `=` is a key.
+    const word = new RegExp(`(?<![\\w(]|\\w-+)${RegExp.escape(name)}(?![\\w=-])`, 'g');
+    return textKeys.has(key) ? value.replaceAll(word, removedName) : value;
+  };
+  const changes = Object.entries(event.detail).flatMap(([key, value]): [string, string][] => {
+    if (typeof value !== 'string') return [];
+    const next = cleaned(key, value);
+    return next === value ? [] : [[key, next]];
+  });
+  if (!isOwn && changes.length === 0) return event;
+  const detail = { ...event.detail, ...Object.fromEntries(changes) };
+  return { ...event, tenant: isOwn ? removedName : event.tenant, detail };
+}
+
+/** The words of an event that are certainly names of tenants. */
+export function namesIn({ tenant, detail }: Named): string[] {
+  const changed = String(detail['changed'] ?? '').split(' ');
+  return [tenant ?? '', ...changed.map(word => word.replace(/^-/, ''))].filter(word => /^[\w-]+$/.test(word));
+}

@@ -1,0 +1,283 @@
+/**
+ * Copies the events that an auditor needs from the site's history to its archive, and reads those of all
+ * sites there. Runs on the root service's leader. The history is the queue, and the archive's keys show how
+ * far it has been copied, so this stores nothing at the site, and repairs an archive that has lost its end.
+ *
+ * Must never make a request while there is no new event, or delay an operation.
+ */
+import type { EventFilter } from '../../api/cluster/event-filter.ts';
+import type { ArchivedEvents } from '../../api/cluster/event-types.ts';
+import type { ErasedPlace } from '../../api/site/catalogue-types.ts';
+import type { SiteFinding } from '../../api/site/site-types.ts';
+import { readCatalogue } from '../../archive/catalogue/objects.ts';
+import { keyOf } from '../../archive/catalogue/records.ts';
+import {
+  digestOfId,
+  type EventObject,
+  EventObjects,
+  type EventRecord,
+} from '../../archive/events/objects.ts';
+import { isSameArchive, publicLocation } from '../../archive/store/location.ts';
+import { failureOf } from '../../base/errors.ts';
+import { tenantId } from '../../base/scalars.ts';
+import { SerialQueue } from '../../base/serial-queue.ts';
+import { BackgroundWork } from '../../platform/background-work.ts';
+import { earliestWall } from '../../platform/clock.ts';
+import type { ObjectStore } from '../../platform/object-store.ts';
+import type { HistoryEvent, HistoryRow } from '../../sys/history-table.ts';
+import type { ArchiveExchange } from '../catalogue/archive-exchange.ts';
+import { type Entry, nameOf, tenantOf } from '../catalogue/entries.ts';
+import { auditMs, expiryGraceMs, refreshWaitMs, retryPause } from '../catalogue/limits.ts';
+import type { CataloguePorts } from '../catalogue/ports.ts';
+import { ownKeepMs } from '../catalogue/window-core.ts';
+import { stuckFindings } from '../stuck-findings.ts';
+import { type EventLocation, eventLocations, eventsKeptMs } from './archive-choice.ts';
+import { namesIn, withoutNames } from './erased-names.ts';
+import { eventArchiveDelayMs } from './limits.ts';
+
+export class EventArchive {
+  readonly #ports: CataloguePorts;
+  readonly #archives: Pick<ArchiveExchange, 'siteLocations'>;
+  readonly #work: BackgroundWork;
+  /** An erasure must not overlap a write, which could store the name again. */
+  readonly #turns = new SerialQueue();
+  readonly #startedAt: number;
+  /** The records whose names have been removed once, while other places were pending. */
+  readonly #erased = new WeakSet<object>();
+  #chosen = { state: '', locations: [] as readonly EventLocation[] };
+  /** The `#state` as of which the archive is complete. */
+  #written = '';
+  #dueAt: number | null = null;
+  /** In microseconds since 1970. */
+  #expiredAt = 0;
+  #objectsWritten = 0;
+
+  constructor(ports: CataloguePorts, archives: Pick<ArchiveExchange, 'siteLocations'>) {
+    this.#ports = ports;
+    this.#archives = archives;
+    this.#startedAt = ports.clock.now();
+    const kind = { subject: 'events', what: 'write them to the archive', pause: retryPause };
+    this.#work = new BackgroundWork(ports, kind);
+  }
+
+  /** A standby site need not have write access. `events` tells its operator. */
+  get findings(): SiteFinding[] {
+    const isInUse = (location: string): boolean =>
+      this.#ports.store.copies.some(
+        ({ isPrimary, dest }) =>
+          isPrimary && dest?.enabled === true && isSameArchive(dest.location, location),
+      );
+    return stuckFindings(this.#work, isInUse);
+  }
+
+  /** Writes the new events once they have waited for others, or `now`. Rejects only with a fatal error. */
+  async send(when: 'due' | 'now'): Promise<void> {
+    const { clock, history } = this.#ports;
+    const location = this.#locations[0]?.location;
+    this.#work.retain(each => each === location);
+    if (this.#written === this.#state) return;
+    if (location === undefined) {
+      [history.archivedId, this.#written] = [Number.MAX_SAFE_INTEGER, this.#state];
+      return;
+    }
+    this.#dueAt ??= clock.now() + eventArchiveDelayMs;
+    if (when === 'due' && (clock.now() < this.#dueAt || !this.#work.isDue(location))) return;
+    await this.#work.run(location, () => this.#turns.run(() => this.#write(location)));
+  }
+
+  /** The newest archived events that match, without those that this site's history has. */
+  async read({ module, tenant, since = 0, until = Infinity, limit }: EventFilter): Promise<ArchivedEvents> {
+    const { store, stores, history } = this.#ports;
+    if (store.number === 0) await store.update();
+    const matches = (each: EventRecord): boolean =>
+      each.module === (module ?? each.module) && each.tenant === (tenant ?? each.tenant);
+    const found = new Map<string, EventRecord>();
+    const problems = new Set<string>();
+    const readAt = async ({ location }: EventLocation): Promise<void> => {
+      const reading = this.#using(location, async objects => {
+        const onDamaged = ({ message }: Error): void => void problems.add(message);
+        for (const event of await objects.newest({ since, until, limit, matches }, onDamaged))
+          found.set(event.id, event);
+      });
+      const ended = failureOf(reading).then(error => ({ error }));
+      const result = await stores.whileAnswered(location, refreshWaitMs, ended);
+      if (result === undefined) problems.add(`archive ${publicLocation(location)} does not respond`);
+      else if (result.error !== null) problems.add(result.error.message);
+    };
+    await Promise.all(this.#locations.map(readAt));
+    const newest = [...found.values()].sort((one, other) => one.time - other.time).slice(-limit);
+    const local = await history.known(newest.map(({ id }) => id));
+    const events = newest
+      .filter(({ id }) => !local.has(id))
+      .map(({ time, address, tenantId: id, tenant: name, module: of, event, detail, siteName }) => {
+        return {
+          time,
+          address,
+          tenantId: tenantId(id),
+          tenant: name,
+          module: of,
+          event,
+          detail,
+          site: siteName,
+        };
+      });
+    const [failure] = this.#work.failures.values();
+    return { events, problems: [...problems], writeProblem: failure?.error.message ?? null };
+  }
+
+  /**
+   * Removes an erased tenant's names from the history and the archives, and returns the archives at which
+   * that has not succeeded. `others` is the state of the erasure's other places. While one is pending, a
+   * paired site may still archive the name, so the work is done once at first, and again at the end.
+   */
+  async erase(entry: Entry, others: readonly ErasedPlace[]): Promise<ErasedPlace[]> {
+    const { store, history, failures } = this.#ports;
+    const { record, cleanup, locations: used = [] } = entry;
+    const pending = new Set(others.flatMap(({ place, state }) => (state === 'pending' ? place : [])));
+    const names = cleanup?.names ?? [];
+    if (names.length === 0 || (pending.size > 0 && this.#erased.has(record))) return [];
+    const namesakes = store.entries
+      .flatMap(each => tenantOf(each) ?? [])
+      .filter(({ incarnation, name }) => incarnation !== keyOf(record) && names.includes(name));
+    const isTaken = (name: string, time: number): boolean =>
+      namesakes.some(
+        each =>
+          each.name === name && each.periods.some(({ from, to }) => from <= time && time <= (to ?? time)),
+      );
+    const change = <Event extends Pick<HistoryEvent, 'time' | 'tenant' | 'detail'>>(event: Event): Event =>
+      withoutNames(
+        event,
+        names.filter(name => !isTaken(name, event.time)),
+      );
+    // A location of the tenant may be an earlier default of the site.
+    const former = used.filter(
+      each => !this.#locations.some(({ location }) => isSameArchive(location, each)),
+    );
+    const locations = [...this.#locations, ...former.map(location => ({ location, isOwn: true }))];
+    return this.#turns.run(async () => {
+      for (const name of names) await history.rewrite(name, change);
+      const places: ErasedPlace[] = [];
+      for (const { location, isOwn } of locations) {
+        const place = `archive ${publicLocation(location)}`;
+        if (pending.has(place)) continue;
+        const onDamaged = ({ message }: Error): void =>
+          void places.push({ place, state: 'manual', detail: `its events may have the name: ${message}` });
+        const erasing = this.#using(location, async (objects, archive) => {
+          const isWanted = await this.#mayHaveTenant(archive, await objects.list(), names);
+          if (isWanted !== null) await objects.rewrite(isWanted, change, onDamaged);
+        });
+        // The site that archives its tenants there removes the name from the events of all sites.
+        const error = isOwn ? await failureOf(erasing) : await failures.attempt('erase events', erasing);
+        if (error) places.push({ place, state: 'pending', detail: `its events: ${error.message}` });
+      }
+      this.#erased.add(record);
+      return places;
+    });
+  }
+
+  /**
+   * Tells which objects may name this site's tenant, or returns null if there are none. A site that this one
+   * does not know may be its lost predecessor, or an unrelated site with a tenant of the same name.
+   */
+  async #mayHaveTenant(
+    archive: ObjectStore,
+    listed: readonly EventObject[],
+    names: readonly string[],
+  ): Promise<((object: EventObject) => boolean) | null> {
+    const { store } = this.#ports;
+    if (listed.length === 0) return null;
+    const isKnown = ({ site }: EventObject): boolean => store.site(site) !== undefined;
+    const tenants = listed.every(isKnown) ? [] : ((await readCatalogue(archive))?.tenants ?? []);
+    const isShared = tenants.some(each => names.includes(each.name) && !store.entry(each.incarnation));
+    return isShared ? isKnown : () => true;
+  }
+
+  get #locations(): readonly EventLocation[] {
+    const { store, site } = this.#ports;
+    const [{ siteLocations }, { pairings }] = [this.#archives, site()];
+    const state = `${store.revision} ${pairings.length} ${siteLocations.join()}`;
+    if (state !== this.#chosen.state)
+      this.#chosen = { state, locations: eventLocations(siteLocations, store.entries, pairings) };
+    return this.#chosen.locations;
+  }
+
+  /** Changes when the archive may lack an event. */
+  get #state(): string {
+    const { history, store } = this.#ports;
+    return `${history.additions} ${store.archiveLosses} ${this.#locations[0]?.location}`;
+  }
+
+  get #keepMs(): number | null {
+    return ownKeepMs(this.#ports.store.site(this.#ports.siteId));
+  }
+
+  async #write(location: string): Promise<void> {
+    const { history, clock, siteId, failures } = this.#ports;
+    const [state, keepMs] = [this.#state, this.#keepMs];
+    // Retention would delete older events again.
+    const since = keepMs === null ? 0 : earliestWall(clock) - keepMs * 1_000;
+    if (this.#written !== state && (await history.hasEvidence(since)))
+      await this.#using(location, async (objects, archive) => {
+        let listed = await objects.list(siteId);
+        history.archivedId = await this.#archivedId(listed);
+        for (let isFirst = true; ; isFirst = false) {
+          const rows = await history.evidenceAfter(history.archivedId, since);
+          const last = rows.at(-1);
+          if (last === undefined) break;
+          if (!isFirst) listed = await objects.list(siteId);
+          await objects.append(siteId, listed, this.#recordsOf(rows));
+          history.archivedId = last.id;
+        }
+        await failures.attempt('delete old events', this.#expire(objects, archive, since));
+      });
+    [this.#written, this.#dueAt] = [state, null];
+  }
+
+  /** A site that was recovered from an older copy has other events under the numbers in the archive. */
+  async #archivedId(listed: readonly EventObject[]): Promise<number> {
+    const uuids = await this.#ports.history.uuidsOf(listed.map(({ lastNumber }) => lastNumber));
+    const isOwn = ({ lastNumber, lastDigest }: EventObject): boolean =>
+      digestOfId(uuids.get(lastNumber) ?? '') === lastDigest;
+    return listed.filter(isOwn).reduce((id, { lastNumber }) => Math.max(id, lastNumber), 0);
+  }
+
+  /** An event may be recorded after its tenant was erased, as that of the erasure itself is. */
+  #recordsOf(rows: readonly HistoryRow[]): EventRecord[] {
+    const { store, root, siteId: site } = this.#ports;
+    const siteName = store.site(site)?.name ?? site;
+    const recorded = new Set(store.entries.map(nameOf));
+    const isGone = (name: string): boolean =>
+      name !== 'sys' && !recorded.has(name) && root().rootState.named(name) === undefined;
+    return rows.map(({ id: number, uuid: id, ...event }) =>
+      withoutNames({ id, number, site, siteName, ...event }, namesIn(event).filter(isGone)),
+    );
+  }
+
+  /** At most once a day. `since` is the start of this site's own window, which is the shortest possible. */
+  async #expire(objects: EventObjects, archive: ObjectStore, since: number): Promise<void> {
+    const { clock } = this.#ports;
+    const [now, ownMs] = [earliestWall(clock), this.#keepMs];
+    if (ownMs === null || clock.now() - this.#startedAt < Math.min(ownMs, expiryGraceMs)) return;
+    if (Math.abs(now - this.#expiredAt) < auditMs * 1_000) return;
+    this.#expiredAt = now;
+    if ((await objects.list()).every(({ oldest }) => oldest >= since)) return;
+    // A damaged part of the catalogue may have the longest window.
+    const catalogue = await readCatalogue(archive, error => {
+      throw error;
+    });
+    const keepMs = catalogue && eventsKeptMs(catalogue, ownMs);
+    if (keepMs !== null) await objects.expire(now - keepMs * 1_000);
+  }
+
+  #using(
+    location: string,
+    use: (objects: EventObjects, archive: ObjectStore) => Promise<void>,
+  ): Promise<void> {
+    const { withArchive, clock } = this.#ports;
+    const unique = (): string => {
+      this.#objectsWritten += 1;
+      return `${clock.wall()}-${this.#objectsWritten}`;
+    };
+    return withArchive(location, archive => use(new EventObjects(archive, unique), archive));
+  }
+}

@@ -1,0 +1,31 @@
+import { expect, test } from 'vitest';
+import { namesIn, withoutNames } from '../../../../src/ops/events/erased-names.ts';
+
+test.for([
+  ['arguments', 'shop template=acme from=s3://b/acme', 'shop template=(removed) from=s3://b/(removed)'],
+  ['arguments', 'acme-2 my-acme my--acme acmes acme=1', 'acme-2 my-acme my--acme acmes acme=1'],
+  ['changed', '* -acme -shop', '* -(removed) -shop'],
+  ['firstFailure', "acme: tenant 'acme' is busy", "(removed): tenant '(removed)' is busy"],
+  ['caller', 'root@acme', 'root@(removed)'],
+  ['caller', 'acme', 'acme'],
+  ['site', 'acme', 'acme'],
+])('the %s "%s" of another tenant becomes "%s"', ([key, before, after]) => {
+  const event = { tenant: 'shop', detail: { [key]: before } };
+  const result = withoutNames(event, ['acme']);
+  expect([result, result === event]).toEqual([
+    { tenant: 'shop', detail: { [key]: after } },
+    before === after,
+  ]);
+});
+
+test("the tenant's own event loses its name and its paths, and keeps the rest", () => {
+  const event = { tenant: 'acme', detail: { database: '/saved/acme-17.db', epoch: 2 } };
+  expect(withoutNames(event, ['acme'])).toEqual({
+    tenant: '(removed)',
+    detail: { database: '(removed)', epoch: 2 },
+  });
+});
+
+test('a pattern is no name', () => {
+  expect(namesIn({ tenant: null, detail: { changed: 't* -t1' } })).toEqual(['t1']);
+});
