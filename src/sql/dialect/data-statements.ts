@@ -10,6 +10,7 @@ import { isCall, type Output, type Query, type Value } from './bind/typed-tree.t
 import { binary, type Collation, declarationOfType, orNull } from './bind/types.ts';
 import { loadWithViewTables } from './bind/view-queries.ts';
 import type { StatementText } from './lex/statement-text.ts';
+import { server } from './operations/operation.ts';
 import { parseExpression } from './parse/expressions.ts';
 import { Parser } from './parse/parser.ts';
 import { parseStatement } from './parse/statements.ts';
@@ -96,6 +97,15 @@ interface TranslatedExpression {
   readonly isApproximate: boolean;
 }
 
+/** In a trigger this is the condition of an IF, which fails over an invalid operand. */
+const unstoredValue = (printer: Printer, value: Value): Fragment =>
+  printer.isPortable || printer.binder.options.triggerTable === undefined
+    ? printer.value(value)
+    : server(
+        'strict_condition',
+        printer.with({ checksOperands: true }, () => printer.value(value)),
+      );
+
 /**
  * With `column`, the value is converted for that column of the trigger's table. Throws OBS_SQL_SYNTAX,
  * OBS_SQL_NOT_SUPPORTED, TableNeeded.
@@ -115,7 +125,7 @@ export function translateExpression(
   const table = options.shapeOf?.(options.triggerTable ?? '') ?? null;
   const fragment =
     column === undefined
-      ? printer.value(value)
+      ? unstoredValue(printer, value)
       : convertedValue(printer, value, destinationOf(printer, table, column, false));
   return { fragment: bare(fragment), isApproximate: binder.isApproximate };
 }

@@ -45,6 +45,18 @@ export const conversionCases: Cases = {
       'a|b',
     ],
   ],
+  'the conditions of a trigger fail over an invalid value': [
+    'CREATE TABLE t (s VARCHAR(9), n INT)',
+    'CREATE TRIGGER a AFTER INSERT ON t FOR EACH ROW IF NEW.s > 2 THEN INSERT INTO l VALUES (NEW.s); END IF',
+    'CREATE TRIGGER b AFTER UPDATE ON t FOR EACH ROW IF 1 / NEW.n > 2 THEN DELETE FROM l; END IF',
+    'CREATE TRIGGER c AFTER DELETE ON t FOR EACH ROW DELETE FROM l WHERE s = OLD.n',
+    "CREATE TABLE l (s VARCHAR(9)); INSERT INTO l VALUES ('x')",
+    ["INSERT INTO t VALUES ('x', 1)", { errno: 1292 }],
+    ["INSERT INTO t VALUES ('7', 1), ('1', 1), (NULL, 1)", 3],
+    ['UPDATE t SET n = 0', { errno: 1365 }],
+    ['DELETE FROM t', { errno: 1292 }],
+    ['SELECT s FROM l', 'x|7'],
+  ],
   'outside strict mode, a TEXT column loses an empty default': [
     "SET sql_mode = ''; CREATE TABLE t (a TEXT DEFAULT '', b BLOB NOT NULL DEFAULT '', c CHAR(1) DEFAULT '')",
     "INSERT INTO t (c) VALUES (''); SET sql_mode = DEFAULT",

@@ -38,10 +38,10 @@ export function printCondition(printer: Printer, condition: Value | null): Fragm
   // A condition around this one need not check these operands again.
   printer.checkable = checkable;
   if (checked === null) return plain;
-  const check = server(
-    printer.binder.statement.refusesDifferences ? 'strict_condition' : 'checked_condition',
-    checked,
-  );
+  // A trigger serves every session, whichever has translated it.
+  const { statement, options } = printer.binder;
+  const isStrict = statement.refusesDifferences || options.triggerTable !== undefined;
+  const check = server(isStrict ? 'strict_condition' : 'checked_condition', checked);
   // The unchecked copy keeps the indexes in use.
   return repeats ? infix(check, 'AND', plain, rank.and) : check;
 }
