@@ -6,4 +6,7 @@
 
 /** Undefined for any other user. */
 export const pinsOf = (user: string): readonly string[] | undefined =>
-  /^(site|invite):[0-9a-f]{16}(:[0-9a-f]{32}){1,2}$/.test(user) ? user.split(':').slice(2) : undefined;
+  /^(site|reader|invite):[0-9a-f]{16}(:[0-9a-f]{32}){1,2}$/.test(user) ? user.split(':').slice(2) : undefined;
+
+/** The user of a read-only site's credential, which comes only from an invitation. */
+export const isReaderUser = (user: string): boolean => /^reader:[0-9a-f]{16}(:[0-9a-f]{32}){2}$/.test(user);

@@ -188,6 +188,10 @@ export interface TenantHost extends ReplicaHost {
   readonly variables: Readonly<Record<string, string | undefined>>;
   /** Returns the standbys that pull from the tenant, or recently did. */
   followers(incarnation: string): readonly FollowerView[];
+  /** Returns the read-only sites that do so. They are not among its `followers`. */
+  readers(incarnation: string): readonly FollowerView[];
+  /** Ends the access of a read-only site whose credential was revoked. */
+  dismissReader(user: string): void;
   /** Disconnects a tenant's standbys and releases their log, when it is closed, dropped or led elsewhere. */
   forgetFollowers(incarnation: string): void;
   /** Called when the tenant's route may be out of date, after a change of its leader or role. */

@@ -90,6 +90,8 @@ const groupCommands: Partial<Record<Command['kind'], string>> = {
   rollback: 'rollback',
 };
 
+const promotions: ReadonlySet<Command['kind']> = new Set(['switchover-to-primary', 'switchover', 'activate']);
+
 /** Returns a name that is equal for equivalent commands. It omits the fresh operation id. */
 export function commandName(command: RoleCommand): string {
   const asked = Object.entries(command).filter(([key]) => key !== 'kind' && key !== 'operationId');
@@ -134,6 +136,8 @@ export function* runCommand(context: RoleContext, command: RoleCommand): Procedu
 
 function* carryOut(context: RoleContext, command: RoleCommand): Procedure<CommandResult> {
   const row = yield* load(context);
+  if (context.settings.isReader === true && promotions.has(command.kind))
+    throw new ObError('OBS_SITE_READ_ONLY', { what: `become the primary of ${row.tenant}` });
   const groupCommand = groupCommands[command.kind];
   // A member finishes by itself what is decided, and the check of an automatic order.
   const isOwn =

@@ -68,6 +68,8 @@ export interface Excused {
 }
 
 export interface RoleSettings {
+  /** It follows with a reader's credential, so no primary would learn of its promotion. */
+  readonly isReader?: boolean;
   /** This site's peer address, which it gives to sites that must follow it; null if it has none. */
   readonly address: string | null;
   readonly drainMs: number;

@@ -396,6 +396,8 @@ function createTenants(context: Context, cluster: Cluster | null): Tenants {
       }),
       variables: process.env,
       followers: incarnation => listeners.peer?.followers(incarnation) ?? [],
+      readers: incarnation => listeners.peer?.readers.of(incarnation) ?? [],
+      dismissReader: user => listeners.peer?.readers.dismiss(user),
       forgetFollowers: incarnation => listeners.peer?.forget(incarnation),
       mayChangeRoles: async (engine, user) => {
         if (await parts.site.isPaired(user)) return true;

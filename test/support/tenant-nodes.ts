@@ -561,6 +561,7 @@ export class TenantNodes {
       variables: {},
       cluster: this.#options.isAlone === true ? null : cluster,
       followers: incarnation => node.server.followers(incarnation),
+      readers: incarnation => node.server.readers.of(incarnation),
       forgetFollowers: incarnation => node.server.forget(incarnation),
       engineClosed: name => node.engineClosed(name),
       reached: point => this.reached(point),

@@ -1,7 +1,7 @@
 /** Inputs and results of the operations on invitations. */
 import { z } from 'zod';
 
-export const invitationKinds = ['site', 'server', 'proxy', 'observer'] as const;
+export const invitationKinds = ['site', 'reader', 'server', 'proxy', 'observer'] as const;
 type InvitationKind = (typeof invitationKinds)[number];
 
 export const invitationInputs = {

@@ -139,6 +139,8 @@ export interface ArchivePromiseInfo {
 interface PairingInfo extends ArchivePromiseInfo {
   /** The other site's name, or the archive. */
   readonly site: string;
+  /** This site may only read from that one. */
+  readonly isReadOnly?: true;
   /** The other site's id, once it has been reached. */
   readonly id?: string | undefined;
   /** The other site's peer addresses. Null for an archive-only pairing, and until a credential is used. */
@@ -189,6 +191,8 @@ export interface SiteInfo {
   /** The pin of this site's TLS key. */
   readonly pin?: string;
   readonly pairings: readonly PairingInfo[];
+  /** The names of the read-only sites that may follow this one. Absent if there is none. */
+  readonly readers?: readonly string[];
   readonly defaultArchive: string | null;
   /** The tenants that are waiting for their standby or archive to be set up here. */
   readonly pending: readonly string[];

@@ -319,6 +319,11 @@ export function siteAnswerAtStandby(info: TenantInfo): Answer {
       `${see} If the primary site is lost, start with obstandby failover --all --plan.`,
     );
   if (lag === null) return unknown('The lag of this standby is not known.', see);
+  if (standby.source.includes(' USER=reader:'))
+    return {
+      ...unknown('This site only reads, and cannot take over.', 'Run obstandby status at the primary site.'),
+      lossSeconds: lag.seconds,
+    };
   if (obstacle !== null) return { ...obstacleAnswer(obstacle, see), lossSeconds: lag.seconds };
   // A standby that has fallen back on the archive stays NORMAL while its primary is down.
   if (standby.transport === 'archive' && standby.source.startsWith('SERVICE='))

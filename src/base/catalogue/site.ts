@@ -70,6 +70,15 @@ export const siteErrors = {
     message: '{dest} lacks data of {tenant}: {why}',
     hint: 'If it has a standby or another archive, recover it from there.',
   },
+  OBS_SITE_READ_ONLY: {
+    message: 'a read-only site cannot {what}',
+    hint: 'Run the command at a site of the pair. For a site that can take over, run obstandby invite site NAME there.',
+  },
+  OBS_SITE_NAME_TAKEN: {
+    retry: ['slowly'],
+    message: "{at} already knows another site named '{site}'",
+    hint: 'If that site is gone, run obstandby standby unfollow {site} at {at}.',
+  },
   OBS_SITE_NOT_PAIRED: {
     retry: ['slowly'],
     message: "this site is not paired with '{site}'",

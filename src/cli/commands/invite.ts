@@ -15,6 +15,7 @@ interface InviteOptions {
 
 const kinds = [
   ['site', '<name>', 'name of the new site', 'a standby site of all tenants', 'oslo'],
+  ['reader', '<name>', 'name of the new site', 'a site that follows all tenants and can only read', 'lima'],
   ['server', '<zone>', 'zone of the new server', 'another server of this cluster', 'zone2'],
   ['proxy', '<name>', 'name of the new proxy', 'a proxy for this site and the sites invited with it', 'app1'],
   ['observer', '<name>', 'name of the new observer', 'the observer for automatic failover', 'obs1'],
@@ -23,7 +24,7 @@ const kinds = [
 export function addInvite(program: CliCommand): void {
   const invite = program
     .command('invite')
-    .description('Invite a standby site, a server, a proxy or an observer');
+    .description('Invite a standby site, a reader, a server, a proxy or an observer');
 
   for (const [kind, argument, meaning, what, example] of kinds) {
     const command = withTarget(invite.command(kind))

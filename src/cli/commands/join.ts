@@ -127,21 +127,22 @@ export function addJoin(program: CliCommand): void {
         throw usageError(
           'for the service, run: sudo -u obstandby obstandby join /var/lib/obstandby-proxy --add',
         );
+      // A reader runs the same program as any site. Only its credential differs.
+      const kind = invitation.kind === 'reader' ? 'site' : invitation.kind;
       if (options.systemd === true) {
         if (directory !== undefined) throw usageError('specify only one of a directory and --systemd');
         const { installService } = await import('../systemd-service.ts');
-        const own = programOf(invitation.kind);
+        const own = programOf(kind);
         installService(output, { program: own, command: 'join', options, invitation: text });
         return 0;
       }
-      const found = directory === undefined ? existingConfig(options, invitation.kind) : undefined;
-      const path =
-        found === undefined ? join(directory ?? '', defaultFiles[programOf(invitation.kind)]) : found;
+      const found = directory === undefined ? existingConfig(options, kind) : undefined;
+      const path = found === undefined ? join(directory ?? '', defaultFiles[programOf(kind)]) : found;
       const newFile = found === undefined && path !== null && !existsSync(path) ? path : null;
-      for (const note of unusedOptions(options, invitation.kind, newFile !== null)) output.note(note);
+      for (const note of unusedOptions(options, kind, newFile !== null)) output.note(note);
       const machine = new steps.InvitedMachine(invitation);
       const accept = { site: joinAsSite, server: joinAsServer, proxy: joinAsProxy, observer: joinAsObserver }[
-        invitation.kind
+        kind
       ];
       return (options.add === true ? addToProxy : accept)({
         output,
@@ -403,7 +404,8 @@ async function checkedConfig(
     checkPlaintext(clientPorts(config));
     if (written.length > 0) {
       await steps.checkPorts(config);
-      if (invitation.kind === 'site' && options.cluster === true) await createCluster(config);
+      if (['site', 'reader'].includes(invitation.kind) && options.cluster === true)
+        await createCluster(config);
       const [theirs, own] = [machine.inviterKeyFile, config.archive.sharedKeyFile];
       if (theirs !== undefined && theirs !== own && !existsSync(theirs))
         output.note(`Warning: this server cannot use the archive until ${theirs} is a link to ${own}.`);

@@ -222,9 +222,10 @@ const siteLines = (
   unprotected: readonly string[],
 ): string[] => [
   ...(site?.pairings ?? []).map(
-    ({ site: name, from, pattern, protection }) =>
-      `Paired with ${name}${from === null ? '' : ` at ${from}`}: tenants ${pattern}${protection ? `; policy ${protectionText(protection)}` : ''}`,
+    ({ site: name, from, pattern, protection, isReadOnly }) =>
+      `${isReadOnly ? 'Reads from' : 'Paired with'} ${name}${from === null ? '' : ` at ${from}`}: tenants ${pattern}${protection ? `; policy ${protectionText(protection)}` : ''}`,
   ),
+  ...(site?.readers ? [`Read-only sites: ${site.readers.join(', ')}`] : []),
   ...(site?.defaultArchive ? [`Default archive: ${site.defaultArchive}`] : []),
   ...(site?.pairings ?? []).flatMap(({ site: name, inheritedArchive }) =>
     inheritedArchive

@@ -34,7 +34,8 @@ import { mayEnrol, needsLease, newSiteState, type Revocation } from '../../role/
 import { decryptJson, encryptJson } from '../../rpc/encrypted-json.ts';
 import { parseBody } from '../../rpc/node-body.ts';
 import { SecretBox } from '../../rpc/secret-box.ts';
-import { userOf } from '../site/credential.ts';
+import { isReaderCredential, userOf } from '../site/credential.ts';
+import { withoutThirdSites } from '../site/third-site-core.ts';
 import { type Census, censusOf, withAllPrimaries } from './census.ts';
 import { EnrolledSite } from './enrolled-site.ts';
 import type { Routes } from './failover-store.ts';
@@ -481,13 +482,13 @@ export class FailoverControl implements AutoFailoverOperations {
   }
 
   #userOf(name: string | null): string {
-    const secrets = this.#ports
-      .pairings()
-      .flatMap(({ site, from, secret }) =>
-        secret !== null && from !== null && (name ?? site) === site ? secret : [],
-      );
+    const pairings = this.#ports.pairings();
+    const secrets = (name === null ? withoutThirdSites(pairings) : pairings).flatMap(
+      ({ site, from, secret }) => (secret !== null && from !== null && (name ?? site) === site ? secret : []),
+    );
     const [secret] = secrets;
     if (secrets.length > 1) throw cannotEnable('this site is paired with several', 'name one with --site');
+    if (isReaderCredential(secret ?? null)) throw new ObError('OBS_SITE_READ_ONLY', { what: 'fail over' });
     if (secret !== undefined) return userOf(secret);
     const why =
       name === null

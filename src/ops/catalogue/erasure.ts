@@ -138,6 +138,7 @@ export class Erasure {
       ...own,
       ...foreign.filter(place => !isDelegated || !isPending(place)),
       ...sites,
+      ...(cleanup?.awaitsSites === true ? (this.#ports.site().readers ?? []).map(readerPlace) : []),
     ];
     if (record.kind === 'erased' && !planOnly) places.push(...(await this.#events.erase(entry, places)));
     if (planOnly || (places.some(isPending) && !abandon)) return places;
@@ -321,6 +322,12 @@ export class Erasure {
     });
   }
 }
+
+const readerPlace = ({ site }: { readonly site: string }): ErasedPlace => ({
+  place: `read-only site ${site}`,
+  state: 'manual',
+  detail: 'it deletes its copy when it next reaches this site; confirm that with obstandby status there',
+});
 
 async function visit(place: string, work: () => Promise<Omit<ErasedPlace, 'place'>>): Promise<ErasedPlace> {
   try {

@@ -20,6 +20,7 @@ import { EventArchive } from '../events/event-archive.ts';
 import { userOf } from '../site/credential.ts';
 import { listedSources, type Observation, type RemoteTenant } from '../site/reconcile-core.ts';
 import type { Pairing } from '../site/site-store.ts';
+import { readerOf } from '../site/third-site-core.ts';
 import { ArchiveExchange } from './archive-exchange.ts';
 import { Chores } from './chores.ts';
 import { defaultArchiveAdvice } from './default-archive-advice.ts';
@@ -232,6 +233,7 @@ export class SiteCatalogue {
   }
 
   async serve(user: string, request: unknown): Promise<object> {
+    if (readerOf(this.#ports.site(), user) !== undefined) return this.sites.serveReader(user, request);
     const pairing = this.#ports
       .site()
       .pairings.find(({ secret }) => secret !== null && userOf(secret) === user);

@@ -52,6 +52,8 @@ export class SiteExchange {
   readonly #asks = new Map<string, (pairing: Pairing) => Promise<void>>();
   /** By site: the wait that its running call has already outlasted. */
   readonly #overdue = new Map<string, number>();
+  /** The users of the readers that have asked in this term. */
+  readonly #readers = new Set<string>();
   #own = { number: 0, end: 0 };
 
   constructor(ports: CataloguePorts) {
@@ -120,6 +122,24 @@ export class SiteExchange {
     await this.#take(pairing, request);
     this.#calls.hurry(pairing.site);
     return this.#messageFor(pairing);
+  }
+
+  /**
+   * A reader learns of tenants, drops and erasures, and nothing of tokens, settings or archives. Its own
+   * records are confirmed, so that it stops sending them, and are ignored.
+   */
+  serveReader(user: string, request: unknown): Message {
+    const { store } = this.#ports;
+    const { id, link, end } = readMessage(request);
+    const after = this.#confirmedBy(link, store.wasRecovered && !this.#readers.has(user));
+    this.#readers.add(user);
+    const page = this.#changesAfter(after);
+    const records = page.records.flatMap((record): CatalogueRecord[] => {
+      if (record.kind !== 'tenant') return record.kind === 'erased' ? [record] : [];
+      const { archiveOptions: _, idleDestination: __, ...rest } = record;
+      return [{ ...rest, archives: [], jobs: [], group: null, protection: null }];
+    });
+    return { ...page, records, link: { id, received: end }, erasing: [], canCall: false };
   }
 
   /** Learns the ids of new paired sites. */
@@ -193,10 +213,9 @@ export class SiteExchange {
     }
   }
 
-  #messageFor({ site, from }: Pairing): Message {
+  #changesAfter(after: number): Pick<Message, 'id' | 'records' | 'after' | 'upTo' | 'end'> {
     const { store, siteId: id } = this.#ports;
     const [{ entries }, end] = [store, this.#end];
-    const after = this.#heard.get(site)?.confirmed ?? end;
     const records: CatalogueRecord[] = [];
     let [upTo, bytes] = [after, 0];
     const changed = entries.filter(({ origin, number }) => origin === null && number > after);
@@ -208,29 +227,28 @@ export class SiteExchange {
       if (record.kind !== 'erased' || readFor === undefined) records.push(record);
       upTo = number;
     }
-    const erasing = entries.flatMap(({ record, cleanup, isHeld }) =>
+    return { id, records, after, upTo, end };
+  }
+
+  #messageFor({ site, from }: Pairing): Message {
+    const { store } = this.#ports;
+    const erasing = store.entries.flatMap(({ record, cleanup, isHeld }) =>
       cleanup?.awaitsSites === false || (record.kind === 'token' && record.isRevoked && isHeld)
         ? keyOf(record)
         : [],
     );
     const canCall = from !== null && this.failure(site) === undefined;
     return {
-      id,
+      ...this.#changesAfter(this.#heard.get(site)?.confirmed ?? this.#end),
       link: store.links.get(site) ?? null,
-      records,
-      after,
-      upTo,
-      end,
       erasing: erasing.slice(0, erasingMax),
       canCall,
     };
   }
 
   async #take({ site }: Pairing, body: unknown): Promise<void> {
-    const { store, siteId: own, clock } = this.#ports;
-    const { data } = message.safeParse(body);
-    if (data === undefined)
-      throw new ObError('OBS_PEER_BAD_REQUEST', { what: 'the changes of the catalogue are malformed' });
+    const { store, clock } = this.#ports;
+    const data = readMessage(body);
     const { id, link, after, upTo, end, erasing, canCall } = data;
     const { records } = new Catalogue(
       data.records.filter(record => record.kind !== 'site' || record.site === id),
@@ -239,11 +257,24 @@ export class SiteExchange {
     const known = store.links.get(site);
     const received = known?.id === id ? known.received : 0;
     await store.setLink(site, { id, received: after <= received ? upTo : received });
-    // The other site's count of what it has received is valid only if this site's numbering is unchanged.
-    // After a recovery, or a start from an older copy of the disk, this site reuses numbers. It then treats
-    // nothing as confirmed, and sends all its records again.
-    const isRenumbered = store.wasRecovered && !this.#heard.has(site);
-    const confirmed = !isRenumbered && link?.id === own && link.received <= store.number ? link.received : 0;
+    const confirmed = this.#confirmedBy(link, store.wasRecovered && !this.#heard.has(site));
     this.#heard.set(site, { confirmed, end, erasing, canCall, at: clock.now() });
   }
+
+  /**
+   * The other site's count of what it has received is valid only if this site's numbering is unchanged.
+   * After a recovery, or a start from an older copy of the disk, this site reuses numbers. It then treats
+   * nothing as confirmed, and sends all its records again.
+   */
+  #confirmedBy(link: Message['link'], isRenumbered: boolean): number {
+    const { store, siteId: own } = this.#ports;
+    return !isRenumbered && link?.id === own && link.received <= store.number ? link.received : 0;
+  }
+}
+
+function readMessage(body: unknown): Message {
+  const { data } = message.safeParse(body);
+  if (data === undefined)
+    throw new ObError('OBS_PEER_BAD_REQUEST', { what: 'the changes of the catalogue are malformed' });
+  return data;
 }

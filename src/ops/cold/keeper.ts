@@ -22,6 +22,7 @@ import type { ColdView } from '../../replica/cold/view.ts';
 import type { TenantHost } from '../../replica/host.ts';
 import { type ColdEntry, watermarkKeyOf } from '../../sys/cold-record.ts';
 import type { ColdTable } from '../../sys/cold-table.ts';
+import { isReaderCredential } from '../site/credential.ts';
 import type { PairedSiteClient, SiteRoute } from '../site/paired-site-client.ts';
 import type { Pairing } from '../site/site-store.ts';
 import { SitePoll } from './site-poll.ts';
@@ -119,7 +120,7 @@ export class ColdKeeper {
     for (const secret of this.#links.keys())
       if (!pairings().some(each => each.secret === secret)) this.#links.delete(secret);
     for (const { from, secret } of pairings()) {
-      if (from === null || secret === null) continue;
+      if (from === null || secret === null || isReaderCredential(secret)) continue;
       const link = this.#links.get(secret) ?? { reached: null, followed: null, dueAt: 0 };
       this.#links.set(secret, link);
       if (host.clock.now() >= link.dueAt) this.#poll(link, { from, secret }).catch(host.onFatal);

@@ -1,6 +1,7 @@
 /** Serves the calls about pairings that the servers of a site make to each other. */
 import { isDeepStrictEqual } from 'node:util';
 import { ObError } from '../../base/errors.ts';
+import { isReaderUser } from '../../codec/pinned-user.ts';
 import type { TenantHost } from '../../replica/host.ts';
 import type { TenantRegistry } from '../../replica/lifecycle/tenant-registry.ts';
 import type { NodeCalls } from '../../rpc/node-calls.ts';
@@ -16,6 +17,8 @@ interface Parts {
   readonly registry: TenantRegistry;
   /** The name of the request that uses an invitation. */
   readonly redeemOp: string;
+  /** The name of the request that introduces a third site. */
+  readonly introduceOp: string;
 }
 
 /** Both methods throw unless this server leads the root service. */
@@ -25,18 +28,19 @@ interface Site {
   news(): SiteNews;
 }
 
-export function serveSiteCalls({ host, calls, registry, redeemOp }: Parts, site: Site): void {
+export function serveSiteCalls({ host, calls, registry, redeemOp, introduceOp }: Parts, site: Site): void {
   opsCalls.serve(calls, {
     'site.demand': poll => ({ names: site.demand.answer(poll) }),
     'site.pairedSites': ({ name, hash, known }) => site.control().proxies.pairedSites(name, hash, known),
     'site.invitation': ({ user }) => site.control().findInvitation(user) ?? null,
-    'site.admit': ({ op, user, request, from }) =>
-      op === redeemOp
-        ? site.control().redeem(user, request, from)
-        : site.control().proxies.serve(user, request, from),
+    'site.admit': ({ op, user, request, from }) => {
+      const control = site.control();
+      if (op === redeemOp) return control.redeem(user, request, from);
+      return (op === introduceOp ? control.thirdSites : control.proxies).serve(user, request, from);
+    },
     'site.secret': ({ user }) => ({ secret: site.control().secretOf(user) }),
     'site.listing': ({ user, site: sender, request }) => {
-      if (sender !== undefined) host.sightings.heard(sender, 'pairing');
+      if (sender !== undefined && !isReaderUser(user)) host.sightings.heard(sender, 'pairing');
       return site.control().serveListing(user, request);
     },
     'site.tell': news => {
@@ -62,6 +66,7 @@ export function serveSiteCalls({ host, calls, registry, redeemOp }: Parts, site:
       return {};
     },
     'site.disconnect': ({ user }) => {
+      if (isReaderUser(user)) host.dismissReader(user);
       for (const { record } of registry.userTenants)
         if (host.followers(record.incarnation).some(each => each.user === user))
           host.forgetFollowers(record.incarnation);

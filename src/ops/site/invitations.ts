@@ -32,7 +32,7 @@ import type { Clock } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/logger.ts';
 import type { Random } from '../../platform/random.ts';
 import { type AuditOptions, auditedCall } from '../events/audit.ts';
-import { newCredential } from './credential.ts';
+import { idOf, newCredential } from './credential.ts';
 import { expiredError, hexDigits, invitationText, refusedError } from './invitation-text.ts';
 import { withAutoFailover } from './invited-enrolment.ts';
 import { invitationKeepMs, invitationsMax } from './limits.ts';
@@ -46,6 +46,7 @@ import {
   type StoredInvitation,
   withPairing,
 } from './site-store.ts';
+import { partnersOf, withReader } from './third-site-core.ts';
 
 export interface InvitationPorts extends ProxyAdmissionPorts {
   /** This site's name and its peer addresses. */
@@ -76,7 +77,7 @@ const claim = hexDigits(64);
 const redemption = z.discriminatedUnion('kind', [
   /** Uses nothing up and leaves no record, so its response must have no secret. */
   z.object({ kind: z.literal('check') }),
-  z.object({ kind: z.literal('site'), claim, pin: hexDigits(32) }),
+  z.object({ kind: z.literal(['site', 'reader']), claim, pin: hexDigits(32) }),
   /** A server asks twice: for the cluster secret, and with its address once it listens. */
   z.object({ kind: z.literal('server'), claim, address: z.string().max(255).nullable() }),
   z.object({ kind: z.literal('proxy'), claim }),
@@ -108,7 +109,7 @@ export class Invitations implements InvitationOperations {
     if (request.replace === true && kind !== 'site')
       throw refusedError('only a site can be replaced', 'invite it as a new one');
     const lost = request.replace === true ? await this.#options.replacement().describe(invitee) : undefined;
-    if (kind === 'site') this.#mustBeNewSite(store.state, invitee, lost);
+    if (kind === 'site' || kind === 'reader') this.#mustBeNewSite(store.state, invitee, lost);
     const addsFailover = request.autoFailover === true && lost?.enrolment === undefined;
     const observer = addsFailover ? { observer: this.#observerFor(request) } : null;
     const id = Buffer.from(random.bytes(8)).toString('hex');
@@ -190,7 +191,8 @@ export class Invitations implements InvitationOperations {
       this.#audited('invitation-use', words, { name: `invite:${id}`, from }, run);
     if (request.kind !== 'check') return audited(() => this.#grant(user, request));
     const refusal = this.#refusal(this.#get(user), null);
-    const { retentionMs, sharedKey } = this.#options.ports;
+    const { retentionMs } = this.#options.ports;
+    const sharedKey = kind === 'reader' ? undefined : this.#options.ports.sharedKey;
     return refusal === null
       ? { retentionMs, keyFile: sharedKey?.file }
       : audited(() => Promise.reject(refusal));
@@ -215,15 +217,25 @@ export class Invitations implements InvitationOperations {
       const invitations = state.invitations.map(each =>
         each === stored ? { ...each, claim: claimed } : each,
       );
-      if (request.kind !== 'site') return { invitations };
+      if (request.kind !== 'site' && request.kind !== 'reader') return { invitations };
       this.#mustBeNewSite(state, invitee, lost);
-      const secret = newCredential(random, { id, pins: [ports.pin, request.pin] });
+      const isReader = request.kind === 'reader';
+      const secret = newCredential(random, { id, pins: [ports.pin, request.pin], isReader });
+      if (isReader)
+        return { invitations, readers: withReader(state.readers ?? [], { site: invitee, secret }) };
+      const third = partnersOf(state.pairings).some(({ site }) => site !== invitee) && { isThird: true };
       const failover = stored.autoFailover && withAutoFailover(clock.wall());
       const inherited = lost && {
         replaced: lost.ids,
         ...(lost.enrolment !== undefined && { awaitsEnrolment: lost.enrolment }),
       };
-      const pairing = { ...issuedPairing(invitee, secret), isMutual: true, ...failover, ...inherited };
+      const pairing = {
+        ...issuedPairing(invitee, secret),
+        isMutual: true,
+        ...third,
+        ...failover,
+        ...inherited,
+      };
       return { invitations, pairings: withPairing(state.pairings, pairing), ...kept };
     });
     if (lost !== undefined) await replacement().forget(lost);
@@ -237,10 +249,11 @@ export class Invitations implements InvitationOperations {
       const settings = { ...ports.cluster?.settings, notify: { url: this.#notifyUrl } };
       return { secret: ports.cluster?.secret, settings, archiveKey };
     }
-    const secret = store.state.pairings.find(each => each.secret?.startsWith(`obsite_${id}_`))?.secret;
+    const { pairings, readers = [] } = store.state;
+    const secret = [...pairings, ...readers].find(each => idOf(each.secret ?? '') === id)?.secret;
     // The pairing was ended since.
     if (secret === undefined) throw new ObError('OBS_INVITATION_USED');
-    return { secret, archiveKey, notifyUrl: this.#notifyUrl };
+    return kind === 'reader' ? { secret } : { secret, archiveKey, notifyUrl: this.#notifyUrl };
   }
 
   get #notifyUrl(): string | undefined {
@@ -272,6 +285,11 @@ export class Invitations implements InvitationOperations {
   #mustBeNewSite(state: SiteState, site: string, lost: LostSite | undefined): void {
     if (site === this.#options.ports.name)
       throw refusedError(`${site} is the name of the inviting site`, 'choose another name');
+    if (state.readers?.some(each => each.site === site) === true)
+      throw refusedError(
+        `the inviting site already has a reader ${site}`,
+        `choose another name, or run obstandby standby unfollow ${site} at both sites of the pair`,
+      );
     const replaced = lost && pairingOfLost(state, lost);
     if (state.pairings.some(each => each.site === site && each !== replaced))
       throw refusedError(

@@ -28,7 +28,10 @@ export const noPrimaryMs = 10_000;
 export const reconcileParallel = 3;
 /** The pause after a tenant's setup has failed doubles from `reconcileMs` up to this. */
 export const reconcileRetryMsMax = 60_000;
+/** A site may have as many readers besides. */
 export const pairingsMax = 16;
+/** The ended pairings that a site remembers, so that no introduction brings them back. */
+export const endedPairingsMax = 256;
 /** The old addresses that are kept for each paired site, and how often the servers are sent them. */
 export const formerAddressesMax = 64;
 export const movesMs = 2_000;

@@ -5,7 +5,7 @@
 import { publicLocation } from '../../archive/store/location.ts';
 import { splitAddresses } from '../../base/address.ts';
 import { isSurvivable, ObError } from '../../base/errors.ts';
-import { isPinned } from './credential.ts';
+import { isPinned, isReaderCredential, userOf } from './credential.ts';
 import type { ListedTenants } from './listed-tenants.ts';
 import type { OwnTenants } from './own-tenants.ts';
 import type { PolicyKeeper } from './protection-policy.ts';
@@ -14,13 +14,15 @@ import type { SiteControlOptions } from './site-control.ts';
 import {
   type KnownTenants,
   type Listing,
+  type ListingRequest,
   listingRequest,
   noTenants,
   readListing,
   tenantName,
   tenantsOf,
 } from './site-listing.ts';
-import { movedTo, type Pairing } from './site-store.ts';
+import { movedTo, type Pairing, type Reader } from './site-store.ts';
+import type { ThirdSites } from './third-sites.ts';
 
 /**
  * How current the other site's list must be. `none`: it is not needed. `rest`: as that site has it. `recent`:
@@ -40,6 +42,7 @@ export interface PairingPollsOptions extends SiteControlOptions {
   readonly own: OwnTenants;
   readonly listed: ListedTenants;
   readonly policies: Pick<PolicyKeeper, 'adopt'>;
+  readonly thirdSites: Pick<ThirdSites, 'partnersFor' | 'heard'>;
   readonly archiveAfter: (siteId: string) => string | null;
   readonly onSettingsChanged: () => void;
 }
@@ -64,13 +67,10 @@ export class PairingPolls {
 
   /** Answers a paired site, and records where it is, so that this site can follow it after a role change. */
   async serve(pairing: Pairing | undefined, body: unknown): Promise<Listing> {
-    const { ports, policies, own, listed, catalogue, promises, archives, onSettingsChanged } = this.#options;
+    const { ports, policies, catalogue, promises, archives, onSettingsChanged } = this.#options;
     const request = listingRequest.safeParse(body);
-    if (!request.success || pairing === undefined)
-      throw new ObError('OBS_PEER_BAD_REQUEST', {
-        what: 'the request for a list of tenants is malformed, or its credential was revoked',
-      });
-    const { from, pattern, since, after, protection, omitsTenants, isAtRest, mayPutOff } = request.data;
+    if (!request.success || pairing === undefined) throw badRequest();
+    const { from, pattern, protection } = request.data;
     if (await policies.adopt(pairing.site, protection)) onSettingsChanged();
     if (!pairing.isFollower && from !== null && (from !== pairing.from || pattern !== pairing.pattern)) {
       await this.#amend(pairing, { ...movedTo(pairing, from), pattern });
@@ -81,6 +81,32 @@ export class PairingPolls {
       this.#announced.set(pairing.site, from);
       if (isNewAddress(pairing, from)) onSettingsChanged();
     }
+    return {
+      ...(await this.#tenantsFor(pairing, request.data)),
+      protection: pairing.protection,
+      promise: pairing.id === undefined ? undefined : promises.messageFor(pairing.id),
+      archive: withoutKeys(catalogue.archiveFor(pairing)),
+      archiveIds: await archives.shared(),
+    };
+  }
+
+  /** Records nothing that the reader says, and names no archive. */
+  async serveReader(reader: Reader, body: unknown): Promise<Listing> {
+    const request = listingRequest.safeParse(body).data;
+    if (request === undefined) throw badRequest();
+    return {
+      ...(await this.#tenantsFor(reader, request)),
+      archive: null,
+      from: this.#options.ports.advertise(),
+    };
+  }
+
+  async #tenantsFor(
+    { secret }: Pick<Pairing, 'secret'>,
+    request: ListingRequest,
+  ): Promise<Omit<Listing, 'archive'>> {
+    const { ports, own, listed, catalogue, thirdSites } = this.#options;
+    const { since, after, omitsTenants, isAtRest, mayPutOff } = request;
     const isFirstPage = after === '';
     const isPutOff = mayPutOff === true && isFirstPage && this.#options.isRecovering();
     const { revision } = catalogue;
@@ -94,10 +120,7 @@ export class PairingPolls {
       id: this.#options.siteId,
       site: ports.name,
       pin: ports.pin,
-      protection: pairing.protection,
-      promise: pairing.id === undefined ? undefined : promises.messageFor(pairing.id),
-      archive: withoutKeys(catalogue.archiveFor(pairing)),
-      archiveIds: await archives.shared(),
+      partners: thirdSites.partnersFor(userOf(secret ?? '')),
       revision,
       ...(isPutOff && { isPutOff }),
       ...page,
@@ -135,14 +158,17 @@ export class PairingPolls {
     need: PollNeed,
     place: Pick<Pairing, 'from' | 'advertised'>,
   ): Promise<PolledSite> {
-    const { ports, promises, archives, policies, catalogue, archiveAfter } = this.#options;
+    const { ports, promises, archives, policies, catalogue, thirdSites, archiveAfter } = this.#options;
     const before = this.#known.get(pairing.site) ?? noTenants;
     const response = await this.#ask({ ...pairing, ...place }, ports.advertise(), before, need);
     const { id = '', site, known, archive, pin = pairing.pin, promise, isPutOff = false } = response;
     if (need !== 'none') this.#known.set(pairing.site, known);
     // Store the archive's id before its location, so that nothing uses the location without the id.
     await archives.learn(pairing, response.archiveIds);
-    await this.#amend(pairing, { ...place, reportedArchive: archive, pin, ...(id !== '' && { id }) });
+    const current =
+      response.from && hasGrown(pairing, response.from) ? movedTo(pairing, response.from) : place;
+    await this.#amend(pairing, { ...current, reportedArchive: archive, pin, ...(id !== '' && { id }) });
+    thirdSites.heard(pairing, response.partners);
     await policies.adopt(pairing.site, response.protection);
     if (id !== '') promises.heard(id, { message: promise, archive }, archiveAfter(id));
     const tenants = (): RemoteTenant[] =>
@@ -188,12 +214,17 @@ export class PairingPolls {
   }
 }
 
+const badRequest = (): ObError =>
+  new ObError('OBS_PEER_BAD_REQUEST', {
+    what: 'the request for a list of tenants is malformed, or its credential was revoked',
+  });
+
 const isNewAddress = ({ from, advertised }: Pairing, announced: string): boolean =>
   announced !== from && announced !== advertised;
 
 /** An invitation lists the addresses at its time of issue. A list that only adds to them needs no test. */
 const hasGrown = ({ from, secret }: Pairing, announced: string): boolean =>
-  isPinned(secret) &&
+  (isPinned(secret) || isReaderCredential(secret)) &&
   from !== announced &&
   splitAddresses(from ?? '').every(address => splitAddresses(announced).includes(address));
 

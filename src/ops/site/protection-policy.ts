@@ -17,9 +17,11 @@ import { originOf, type ProtectionSetting, strengthOf } from '../../role/protect
 import { stuckFindings } from '../stuck-findings.ts';
 import { goalOf } from '../tenant-protection.ts';
 import type { ColdRoles } from '../role-change/cold-roles.ts';
+import { isReaderCredential } from './credential.ts';
 import { policyMoveLagBytesMax, policyParallel } from './limits.ts';
 import type { Handovers, Observation } from './reconcile-core.ts';
 import type { Pairing, SiteStore } from './site-store.ts';
+import { withoutThirdSites } from './third-site-core.ts';
 
 /** Both sites store the policy and send it with each listing. The higher revision wins. */
 export const sharedPolicy = z.object({
@@ -219,11 +221,13 @@ export class PolicyKeeper {
 
 function choosePairing(pairings: readonly Pairing[], site: string | undefined): Pairing {
   const refusal = (why: string): ObError => new ObError('OBS_PROTECTION_NO_PAIRING', { why });
-  const matching = pairings.filter(
+  const matching = (site === undefined ? withoutThirdSites(pairings) : pairings).filter(
     each => each.secret !== null && (site === undefined || site === each.site || site === each.id),
   );
   const [pairing] = matching;
   if (pairing === undefined) throw refusal(`this site is not paired with ${site ?? 'another site'}`);
   if (matching.length > 1) throw refusal(`there are several: ${matching.map(each => each.site).join(', ')}`);
+  if (isReaderCredential(pairing.secret))
+    throw new ObError('OBS_SITE_READ_ONLY', { what: 'protect commits' });
   return pairing;
 }

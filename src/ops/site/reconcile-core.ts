@@ -12,6 +12,7 @@ import type { ObError } from '../../base/errors.ts';
 import { userOf } from './credential.ts';
 import { noPrimaryMs } from './limits.ts';
 import type { Pairing, SiteState } from './site-store.ts';
+import { sourceTestFor } from './third-site-core.ts';
 
 export interface RemoteTenant {
   readonly name: string;
@@ -94,11 +95,9 @@ export function unreadyOf({ local, remote }: Omit<Observation, 'state'>): Unread
   return [...unreadyAmong(local), ...elsewhere];
 }
 
-function pairingPlan(
-  pairing: Pairing,
-  listed: readonly RemoteTenant[],
-  { local, handovers }: Observation,
-): Plan {
+function pairingPlan(pairing: Pairing, listed: readonly RemoteTenant[], observation: Observation): Plan {
+  const { local, handovers } = observation;
+  const mustChangeSource = sourceTestFor(pairing, observation);
   const here = new Map(local.map(info => [info.name, info]));
   const incarnations = new Set(local.map(({ incarnation }) => incarnation));
   const listedNames = new Set(listed.map(({ name }) => name));
@@ -145,7 +144,11 @@ function pairingPlan(
     else if (!shared.has(own.incarnation)) findings.push(conflict(name, pairing));
     else if (!obstacle && own.incarnation === incarnation && isDamagedPrimary(own) && isOlder(own, epoch))
       findings.push(replacedPrimary(own, pairing));
-    else if (hasRevokedCredential(own, pairing) || (wasHere && fellBack(own, pairing)))
+    else if (
+      hasRevokedCredential(own, pairing) ||
+      (wasHere && fellBack(own, pairing)) ||
+      mustChangeSource(own, { incarnation, epoch })
+    )
       tasks.push({ kind: 'set-source', name, source: sourceOf(pairing, name) });
     else if (pairing.from === null && own.incarnation === incarnation && awaitsArchive(own, epoch))
       tasks.push({ kind: 'set-source', name, source: sourceOf(pairing, incarnation) });
@@ -237,7 +240,7 @@ export const usesCredential = ({ standby }: TenantInfo, { secret }: Pairing): bo
 const hasRevokedCredential = (info: TenantInfo, pairing: Pairing): boolean =>
   pairing.secret !== null &&
   info.standby?.syncStatus === 'CHECK USER OR PASSWORD' &&
-  info.standby.source?.includes('USER=site:') === true &&
+  /USER=(site|reader):/.test(info.standby.source ?? '') &&
   !usesCredential(info, pairing);
 
 /** Addresses, credentials, tenant names and URIs contain no spaces, so nothing needs quotes. */
@@ -288,6 +291,8 @@ function tenantsToArchive(
   { local, remote, handovers }: Observation,
   primaries: TenantInfo[],
 ): TenantInfo[] {
+  // A third site's archive may be in another region, and is not the pair's.
+  if (pairing.isThird === true && handovers?.tenantsFrom.has(pairing.site) !== true) return [];
   const matching = primaries.filter(({ name }) => matchesGlob(pairing.pattern, name));
   const promoted = matching.filter(({ roleEpoch }) => roleEpoch > 1);
   const listed = new Set(remote.get(pairing.site)?.map(({ incarnation }) => incarnation));

@@ -32,7 +32,7 @@ import type { SiteCatalogue } from '../catalogue/site-catalogue.ts';
 import type { TenantStatuses } from '../cold/tenant-statuses.ts';
 import { stuckFindings } from '../stuck-findings.ts';
 import type { ArchiveKeeper } from './archive-keeper.ts';
-import { isCredential, isPinned, newCredential, userOf } from './credential.ts';
+import { isCredential, isPinned, isReaderCredential, newCredential, userOf } from './credential.ts';
 import { type Invitation, isInvitation, parseInvitation, refusedError } from './invitation-text.ts';
 import { type InvitationPorts, Invitations } from './invitations.ts';
 import { cancelInvitedEnrolment, InvitedEnrolment } from './invited-enrolment.ts';
@@ -49,9 +49,18 @@ import { RoleBatch, type RoleBatchOptions } from '../role-change/role-batch.ts';
 import { type KeyState, keyStateOf, rotateKey } from './site-keys.ts';
 import { addresses, type Listing } from './site-listing.ts';
 import { type OpenArchive, SiteRestore } from './site-restore.ts';
-import { issuedPairing, type Pairing, type SiteState, type SiteStore, withPairing } from './site-store.ts';
+import {
+  issuedPairing,
+  type Pairing,
+  type Reader,
+  type SiteState,
+  type SiteStore,
+  withPairing,
+} from './site-store.ts';
 import { unpaired } from './standby-report-core.ts';
 import { StandbyReports, type StandbyReportsOptions } from './standby-reports.ts';
+import { readerOf, withEnded } from './third-site-core.ts';
+import { ThirdSites } from './third-sites.ts';
 import type { Compared } from './uncopied.ts';
 
 /** Dependencies outside this site's root service. */
@@ -61,6 +70,8 @@ export interface SitePorts extends InvitationPorts {
   readonly accept: (invitation: Invitation) => Promise<string>;
   /** Logs in to a paired site, and returns its unchecked response to a listing request. */
   readonly requestListing: (from: string, secret: string, request: object) => Promise<unknown>;
+  /** Logs in to a paired site, and returns the unchecked result of its `ThirdSites.serve`. */
+  readonly requestIntroduction: (from: string, secret: string, request: object) => Promise<unknown>;
   /** Throws OBS_SITE_KEY_NOT_ROTATED unless every server of this site has stored the keys. */
   readonly distributeKeys: (state: KeyState) => Promise<void>;
   readonly statuses: TenantStatuses;
@@ -104,6 +115,7 @@ export interface SiteControlOptions extends ServicePorts {
 }
 
 export class SiteControl extends Invitations implements Omit<SiteOperations, 'site'> {
+  readonly thirdSites: ThirdSites;
   readonly #options: SiteControlOptions;
   readonly #reconciler: Reconciler;
   readonly #policies: PolicyKeeper;
@@ -117,7 +129,14 @@ export class SiteControl extends Invitations implements Omit<SiteOperations, 'si
   constructor(options: SiteControlOptions) {
     super({ ...options, replacement: () => this.#replacement });
     this.#options = options;
-    this.#replacement = new SiteReplacement({ ...options, archiveToKeep: each => this.#archiveToKeep(each) });
+    const archiveToKeep = this.#archiveToKeep.bind(this);
+    this.#replacement = new SiteReplacement({ ...options, archiveToKeep });
+    this.thirdSites = new ThirdSites({
+      ...options,
+      archiveToKeep,
+      replacement: this.#replacement,
+      onPaired: () => this.#reconciler.restart(),
+    });
     const { sourceOf, changeGroup, promotions, coldRoles, statuses } = options.ports;
     const tenants = (): ReturnType<TenantStatuses['all']> => statuses.all();
     this.#batch = new RoleBatch({ ...options, sourceOf, changeGroup, promotions, coldRoles, tenants });
@@ -143,6 +162,7 @@ export class SiteControl extends Invitations implements Omit<SiteOperations, 'si
       own,
       listed,
       policies: this.#policies,
+      thirdSites: this.thirdSites,
       archiveAfter: id => this.archiveAfter(id),
       onSettingsChanged: () => this.#reconciler.restart(),
     });
@@ -178,6 +198,7 @@ export class SiteControl extends Invitations implements Omit<SiteOperations, 'si
       ...this.#reconciler.findings,
       ...this.#policies.findings,
       ...this.#enrolment.findings,
+      ...this.thirdSites.findings,
       ...this.catalogue.findings,
       ...stuckFindings(this.#options.archives.setUps),
     ];
@@ -264,7 +285,7 @@ export class SiteControl extends Invitations implements Omit<SiteOperations, 'si
   async describe(): Promise<Omit<SiteInfo, 'findings'>> {
     const [archiveStandbys] = await Promise.all([this.#reports.standbys(), this.#reconciler.refresh()]);
     const autoFailover = await this.#options.ports.autoFailover?.().info();
-    const { pairings, defaultArchive } = this.#options.store.state;
+    const { pairings, readers = [], defaultArchive } = this.#options.store.state;
     const transition = this.#transition;
     return {
       pin: this.#options.ports.pin,
@@ -274,6 +295,7 @@ export class SiteControl extends Invitations implements Omit<SiteOperations, 'si
           return {
             site,
             id,
+            ...(isReaderCredential(secret) && { isReadOnly: true as const }),
             ...(protection && { protection }),
             ...(pin !== undefined && isPinned(secret) && { pin }),
             from,
@@ -284,6 +306,7 @@ export class SiteControl extends Invitations implements Omit<SiteOperations, 'si
           };
         },
       ),
+      ...(readers.length > 0 && { readers: readers.map(({ site }) => site) }),
       defaultArchive: withoutKeys(defaultArchive),
       pending: this.#reconciler.pending,
       interrupted: await this.#batch.interrupted(),
@@ -297,7 +320,8 @@ export class SiteControl extends Invitations implements Omit<SiteOperations, 'si
   async issueCredential({ site }: { site: string }): Promise<{ secret: string; from: string | null }> {
     const { store, ports, random } = this.#options;
     let secret = newCredential(random);
-    await store.update(({ pairings }) => {
+    await store.update(({ pairings, readers = [] }) => {
+      if (readers.some(each => each.site === site)) throw invalid(`${site} is a read-only site`);
       const issued = pairings.find(each => each.site === site)?.secret ?? null;
       if (issued !== null) {
         secret = issued;
@@ -351,7 +375,7 @@ export class SiteControl extends Invitations implements Omit<SiteOperations, 'si
     const { ports } = this.#options;
     const invitation = parseInvitation(secret ?? '');
     const { kind, site, invitee, pin } = invitation;
-    if (kind !== 'site')
+    if (kind !== 'site' && kind !== 'reader')
       throw new ObError('OBS_INVITATION_WRONG_KIND', { kind, why: 'it was given to a site' });
     if (currentPin(pin) === ports.pin)
       throw refusedError(
@@ -367,12 +391,18 @@ export class SiteControl extends Invitations implements Omit<SiteOperations, 'si
   async unpair({ site }: { site: string }): Promise<void> {
     const { store, ports } = this.#options;
     const pairing = store.state.pairings.find(each => each.site === site);
+    const reader = store.state.readers?.find(each => each.site === site);
+    if (reader !== undefined) {
+      const others = ({ readers = [] }: SiteState): Reader[] => readers.filter(each => each.site !== site);
+      await store.update(state => ({ readers: others(state), ...withEnded(state, reader) }));
+      return ports.disconnect(userOf(reader.secret));
+    }
     if (pairing === undefined) return this.#reports.forget(site);
     const user = pairing.secret === null ? null : userOf(pairing.secret);
     if (user !== null) ports.autoFailover?.().mustNotUse(user);
     if (user !== null) await mustProtectNothing(this.#options, pairing, user);
     const kept = await this.#archiveToKeep(pairing);
-    await store.update(state => ({ ...unpaired(state, pairing), ...kept }));
+    await store.update(state => ({ ...unpaired(state, pairing), ...withEnded(state, pairing), ...kept }));
     this.#reconciler.restart();
     if (user !== null) await ports.disconnect(user);
   }
@@ -451,11 +481,12 @@ export class SiteControl extends Invitations implements Omit<SiteOperations, 'si
 
   /** Null if the credential is unknown or revoked. */
   secretOf(user: string): string | null {
-    return this.#pairingOf(user)?.secret ?? null;
+    return (this.#pairingOf(user) ?? readerOf(this.#options.store.state, user))?.secret ?? null;
   }
 
   serveListing(user: string, body: unknown): Promise<Listing> {
-    return this.#polls.serve(this.#pairingOf(user), body);
+    const reader = readerOf(this.#options.store.state, user);
+    return reader ? this.#polls.serveReader(reader, body) : this.#polls.serve(this.#pairingOf(user), body);
   }
 
   #pairingOf(user: string): Pairing | undefined {

@@ -6,7 +6,7 @@ import { parseAddress } from '../../base/address.ts';
 import { ObError } from '../../base/errors.ts';
 import { promiseMessage } from '../../role/fencing/archive-promise.ts';
 import { sharedArchiveIds } from './archive-keeper.ts';
-import { goneTenantsMax, listingMax, listingPageMax } from './limits.ts';
+import { goneTenantsMax, listingMax, listingPageMax, pairingsMax } from './limits.ts';
 import { sharedPolicy } from './protection-policy.ts';
 
 /** These texts become parts of a restore source, where a space would start another item. */
@@ -53,6 +53,8 @@ export const listingRequest = z.object({
   mayPutOff: z.boolean().optional(),
   protection: sharedPolicy.optional(),
 });
+export type ListingRequest = z.output<typeof listingRequest>;
+
 const listing = z.object({
   id: z.string().max(128).optional(),
   site: z.string().max(128),
@@ -64,6 +66,10 @@ const listing = z.object({
   protection: sharedPolicy.optional(),
   /** Absent until that site knows the id of this one. */
   promise: promiseMessage.optional(),
+  /** For a third site: the ids of the other sites of the pair. */
+  partners: z.array(z.string().max(128)).max(pairingsMax).optional(),
+  /** For a reader, which the site never calls: its current peer addresses. */
+  from: addresses.nullish(),
   /** The site is recovering, and has left out its tenants. */
   isPutOff: z.boolean().optional(),
   /** The tenants that have changed. */

@@ -12,6 +12,7 @@ import { ObError } from '../../base/errors.ts';
 import { FailureLog } from '../../platform/failure-log.ts';
 import type { ServicePorts } from '../../platform/service-ports.ts';
 import type { NewEvent } from '../events/event-log.ts';
+import { isReaderCredential } from './credential.ts';
 import type { SiteRoute } from './paired-site-client.ts';
 import type { Pairing } from './site-store.ts';
 
@@ -76,7 +77,7 @@ export class SiteNews {
     if (!siteNews.safeParse(news).success) return;
     if (news.kind === 'damage') this.damage = { tenant: news.tenant, time: clock.wall() };
     for (const { from, secret } of pairings()) {
-      if (from === null || secret === null) continue;
+      if (from === null || secret === null || isReaderCredential(secret)) continue;
       this.#failures.attempt('send news', send({ from, secret }, news)).catch(onFatal);
     }
   }

@@ -40,6 +40,10 @@ export interface Pairing {
    * that follows with a credential may be a rehearsal, whose own tenants must stay out of the other site.
    */
   readonly isMutual?: boolean;
+  /** That site was invited beside a pair, and is introduced to this site's partners. */
+  readonly isThird?: boolean;
+  /** This site is a third site, and its inviter has introduced it to that site. */
+  readonly isIntroduced?: boolean;
   /** The pin that the other site last announced for its TLS key. */
   readonly pin?: string | undefined;
   /** The other site's id, once it has reported it. */
@@ -51,6 +55,12 @@ export interface Pairing {
   /** The ids of the lost sites whose place this one has taken. */
   readonly replaced?: readonly string[];
   readonly protection?: (ProtectionPolicy & { readonly revision: number }) | undefined;
+}
+
+/** A read-only site. It is no pairing here: this site never calls it, waits for it or learns from it. */
+export interface Reader {
+  readonly site: string;
+  readonly secret: string;
 }
 
 /** The pairing at the site that issues the credential, until the other site has used it. */
@@ -135,6 +145,9 @@ export interface RestoreJournal {
 
 export interface SiteState {
   readonly pairings: readonly Pairing[];
+  readonly readers?: readonly Reader[];
+  /** See `endedKeyOf`. */
+  readonly endedPairings?: readonly string[];
   readonly invitations: readonly StoredInvitation[];
   /** Token names of invited proxies. */
   readonly proxies: readonly string[];

@@ -279,6 +279,8 @@ export class Cooler {
     if (policy.coolAfterMs === 0)
       return 'its primary could become cold, but tenant.coolAfterMs is 0 at this site';
     if (head === null) return 'the root service does not respond';
+    if (host.readers(tenant.record.incarnation).some(({ connected }) => connected))
+      return 'a read-only site follows it';
     if (peer !== null && !owes?.standby && !isHeard(head, peer, host.clock.wall()))
       return 'the site of its other copy is not paired, or does not respond';
     const { members, learners, degraded, arbiter } = tenant.log.state().config;

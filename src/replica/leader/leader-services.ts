@@ -263,7 +263,7 @@ export abstract class LeaderServices {
         (protectionOf(this.#row).mode !== 'maximum-performance' || this.#row.group !== undefined),
       onSourceAwake: () => queueMicrotask(() => this.#role?.sourceAwake()),
       onConnected: connection => {
-        this.standbyProtection.follow(connection);
+        if (!this.pull.isReader) this.standbyProtection.follow(connection);
         if (this.#role !== null) this.neededLog.announce();
       },
     });
@@ -344,6 +344,9 @@ const roleSettings = (host: TenantHost, replica: TenantReplica, services: Leader
   },
   get awaitsSource() {
     return services.pull.awaitsSource;
+  },
+  get isReader() {
+    return services.pull.isReader;
   },
   get isStopping() {
     return services.isStopping;

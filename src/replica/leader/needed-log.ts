@@ -59,8 +59,9 @@ export class NeededLog {
     const positions = [...standbys, ...this.#behind(standbys)].flatMap(([site, from]) =>
       base.sites.includes(site) ? [] : from,
     );
+    const readers = host.readers(record.incarnation).map(({ ackedLsn }) => ackedLsn);
     const sites = [...base.sites, ...standbys.map(([site]) => site), host.siteId];
-    return { from: lsn(Math.min(base.from, ...positions)), sites };
+    return { from: lsn(Math.min(base.from, ...positions, ...readers)), sites };
   }
 
   /** Responds to the request of a standby at `site`. */

@@ -15,6 +15,7 @@ import type { LogAccess } from '../../base/log-access.ts';
 import type { Lsn, RoleEpoch, Scn } from '../../base/scalars.ts';
 import { SerialQueue } from '../../base/serial-queue.ts';
 import type { Urgency } from '../../base/urgency.ts';
+import { isReaderUser } from '../../codec/pinned-user.ts';
 import type { Timer } from '../../platform/clock.ts';
 import type { ObjectStore } from '../../platform/object-store.ts';
 import type { SourceContact } from '../../role/row.ts';
@@ -126,6 +127,11 @@ export class StandbyPull implements TenantPull {
 
   get source(): StoredRestoreSource | null {
     return this.#source;
+  }
+
+  /** The source's credential can only read. */
+  get isReader(): boolean {
+    return isReaderUser(this.#source?.service?.credential.user ?? '');
   }
 
   get delayMs(): number {

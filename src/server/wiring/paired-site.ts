@@ -14,6 +14,7 @@ import { ownVersion } from '../process/package-version.ts';
 export const siteOps = {
   list: 'list-tenants',
   proxy: 'admit-proxy',
+  introduce: 'introduce-site',
   failover: 'auto-failover',
   cold: 'cold-tenants',
   news: 'news',

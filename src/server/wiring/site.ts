@@ -17,6 +17,7 @@ import { storePreflightMs, storePreflightRequestMs } from '../../base/limits.ts'
 import { type NodeId, roleEpoch } from '../../base/scalars.ts';
 import { isSilence, wasReset } from '../../base/silence.ts';
 import { notRootLeader } from '../../cluster/not-leader.ts';
+import { isReaderUser } from '../../codec/pinned-user.ts';
 import { scramIterationsMin, type ScramVerifier } from '../../codec/scram.ts';
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
 import type { ApiTokens } from '../../ops/api-tokens.ts';
@@ -113,7 +114,7 @@ export class SiteComponents implements Service {
     this.#moves = new Periodic(onTick(host.clock), movesMs, () => this.#publishMoves());
     this.keys = new KeyExchange({ ...options, stored: () => this.control().keyState });
     this.demand = new PromotionDemand(host.clock);
-    serveSiteCalls({ ...options, redeemOp }, this);
+    serveSiteCalls({ ...options, redeemOp, introduceOp: siteOps.introduce }, this);
     serveCatalogueCalls(options, () => this.control().catalogue, userRestorer(host));
   }
 
@@ -246,10 +247,11 @@ export class SiteComponents implements Service {
     return this.#control?.unready ?? [];
   }
 
-  /** Whether `user` is a site credential that has not been revoked. */
+  /** Whether `user` is a site credential that has not been revoked. A reader's is none. */
   async isPaired(user: string): Promise<boolean> {
+    if (!isSiteUser(user)) return false;
     // A paired site's polls call this twice a second, so the leader skips the request to itself.
-    if (this.#control !== null && isSiteUser(user)) return this.#control.secretOf(user) !== null;
+    if (this.#control !== null) return this.#control.secretOf(user) !== null;
     return (await this.#secretOf(user)) !== null;
   }
 
@@ -300,7 +302,7 @@ export class SiteComponents implements Service {
   }
 
   async #secretOf(user: string): Promise<string | null> {
-    if (!isSiteUser(user)) return null;
+    if (!isSiteUser(user) && !isReaderUser(user)) return null;
     return (await opsCalls.ask(this.#toRoot, 'site.secret', { user })).secret;
   }
 
@@ -364,7 +366,8 @@ export class SiteComponents implements Service {
         if (op === siteOps.news) return opsCalls.ask(this.#toRoot, 'site.news', { user, request });
         if (op === siteOps.failover && isSiteUser(user))
           return opsCalls.ask(this.#toRoot, 'failover.peer', { user, request });
-        if (op === redeemOp || op === siteOps.proxy) return this.#admit(op, request, peer);
+        if (op === redeemOp || op === siteOps.proxy || op === siteOps.introduce)
+          return this.#admit(op, request, peer);
         return Promise.reject(refusal());
       },
       epochSeen: () => {},
@@ -431,7 +434,11 @@ export class SiteComponents implements Service {
           archiveKey: z.object({ key: z.string() }).optional(),
           notifyUrl: z.string().optional(),
         });
-        const request = { kind: 'site', claim, pin: pin() } as const;
+        const request = {
+          kind: invitation.kind === 'reader' ? 'reader' : 'site',
+          claim,
+          pin: pin(),
+        } as const;
         const { secret, archiveKey, notifyUrl } = await callInviter(invitation, request, response, own);
         if (archiveKey !== undefined && sharedKeyFile !== null)
           await storeSecret(sharedKeyFile, archiveKey.key, 'archive');
@@ -441,6 +448,8 @@ export class SiteComponents implements Service {
       requestListing: (from, secret, body) => requestListing(client, { from, secret }, body),
       requestProxyAccess: (from, secret, body) =>
         client.ask({ from, secret }, { op: siteOps.proxy, body, timeoutMs: invitationCallMs }),
+      requestIntroduction: (from, secret, body) =>
+        client.ask({ from, secret }, { op: siteOps.introduce, body, timeoutMs: invitationCallMs }),
       openArchive: (location, access) => openHostStore(host, location, access),
       listArchive: location => listArchive(host, location),
       checkArchive: async location => (await openHostStore(host, location, 'begin', timing)).close(),

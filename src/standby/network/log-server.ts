@@ -19,6 +19,7 @@ import type {
   PeerMessage,
   PeerMessageOf,
 } from '../../codec/peer-message.ts';
+import { isReaderUser } from '../../codec/pinned-user.ts';
 import { type ScramVerifier, scramIterationsMin } from '../../codec/scram.ts';
 import type { Clock } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/logger.ts';
@@ -37,6 +38,8 @@ import { acceptProof, addressRefusal, agreeVersion, decoyVerifier, ownSiteRefusa
 import { beginKeyExchange } from './link.ts';
 import { PeerChannel } from './peer-channel.ts';
 import type { FollowerView, PeerDirectory, PeerIdentity, PeerTenant } from './peer-tenant.ts';
+import { readerDescription, readerIdentity, readerView } from './reader-view.ts';
+import { ReaderSessions } from './reader-sessions.ts';
 import { ServedLink } from './served-link.ts';
 import { ServerSession } from './server-session.ts';
 import { Tunnel } from './tunnel.ts';
@@ -80,6 +83,7 @@ type Login =
   | { readonly kind: 'done'; readonly session: ServerSession };
 
 export class LogServer {
+  readonly readers = new ReaderSessions(() => this.#newRegistry());
   readonly #options: LogServerOptions;
   readonly #decoySecret: Uint8Array;
   readonly #channels = new Set<PeerChannel>();
@@ -126,7 +130,7 @@ export class LogServer {
         }),
       );
     }
-    for (const followers of this.#followers.values()) followers.close();
+    for (const followers of this.#registries) followers.close();
     await closing;
   }
 
@@ -139,11 +143,16 @@ export class LogServer {
   forget(incarnation: string): void {
     this.#followers.get(incarnation)?.close();
     this.#followers.delete(incarnation);
+    this.readers.forget(incarnation);
   }
 
   /** Releases the log beyond `followerHoldBytesMax`. Call when that limit may have fallen. */
   holdLess(): void {
-    for (const followers of this.#followers.values()) followers.holdLess();
+    for (const followers of this.#registries) followers.holdLess();
+  }
+
+  get #registries(): FollowerRegistry[] {
+    return [...this.#followers.values(), ...this.readers.registries];
   }
 
   /** `onLogin` is given for a connection inside a tunnel. */
@@ -297,7 +306,11 @@ export class LogServer {
         address: 'this site',
         why: 'something between the sites decrypts the connection',
       });
-    this.#options.directory.want?.(hello.tenant, hello);
+    // No tenant calls a reader when it has new log, so a reader's login cannot wait for that.
+    this.#options.directory.want?.(
+      hello.tenant,
+      isReaderUser(hello.user) ? { ...hello, mayWait: false } : hello,
+    );
     // A missing tenant is reported before login, so that a standby can tell that its source was dropped.
     if (this.#options.directory.find(hello.tenant) === undefined) {
       throw new ObError('OBS_PEER_NO_SUCH_TENANT', { tenant: hello.tenant, address: 'this site' });
@@ -336,15 +349,17 @@ export class LogServer {
         address: 'this site',
       });
     }
-    const tenant = directory.find(hello.tenant);
-    if (tenant === undefined) {
+    const found = directory.find(hello.tenant);
+    if (found === undefined) {
       throw new ObError('OBS_PEER_NO_SUCH_TENANT', { tenant: hello.tenant, address: 'this site' });
     }
+    const isReader = isReaderUser(hello.user);
+    const tenant = isReader ? readerView(found, () => this.readers.isRevoked(hello.user)) : found;
     channel.send({ kind: 'welcome', signature: accepted.signature });
     channel.sealWith(accepted.channelKeys, 'server');
     channel.verifyWith(accepted.channelKeys, 'client');
-    const refusal = addressRefusal(hello, channel);
-    const peer: PeerIdentity = {
+    const refusal = isReader ? undefined : addressRefusal(hello, channel);
+    const claimed: PeerIdentity = {
       cluster: hello.cluster,
       site: hello.site,
       address: refusal === undefined ? hello.address : null,
@@ -354,6 +369,7 @@ export class LogServer {
       knownEpoch: hello.knownEpoch,
       remoteAddress: channel.remoteAddress,
     };
+    const peer = isReader ? readerIdentity(claimed) : claimed;
     if (hello.incarnation !== null && hello.incarnation !== tenant.incarnation) {
       throw new ObError('OBS_PEER_INCARNATION', {
         tenant: hello.tenant,
@@ -363,9 +379,10 @@ export class LogServer {
     }
     const { roleEpoch } = tenant.state();
     refuseEpochLeap(hello.knownEpoch, roleEpoch);
-    const describe = (): PeerDescription => this.#describe(tenant);
+    const describe = (): PeerDescription =>
+      isReader ? readerDescription(this.#describe(tenant)) : this.#describe(tenant);
     const described = describe();
-    if (hello.knownEpoch > roleEpoch) {
+    if (hello.knownEpoch > roleEpoch && !isReader) {
       logger.warn(
         { site: peer.site, tenant: peer.tenant, epoch: roleEpoch, theirs: hello.knownEpoch },
         'peer reported a newer role epoch',
@@ -380,7 +397,9 @@ export class LogServer {
       findLink: id => this.#links.get(id),
       peer,
       tenant,
-      followers: this.#followersOf(tenant.incarnation),
+      followers: isReader
+        ? this.readers.registryOf(tenant.incarnation, peer.user)
+        : this.#followersOf(tenant.incarnation),
       clock,
       logger,
       describe,
@@ -407,15 +426,12 @@ export class LogServer {
   }
 
   #followersOf(incarnation: string): FollowerRegistry {
-    let followers = this.#followers.get(incarnation);
-    if (followers === undefined) {
-      followers = new FollowerRegistry(
-        this.#options.clock,
-        this.#options.followerHoldBytesMax ?? (() => followerHoldBytesDefault),
-      );
-      this.#followers.set(incarnation, followers);
-    }
-    return followers;
+    return this.#followers.getOrInsertComputed(incarnation, () => this.#newRegistry());
+  }
+
+  #newRegistry(): FollowerRegistry {
+    const { clock, followerHoldBytesMax = () => followerHoldBytesDefault } = this.#options;
+    return new FollowerRegistry(clock, followerHoldBytesMax);
   }
 
   #enterSnapshot(): () => void {

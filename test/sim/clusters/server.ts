@@ -277,6 +277,8 @@ export class Server {
         sourceServers: new SourceServers(platform),
         variables: { AWS_ACCESS_KEY_ID: name, AWS_SECRET_ACCESS_KEY: 'unused', AWS_REGION: 'us-east-1' },
         followers: incarnation => logServer.followers(incarnation),
+        readers: incarnation => logServer.readers.of(incarnation),
+        dismissReader: user => logServer.readers.dismiss(user),
         forgetFollowers: incarnation => logServer.forget(incarnation),
         mayChangeRoles: async (_engine, user) => user === 'root' || parts.site.isPaired(user),
         engineClosed: () => {},

@@ -94,6 +94,7 @@ class Site {
       listed,
       ports: { name: 'site', advertise: () => null, requestListing },
       policies: { adopt: async () => false },
+      thirdSites: { partnersFor() {}, heard() {} },
       archives: { shared: async () => undefined, learn: async () => {} },
     });
     this.reconciler?.stop();

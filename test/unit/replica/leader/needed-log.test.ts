@@ -17,6 +17,7 @@ function neededLog(row: object, followers: readonly object[], nowMicros: number,
     clock: { wall: () => nowMicros },
     store: { followers: async () => followers },
     followers: () => followers,
+    readers: () => [],
   };
   const replica = { log: { state: () => ({ end: { lsn: logEnd } }) } };
   return new NeededLog(leader, { host, record: {}, replica });
