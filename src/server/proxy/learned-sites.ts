@@ -48,9 +48,10 @@ export class LearnedSites {
   readonly #known = new Map<string, readonly string[]>();
   /** The ids of the sites that have not responded to the last request yet. */
   readonly #asked = new Set<string>();
+  /** How many requests each site has got, by its id. */
+  readonly #turns = new Map<string, number>();
   readonly #state: z.output<typeof fileSchema>;
   #saved: string;
-  #round = 0;
 
   constructor({ sites, cacheFile, file }: Pick<ProxyConfig, 'sites' | 'cacheFile' | 'file'>, logger: Logger) {
     this.#configFile = file;
@@ -98,11 +99,12 @@ export class LearnedSites {
     urlsOf: (site: ProxySite) => readonly string[],
     onChange: () => Promise<void>,
   ): Promise<void> {
-    this.#round += 1;
     const ask = async (site: ProxySite): Promise<void> => {
       const urls = urlsOf(site);
+      const turn = this.#turns.get(site.id) ?? 0;
+      this.#turns.set(site.id, turn + 1);
       const request = {
-        url: urls[this.#round % urls.length] ?? '',
+        url: urls[turn % urls.length] ?? '',
         path: pairedSitesPath,
         token: site.token,
         body: { known: this.#known.get(site.id) ?? [] },

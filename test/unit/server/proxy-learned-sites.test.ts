@@ -31,6 +31,7 @@ async function siteOf(id: string, pair?: string, { replaced = [], hangs = false 
     invited: true,
     urls: [`http://127.0.0.1:${server.address().port}`],
     requests,
+    disconnect: () => server.closeAllConnections(),
   };
 }
 
@@ -57,6 +58,19 @@ test("each pair's later sites get its token, and no pair replaces a site of anot
   expect(listed(learned)).toEqual([...second, 'rome undefined rome', 'rome-standby undefined rome']);
   expect(listed(new LearnedSites({ sites: [paris], cacheFile }, silentLogger))).toEqual(second);
   expect(listed(new LearnedSites({ sites: [rome], cacheFile }, silentLogger))).toHaveLength(2);
+});
+
+test('the server after a hung one is asked next, however many rounds have passed', async () => {
+  const [hung, rome] = [await siteOf('rome', undefined, { hangs: true }), await siteOf('rome')];
+  const sites = [{ ...rome, urls: [...hung.urls, ...rome.urls] }];
+  const learned = new LearnedSites({ sites, cacheFile: newCacheFile() }, silentLogger);
+  const stuck = refresh(learned);
+  await expect.poll(() => hung.requests.length + rome.requests.length).toBe(1);
+  await refresh(learned);
+  hung.disconnect();
+  await stuck;
+  await refresh(learned);
+  expect([hung.requests.length, rome.requests.length]).toEqual([1, 1]);
 });
 
 test('a hung pair is asked once, and delays no request to the other', async () => {
