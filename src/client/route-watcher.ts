@@ -72,6 +72,8 @@ export interface RouteWatcherOptions {
 
 interface Site extends WatchedSite {
   routes: SiteRoutes;
+  /** Its first routes take several responses, and the last has not arrived. */
+  isPartial: boolean;
   /** Where other sites say that it is now, until it reports that revision itself. */
   moved?: SiteRecord | undefined;
   /** Resolves when one config server has sent everything, or all have failed. */
@@ -114,6 +116,7 @@ export class RouteWatcher implements RouteSource {
     this.#sites = options.sites.map(site => ({
       ...site,
       routes: new SiteRoutes(),
+      isPartial: false,
       settled: Promise.withResolvers<void>(),
     }));
   }
@@ -199,13 +202,15 @@ export class RouteWatcher implements RouteSource {
     if (this.#tablePause === null) this.#rebuild();
   }
 
-  /** A link to a site that has not responded yet would decide where the proof of that site's key is sent. */
-  #routesOf({ routes, pair }: Site): RouteChanges {
-    const all = routes.all();
+  #routesOf({ routes, pair, isPartial }: Site): RouteChanges {
+    const { catalog, tenants, links } = routes.all();
+    // A link to a site that has not responded yet would decide where the proof of that site's key is sent.
     const unrelated = new Set(this.#sites.filter(other => other.pair !== pair).map(({ id }) => id));
-    return unrelated.size === 0
-      ? all
-      : { ...all, links: all.links.filter(({ site }) => !unrelated.has(site.id)) };
+    return {
+      catalog: isPartial && catalog ? { ...catalog, site: { ...catalog.site, isReceiving: true } } : catalog,
+      tenants,
+      links: links.filter(({ site }) => !unrelated.has(site.id)),
+    };
   }
 
   #rebuild(): void {
@@ -294,12 +299,12 @@ export class RouteWatcher implements RouteSource {
         continue;
       }
       failures = 0;
-      const { routes } = site;
+      const { routes, isPartial } = site;
       const { version } = routes;
       if (links !== null) followLinks(routes, watch, response);
       watch.cursor = links !== null || this.#receive(site, response) ? response.cursor : null;
-      if (this.#noteMoves(response.links) || site.routes !== routes || routes.version !== version)
-        this.#changed();
+      const hasChanged = site.routes !== routes || routes.version !== version || site.isPartial !== isPartial;
+      if (this.#noteMoves(response.links) || hasChanged) this.#changed();
       const pauseMs = response.more ? 0 : Math.floor((tickets?.length ?? 0) * requestMsPerTicket);
       if (pauseMs > 0 && !ended.signal.aborted) await this.#pause(pauseMs);
     }
@@ -313,7 +318,9 @@ export class RouteWatcher implements RouteSource {
       site.routes = new SiteRoutes();
       for (const watch of this.#watches.values()) if (watch.site === site) watch.cursor = null;
     }
+    const wasIncomplete = site.isPartial || site.routes.site === null;
     if (!site.routes.merge(localised(site.urls[0] ?? '', response))) return false;
+    site.isPartial = wasIncomplete && response.more;
     site.routes.expireLinks(response.time);
     if (!response.more && site.routes.site !== null) site.settled.resolve();
     return true;

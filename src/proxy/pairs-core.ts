@@ -20,9 +20,9 @@ export const pairsOf = (sites: readonly PairedSite[]): Pairs =>
 
 export const hasSeveral = (pairs: Pairs): boolean => new Set(pairs.values()).size > 1;
 
-/** Whether one of several pairs may have any tenant, because none of its sites is in the table. */
+/** Whether one of several pairs may have any tenant, because the table has none of its sites in full. */
 export function lacksPair({ sites }: RouteTable, pairs: Pairs): boolean {
-  const listed = new Set(sites.map(({ id }) => pairs.get(id)));
+  const listed = new Set(sites.filter(({ isReceiving }) => !isReceiving).map(({ id }) => pairs.get(id)));
   return hasSeveral(pairs) && pairs.values().some(pair => !listed.has(pair));
 }
 

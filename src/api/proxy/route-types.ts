@@ -30,7 +30,7 @@ export interface SiteRecord {
    * those ports, and then `configServers` and each `sqlAddress` lead there.
    */
   readonly pin?: string | undefined;
-  /** A restore or a failover is bringing tenants to the site. */
+  /** A restore or a failover is bringing tenants to the site, or a watcher has only its first routes. */
   readonly isReceiving?: true | undefined;
   readonly servers: readonly RouteServer[];
   /** The servers that host the sys tenant. `address` is the cluster address. */

@@ -11,6 +11,7 @@ import { ObError } from '../../../src/base/errors.ts';
 import { movedSite } from '../../../src/client/moved-site.ts';
 import { routeTableOf, seenFrom } from '../../../src/client/route-table-core.ts';
 import { RouteWatcher } from '../../../src/client/route-watcher.ts';
+import { awaitsRoutes } from '../../../src/client/routing.ts';
 import { RouteFeed } from '../../../src/ops/config-server/route-feed.ts';
 import { nodeClock } from '../../../src/platform/clock.ts';
 import { silentLogger } from '../../../src/platform/logger.ts';
@@ -121,6 +122,21 @@ test('no link stands in for a site of another pair that has not responded', asyn
   onTestFinished(() => watcher.stop());
   await watcher.start();
   await expect.poll(() => epochs(watcher)).toEqual(['a1', 'c1']);
+});
+
+test('a site awaits tenants until the last page of its first routes has arrived', async () => {
+  const tenants = Array.from({ length: 2_000 }, (_, n) => route('a', { tenantId: 1002 + n, name: `t${n}` }));
+  const { url } = await configServer('a', tenants);
+  const options = { sites: [{ urls: [url], token: 'right' }], cacheFile: null, ignoreLocalConfig: true };
+  const watcher = new RouteWatcher({ ...options, clock: nodeClock, logger: silentLogger });
+  onTestFinished(() => watcher.stop());
+  const seen = new Set<string>();
+  watcher.onChange(table => {
+    const part = table.tenants.length === tenants.length ? 'all' : 'some';
+    if (table.sites.length > 0) seen.add(`${part} ${awaitsRoutes(table) ? 'awaits' : 'complete'}`);
+  });
+  await watcher.start();
+  await expect.poll(() => [...seen]).toEqual(['some awaits', 'all complete']);
 });
 
 test('only the site itself can name its new config servers', () => {

@@ -117,6 +117,12 @@ test('one site stands for its pair', () => {
   ]);
 });
 
+test('a site whose tenants are still arriving does not stand for its pair', () => {
+  const lacks = (...sites) => lacksPair({ sites: [site('paris'), ...sites], tenants: [] }, pairs);
+  const receiving = site('rome', { isReceiving: true });
+  expect([lacks(receiving), lacks(receiving, site('oslo'))]).toEqual([true, false]);
+});
+
 test("a pair is told nothing of another's servers and tenants", () => {
   const table = tableOf(
     { cluster: 'rome', addresses: ['rome:1'], tenants: { acme: 'one', moving: 'two' } },
