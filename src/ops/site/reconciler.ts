@@ -199,7 +199,9 @@ export class Reconciler {
     const { sites, failures } = await this.#pollSites(isWanted ? 'complete' : isAtRest ? 'rest' : 'recent');
     if (sites.values().some(each => each.isPutOff)) return skip();
     if (revision !== this.#revision) return 'ended';
-    const inputs = [store.state, catalogue.revision, ...sites.values().map(each => each.revision)];
+    const { pairings, defaultArchive, archiving } = store.state;
+    const lists = sites.values().map(each => each.revision);
+    const inputs = [pairings, defaultArchive, archiving, catalogue.revision, ...lists];
     const before = this.#planned?.inputs ?? [];
     const hasChanged = inputs.length !== before.length || inputs.some((each, at) => each !== before[at]);
     const isRetryDue = hasWork() && clock.now() >= (this.#planned?.at ?? 0) + statusRoundMs;

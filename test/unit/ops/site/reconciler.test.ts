@@ -76,13 +76,17 @@ class Site {
       this.counts.work += page.tenants.length;
       return page;
     };
+    const state = { pairings: [this.pairing], defaultArchive: null, archiving: [] };
     const shared = {
       clock,
       logger: silentLogger,
       onFatal: expect.unreachable,
       catalogue: this.catalogue,
       store: {
-        state: { pairings: [this.pairing], defaultArchive: null, archiving: [] },
+        // The store makes a new object for each reader.
+        get state() {
+          return { ...state };
+        },
         update: async () => {},
       },
       isRecovering: () => this.isRecovering,
