@@ -19,6 +19,7 @@ import type { ArbitrationRecords, ServerEventInfo } from './cluster/cluster-type
 import { balanceOperations } from './cluster/balance-operations.ts';
 import { changeOperations } from './changed-tenants.ts';
 import { dataOperations } from './data-operations.ts';
+import { moveOperations } from './site/move-operations.ts';
 import { catalogueOperations } from './site/catalogue-types.ts';
 import { eventFilter } from './cluster/event-filter.ts';
 import { fleetOperations, proxyName } from './proxy/fleet-operations.ts';
@@ -714,6 +715,7 @@ export const operations = {
   ...openOperations,
   ...changeOperations,
   ...catalogueOperations,
+  ...moveOperations,
   ...dataOperations,
   ...signUpOperations,
   ...balanceOperations,

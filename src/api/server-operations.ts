@@ -40,6 +40,7 @@ import type { ParameterName } from './cluster/parameters.ts';
 import type { Inheritance } from '../role/protection/policy.ts';
 import type { ProtectionInfo, ProtectionOrder } from './site/protection-types.ts';
 import type { AutoFailoverOperations } from './site/auto-failover-types.ts';
+import type { MoveOperations } from './site/move-operations.ts';
 import type { OpenOperations } from './site/open-types.ts';
 import type { SiteOperations } from './site/site-types.ts';
 import type { DrillOutcome, ReinstateOutcome } from './site/rejoin-types.ts';
@@ -69,6 +70,7 @@ export interface ServerOperations
     DataOperations,
     SignUpOperations,
     CatalogueOperations,
+    MoveOperations,
     FleetOperations,
     OpenOperations,
     ChangeOperations,

@@ -25,14 +25,34 @@ export async function incarnationsOf(store: ObjectStore, name: string): Promise<
 }
 
 /** The newest claim of the tenant's archive. Null if it has none, or is too damaged to tell. */
-export async function claimOf(
+export const claimOf = async (
   store: ObjectStore,
   incarnation: string,
   clock: Clock,
-): Promise<ArchiveHead['owner']> {
+): Promise<ArchiveHead['owner']> => (await readableHead(store, incarnation, clock))?.owner ?? null;
+
+/** Whether the archive may have log of a later epoch. A site that archives elsewhere leaves only a claim. */
+export async function hasLogAfter(
+  store: ObjectStore,
+  incarnation: string,
+  epoch: number,
+  clock: Clock,
+): Promise<boolean> {
+  const { epochs = [], end = null } = (await readableHead(store, incarnation, clock)) ?? {};
+  return epochs.some((each, index) => {
+    const start = each.cut ?? epochs[index - 1]?.sealed ?? null;
+    return each.epoch > epoch && end !== null && (start === null || start.lsn < end.lsn);
+  });
+}
+
+async function readableHead(
+  store: ObjectStore,
+  incarnation: string,
+  clock: Clock,
+): Promise<ArchiveHead | null> {
   if (!(await objectExists(store, new TenantLayout(incarnation).format))) return null;
   try {
-    return (await new ArchiveReader({ store, clock, identity: { incarnation } }).head()).owner;
+    return await new ArchiveReader({ store, clock, identity: { incarnation } }).head();
   } catch (error) {
     if (isObError(error) && error.kind === 'corrupt') return null;
     throw error;

@@ -18,6 +18,7 @@ import { invitationErrors } from './catalogue/invitation.ts';
 import { jobErrors } from './catalogue/jobs.ts';
 import { libsqlErrors } from './catalogue/libsql.ts';
 import { logErrors } from './catalogue/log.ts';
+import { moveErrors } from './catalogue/move.ts';
 import { peerErrors } from './catalogue/peer.ts';
 import { failoverErrors } from './catalogue/failover.ts';
 import { protectionErrors } from './catalogue/protection.ts';
@@ -58,6 +59,7 @@ const rows = {
   ...rejoinErrors,
   ...siteErrors,
   ...invitationErrors,
+  ...moveErrors,
   ...sqlErrors,
   ...sqlValueErrors,
   ...schemaErrors,

@@ -167,6 +167,13 @@ export const opsCalls = new CallTable({
   'failover.peer': atRoot(repeated(rootCallMs, peerCommandMs), relayed, anything),
   'failover.enforce': atServer(controlCallMs, z.object({ reset: z.boolean() }), anything),
 
+  'move.access': atRoot(
+    site,
+    ofUser,
+    z.object({ secret: text, tenant: text.nullable(), changesRoles: z.boolean() }).nullable(),
+  ),
+  'move.request': atRoot(site, relayed, anything),
+
   'catalogue.exchange': atRoot(site, relayed, anything),
   'catalogue.refresh': atRoot(repeated(refreshCallMs), anything, anything),
   'catalogue.continue': atRoot(

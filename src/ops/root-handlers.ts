@@ -7,6 +7,7 @@ import type {
   TenantPlacement,
 } from '../api/cluster/cluster-types.ts';
 import type { FleetOperations } from '../api/proxy/fleet-operations.ts';
+import type { MoveOperations } from '../api/site/move-operations.ts';
 import type { GroupOperations } from '../api/site/group-types.ts';
 import type {
   JobFilter,
@@ -72,7 +73,11 @@ const placeOf = ({ locality, primaryZone, arbitration }: TenantPlacement): Tenan
 });
 
 export class RootHandlers
-  implements Omit<RootOperations, keyof CatalogueOperations | keyof FleetOperations | keyof GroupOperations>
+  implements
+    Omit<
+      RootOperations,
+      keyof CatalogueOperations | keyof FleetOperations | keyof GroupOperations | keyof MoveOperations
+    >
 {
   readonly #root: RootService;
   readonly #options: RootHandlersOptions;

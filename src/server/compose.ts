@@ -400,7 +400,7 @@ function createTenants(context: Context, cluster: Cluster | null): Tenants {
       dismissReader: user => listeners.peer?.readers.dismiss(user),
       forgetFollowers: incarnation => listeners.peer?.forget(incarnation),
       mayChangeRoles: async (engine, user) => {
-        if (await parts.site.isPaired(user)) return true;
+        if (await parts.site.mayChangeRoles(user)) return true;
         const found = await readUser(engine, user);
         return found !== undefined && holds(found.privileges, 'SUPER');
       },

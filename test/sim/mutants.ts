@@ -8,6 +8,7 @@ import { protectedMutants } from './clusters/protected-mutants.ts';
 import { stopMutants } from './clusters/stop-mutants.ts';
 import { equalSitesMutants } from './clusters/equal-sites-runs.ts';
 import { movedRootMutants } from './clusters/moved-root-runs.ts';
+import { moveMutants } from './clusters/move-runs.ts';
 import { overviewMutants } from './clusters/overview-runs.ts';
 import { splitEntryMutants } from './clusters/split-entry-runs.ts';
 import { transportMutants } from './clusters/transport-runs.ts';
@@ -90,6 +91,7 @@ export const allMutants = [
   ...inSwarm('warm-set', warmSetMutants),
   ...inSwarm('demand', demandMutants),
   ...inSwarm('overview', overviewMutants),
+  ...inSwarm('moves', moveMutants),
 ];
 
 const longSearchSeeds = 2_000;

@@ -134,6 +134,7 @@ const withRealIo = {
     (await import('./clusters/split-entry-runs.ts')).runSplitEntries(seed, trace),
   transports: async (seed, { trace } = {}) =>
     (await import('./clusters/transport-runs.ts')).runTransports(seed, trace),
+  moves: async (seed, { trace } = {}) => (await import('./clusters/move-runs.ts')).runMoves(seed, trace),
   overview: async (seed, { trace } = {}) =>
     (await import('./clusters/overview-runs.ts')).runOverview(seed, trace),
 } satisfies Record<string, Simulator>;

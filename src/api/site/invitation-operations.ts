@@ -6,7 +6,7 @@ import { invitationInputs } from './invitation-types.ts';
 export const invitationOperations = {
   'invitation-create': operation({
     summary:
-      'Create an invitation for a standby site, a read-only site, a server, a proxy or an observer, and return its text once.',
+      'Create an invitation for a standby site, a read-only site, a server, a proxy, an observer or a tenant, and return its text once.',
     input: invitationInputs.create,
     changes: true,
     method: 'invite',

@@ -1,13 +1,13 @@
 /** Inputs and results of the operations on invitations. */
 import { z } from 'zod';
 
-export const invitationKinds = ['site', 'reader', 'server', 'proxy', 'observer'] as const;
+export const invitationKinds = ['site', 'reader', 'server', 'proxy', 'observer', 'tenant'] as const;
 type InvitationKind = (typeof invitationKinds)[number];
 
 export const invitationInputs = {
   create: z.strictObject({
     kind: z.enum(invitationKinds),
-    /** The name of the site, proxy or observer, or the zone of the server. */
+    /** The name of the site, proxy, observer or tenant, or the zone of the server. */
     invitee: z.string().regex(/^\w[\w.-]{0,63}$/, 'must be 1 to 64 letters, digits, "_", "." or "-"'),
     validMs: z.int().min(1).max(604_800_000, 'must be at most 7 days').default(3_600_000),
     /** For a site: once it has joined, the pair gets maximum availability and automatic failover. */

@@ -66,6 +66,11 @@ export const tenantRecord = z.object({
       revokedTokens: z.array(id).optional(),
     })
     .nullable(),
+  /**
+   * The name of a site of another pair. While the tenant lives here, that site may open it at any moment.
+   * With a drop, it has: the tenant lives on there, and the drop ends only its time with this pair.
+   */
+  movedTo: text.optional(),
   /** The locations that it has archived to, without credentials. The last is the latest. */
   archives: z.array(text),
   /** A stored record may lack this field and the next. */

@@ -31,8 +31,8 @@ export const siteErrors = {
   },
   OBS_SITE_TENANT_DROPPED: {
     retry: ['slowly'],
-    message: "tenant '{tenant}' was dropped or replaced at its primary site",
-    hint: 'To delete this copy: obstandby tenant drop {tenant} --yes. To open it anyway: obstandby failover {tenant} --force',
+    message: "tenant '{tenant}' was dropped or replaced at its primary site, or is moving to another pair",
+    hint: 'After a move, first see whether the other pair serves it. To delete this copy: obstandby tenant drop {tenant} --yes. To open it anyway: obstandby failover {tenant} --force',
   },
   OBS_SITE_TENANT_SUPERSEDED: {
     message:

@@ -24,7 +24,7 @@ const kinds = [
 export function addInvite(program: CliCommand): void {
   const invite = program
     .command('invite')
-    .description('Invite a standby site, a reader, a server, a proxy or an observer');
+    .description('Invite a standby site, a reader, a server, a proxy, an observer or a tenant');
 
   for (const [kind, argument, meaning, what, example] of kinds) {
     const command = withTarget(invite.command(kind))
@@ -72,6 +72,23 @@ export function addInvite(program: CliCommand): void {
         },
       );
   }
+
+  withTarget(invite.command('tenant'))
+    .argument('<name>', 'name of a tenant of another pair')
+    .option('--valid <time>', 'how long it can be used, up to 7d', '1h')
+    .description('Print an invitation with which another pair moves one tenant to this site')
+    .examples('invite tenant acme > acme.invitation')
+    .runOnServer(async ({ api, output }, invitee: string, { valid }: InviteOptions) => {
+      const validMs = durationMs(valid);
+      makeOutputPrivate();
+      const created = await api.call('invitation-create', { kind: 'tenant', invitee, validMs });
+      output.note([
+        `This invitation is a secret. It works once, until ${timeText(created.expireTime)}.`,
+        `At the tenant's present site, run: obstandby tenant move ${invitee} --invitation-file FILE`,
+        ...created.warnings,
+      ]);
+      output.result({ ok: true, ...created }, created.invitation);
+    });
 
   withTarget(invite.command('list'))
     .description('List the invitations, and whether each is open, used or expired')

@@ -127,6 +127,10 @@ export function addJoin(program: CliCommand): void {
         throw usageError(
           'for the service, run: sudo -u obstandby obstandby join /var/lib/obstandby-proxy --add',
         );
+      if (invitation.kind === 'tenant')
+        throw usageError(
+          `this invitation is for a tenant; pass it to obstandby tenant move ${invitation.invitee}`,
+        );
       // A reader runs the same program as any site. Only its credential differs.
       const kind = invitation.kind === 'reader' ? 'site' : invitation.kind;
       if (options.systemd === true) {

@@ -31,6 +31,7 @@ import { restoreWarnings } from '../text/restore-warnings.ts';
 import { addTenantData } from './tenant-data.ts';
 import { addExport, adoptFiles } from './tenant-files.ts';
 import { addTenantMigrations } from './tenant-migrations.ts';
+import { addMove } from './tenant-move.ts';
 import { addOpen } from './tenant-open.ts';
 import { addRemoval, listDropped } from './tenant-removal.ts';
 import type { Lines } from '../text/printable.ts';
@@ -308,6 +309,7 @@ export function addTenant(program: CliCommand): void {
       output.result(tenants, table(['ID', 'TENANT', 'ROLE', 'STATUS', 'SIZE'], rows));
     });
 
+  addMove(tenant);
   addRemoval(tenant);
 
   addOpen(tenant);

@@ -31,6 +31,7 @@ import {
   endedIn,
   isEndedBy,
   isUnconfirmed,
+  movedMark,
   ownTenantOf,
   primaryEntry,
   receivedEntry,
@@ -106,8 +107,10 @@ export async function storedSite(
 export class CatalogueStore {
   /** The drops in progress, by incarnation. Each is recorded when its tenant's rows are gone. */
   readonly drops = new Map<string, Drop>();
-  /** The incarnations that are being undropped. */
+  /** The incarnations that are being undropped, or moved here from another pair. */
   readonly returning = new Set<string>();
+  /** Those of them whose move sets the drop mark of their standby. */
+  readonly arriving = new Set<string>();
   /** By pairing. */
   readonly links = new Map<string, Link>();
   /** The tenants whose rows have been read again. The reader of this set empties it. */
@@ -506,11 +509,15 @@ export class CatalogueStore {
 
   async #markCopies(): Promise<void> {
     for (const key of this.#stale) {
-      const record = this.entry(key)?.record;
-      if (record?.kind !== 'tenant' && record?.kind !== 'erased') continue;
-      for (const copy of this.copiesOf(key))
-        if (!copy.isPrimary && copy.epoch <= record.epoch)
-          await this.mark(copy, this.returning.has(key) ? null : endedIn(record));
+      const entry = this.entry(key);
+      if (entry?.record.kind !== 'tenant' && entry?.record.kind !== 'erased') continue;
+      if (this.arriving.has(key)) continue;
+      const { record } = entry;
+      for (const copy of this.copiesOf(key)) {
+        const moved = movedMark(entry, copy);
+        if (moved !== undefined || (!copy.isPrimary && copy.epoch <= record.epoch))
+          await this.mark(copy, this.returning.has(key) ? null : (moved ?? endedIn(record)));
+      }
     }
     this.#stale.clear();
   }

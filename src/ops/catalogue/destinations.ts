@@ -25,7 +25,14 @@ import {
   settingOf,
   withCredentials,
 } from './destination-core.ts';
-import { type Copy, type Entry, hasOutdatedDest, tenantOf, withLocation } from './entries.ts';
+import {
+  type Copy,
+  type Entry,
+  hasOutdatedDest,
+  isSettledStandby,
+  tenantOf,
+  withLocation,
+} from './entries.ts';
 import { askWaitMs } from './limits.ts';
 import type { CataloguePorts } from './ports.ts';
 import type { SiteExchange } from './site-exchange.ts';
@@ -95,7 +102,8 @@ export class Destinations {
     const pairings = site().pairings.filter(each => origins.has(each.site));
     await Promise.all(pairings.map(pairing => this.#sites.ask(pairing, askWaitMs, false)));
     await store.update();
-    for (const incarnation of incarnations) {
+    // A tenant that arrives from another pair gets this site's default, which its move has checked.
+    for (const incarnation of incarnations.filter(each => !store.returning.has(each))) {
       const before = store.entry(incarnation);
       await (before && this.choreOf(before))?.();
       const entry = store.entry(incarnation);
@@ -237,9 +245,6 @@ export class Destinations {
     this.#passedAt.set(`${isOwn} ${location}`, clock.now());
   }
 }
-
-const isSettledStandby = ({ isPrimary, isFenced, isChangingRole }: Copy): boolean =>
-  !isPrimary && !isFenced && !isChangingRole;
 
 /** A tenant's leader learns of an encryption before its log, and so before the catalogue. */
 function withKeyOf(setting: ArchiveSetting | null, encrypted: string | null): ArchiveSetting | null {

@@ -109,6 +109,11 @@ export async function undrop(
       'no such dropped tenant is retained',
       'See obstandby tenant list --dropped. For a dropped tenant that it does not list, use obstandby restore',
     );
+  if (record.movedTo !== undefined)
+    throw refused(
+      `it has moved to ${record.movedTo}`,
+      `Use it there, or run obstandby invite tenant ${name} here to move it back`,
+    );
   const { incarnation, epoch } = record;
   const { dest, locations = [], placement = {} } = store.entry(incarnation) ?? {};
   const archive = record.archives.at(-1);

@@ -52,6 +52,8 @@ interface Cleanup {
   /** The archives that only other sites have written to. */
   readonly archives: readonly string[];
   readonly awaitsSites: boolean;
+  /** The tenant lives on in a later epoch, at a site that is not paired. */
+  readonly hasLeft?: true;
 }
 
 /** A tenant's settings at a paired site. */
@@ -121,6 +123,10 @@ export const nameOf = (entry: Entry | undefined): string | undefined =>
  */
 export const isUnconfirmed = (entry: Entry | undefined): boolean =>
   entry?.readFor !== undefined && entry.origin !== null;
+
+/** The record of the tenant of this name that has moved to another pair, if there is one. */
+export const movedAway = (entries: readonly Entry[], name: string): TenantRecord | undefined =>
+  entries.map(tenantOf).find(each => each?.name === name && each.drop !== null && each.movedTo !== undefined);
 
 /** An entry gets a placement when its tenant is primary here, and keeps it after a role change or a drop. */
 export const wasPrimaryHere = (entry: Entry | undefined): boolean => entry?.placement !== undefined;
@@ -203,6 +209,7 @@ export function receivedEntry(
     return undefined;
   if (record.kind === 'token') return { ...before, record, origin };
   const names = [nameOf(before) ?? [], copies.map(({ name }) => name)].flat();
+  const left = tenantOf(before)?.movedTo === undefined ? {} : ({ hasLeft: true } as const);
   const hasWork = isGone(record) && (names.length > 0 || before !== undefined);
   return {
     ...before,
@@ -215,7 +222,7 @@ export function receivedEntry(
     // If the tenant lives again, the other site has undropped it and may have issued new tokens under the
     // revoked names. This site forgets its pending revocations, which would otherwise revoke those tokens.
     revokes: endedIn(record) === null ? undefined : before?.revokes,
-    cleanup: hasWork ? (before?.cleanup ?? { names, archives: [], awaitsSites: false }) : undefined,
+    cleanup: hasWork ? (before?.cleanup ?? { names, archives: [], awaitsSites: false, ...left }) : undefined,
   };
 }
 
@@ -323,6 +330,7 @@ export function primaryEntry(
     parameters: { ...originalOf(known), ...withSuccession(copy, known) },
     periods: end === null ? periods : [...periods, { from: Math.max(end, createTime), to: null }],
     drop: null,
+    ...(known?.movedTo !== undefined && known.epoch === epoch && { movedTo: known.movedTo }),
     window,
     ...destinationFields(dest, owedArchive, archives.length > 0),
     archives: dest?.enabled === true ? withLocation(archives, publicLocation(dest.location)) : archives,
@@ -351,8 +359,13 @@ export function primaryEntry(
 /** A drop whose terms were not stored, for example because the disk was full. */
 export const unseenDrop: Drop = { isArchived: false, withStandbys: false, data: 'kept' };
 
+export function withoutMove(record: TenantRecord): TenantRecord {
+  const { movedTo: _, ...rest } = record;
+  return rest;
+}
+
 export const droppedRecord = (record: TenantRecord, drop: Drop, now: number): TenantRecord => ({
-  ...record,
+  ...withoutMove(record),
   version: record.version + 1,
   periods: record.periods.map(({ from, to }) => ({ from, to: to ?? Math.max(from, now) })),
   drop,
@@ -382,11 +395,26 @@ export function endedIn(record: CatalogueRecord): number | null {
 export const isEndedBy = (record: CatalogueRecord, { epoch }: Pick<Copy, 'epoch'>): boolean =>
   epoch <= (endedIn(record) ?? -1);
 
+export const isSettledStandby = ({ isPrimary, isFenced, isChangingRole }: Copy): boolean =>
+  !isPrimary && !isFenced && !isChangingRole;
+
+/**
+ * The drop mark for a standby of a tenant that another pair may have opened. A failover here could not ask
+ * that pair, so the copy opens only by force, also in the epoch that it may yet follow (W47). The old primary
+ * is exempt until it follows, because it may have to roll its switchover back.
+ */
+export function movedMark({ record, origin }: Entry, copy: Copy): number | undefined {
+  if (record.kind !== 'tenant' || record.movedTo === undefined || !isSettledStandby(copy)) return undefined;
+  return origin === null && copy.epoch <= record.epoch ? undefined : Math.max(copy.epoch, record.epoch + 1);
+}
+
 /**
  * What becomes of a copy here of a dropped tenant. A standby stays while it may be the only complete copy,
  * and so does a fenced primary, which may have commits that the dropped history lacks.
  */
-export function fateOf(copy: Copy, { drop, epoch }: TenantRecord): 'keep' | 'fence' | 'remove' {
+export function fateOf(copy: Copy, { drop, epoch, movedTo }: TenantRecord): 'keep' | 'fence' | 'remove' {
+  // The standbys of a tenant that has moved have followed it into later epochs.
+  if (drop !== null && movedTo !== undefined && isSettledStandby(copy)) return 'remove';
   if (drop === null || copy.epoch > epoch || copy.isChangingRole) return 'keep';
   if (copy.isPrimary) return copy.epoch < epoch ? 'fence' : 'keep';
   if (drop.data === 'expired') return 'remove';

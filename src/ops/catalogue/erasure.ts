@@ -3,20 +3,32 @@
  * leaves, so any later leader of the root service finishes it.
  *
  * Must never delete an archive or a primary of a newer epoch than the decision's: another site has opened
- * that tenant.
+ * that tenant. If it has left for a site that is not paired, the decision ends only the epochs before that
+ * site's, so it cannot harm the tenant wherever it is read.
  */
 import type { ErasedPlace, ErasedTenant, EraseRequest } from '../../api/site/catalogue-types.ts';
 import { writeRecords } from '../../archive/catalogue/objects.ts';
 import { keyOf, supersedes } from '../../archive/catalogue/records.ts';
 import { orFull } from '../../archive/deletion.ts';
-import { claimOf, eraseObjects, incarnationsOf } from '../../archive/erase.ts';
+import { claimOf, eraseObjects, hasLogAfter, incarnationsOf } from '../../archive/erase.ts';
 import { publicLocation } from '../../archive/store/location.ts';
 import { failureOf, isSurvivable, ObError } from '../../base/errors.ts';
 import { placeOf } from '../../base/location.ts';
 import type { EventArchive } from '../events/event-archive.ts';
 import { isSiteUser } from '../site/credential.ts';
 import type { ArchiveExchange } from './archive-exchange.ts';
-import { type Copy, type Entry, endedIn, lostRecord, nameOf, tenantOf, withLocation } from './entries.ts';
+import {
+  type Copy,
+  type Entry,
+  endedIn,
+  isSettledStandby,
+  isUnconfirmed,
+  lostRecord,
+  nameOf,
+  tenantOf,
+  wasPrimaryHere,
+  withLocation,
+} from './entries.ts';
 import { ownArchive } from './handovers.ts';
 import { publishWaitMs } from './limits.ts';
 import type { CataloguePorts } from './ports.ts';
@@ -91,7 +103,8 @@ export class Erasure {
         await store.update(() =>
           planned.map(([entry, { incarnation }]) => {
             const known = store.entry(incarnation)?.record;
-            if (known === entry.record || supersedes(entry.record, known)) return entry;
+            const hasLeft = entry.cleanup?.hasLeft === true && this.#leftIn(incarnation) !== undefined;
+            if (known === entry.record || supersedes(entry.record, known) || hasLeft) return entry;
             throw refused(name, 'its role has changed meanwhile', 'Run the command again');
           }),
         );
@@ -182,6 +195,28 @@ export class Erasure {
     return found;
   }
 
+  #isOfPair(entry: Entry | undefined): boolean {
+    return this.#ports.site().pairings.some(({ site }) => site === entry?.origin);
+  }
+
+  /**
+   * For a tenant that has left for a site that is not paired: an epoch after all of this site's, and not
+   * after that site's present one. Undefined for any other tenant, and if that site still uses an archive of
+   * this one.
+   */
+  #leftIn(incarnation: string): number | undefined {
+    const { store } = this.#ports;
+    const entry = store.entry(incarnation);
+    const record = tenantOf(entry);
+    if (entry === undefined || record === undefined || isUnconfirmed(entry)) return undefined;
+    if (record.drop !== null) return record.movedTo === undefined ? undefined : record.epoch + 1;
+    const isHere = entry.isHeld === true || store.copiesOf(incarnation).length > 0;
+    if (isHere || !wasPrimaryHere(entry) || this.#isOfPair(entry)) return undefined;
+    if (entry.origin === null) return record.epoch + 1;
+    const isShared = entry.locations?.map(placeOf).includes(placeOf(record.archives.at(-1) ?? ''));
+    return isShared === true ? undefined : record.epoch;
+  }
+
   /** The entry that erases a tenant. Throws if this site may not decide that. */
   async #decide(
     name: string,
@@ -190,6 +225,8 @@ export class Erasure {
   ): Promise<Entry> {
     const { store, root, siteId } = this.#ports;
     const [before, copies] = [store.entry(incarnation), store.copiesOf(incarnation)];
+    if (store.returning.has(incarnation))
+      throw refused(name, 'it is being undropped or moved here', 'Wait until that has ended');
     if (before?.record.kind === 'erased' && before.cleanup !== undefined) return before;
     const known = tenantOf(before);
     if (known !== undefined && known.name !== name)
@@ -205,11 +242,14 @@ export class Erasure {
               droppedIn === null && !(before && (isPrimary || isFenced)),
           )
         : known.drop === null && !before?.isHeld && (copies.length > 0 || before?.origin !== null);
-    if (isElsewhere && lostRecord(before, siteId) === undefined)
+    const leftIn = this.#leftIn(incarnation);
+    if (isElsewhere && leftIn === undefined && lostRecord(before, siteId) === undefined)
       throw refused(
         name,
         `the primary of ${incarnation} is at another site`,
-        'Run the command there, fail over first, or select another tenant of this name with --incarnation',
+        this.#isOfPair(before)
+          ? 'Run the command there, fail over first, or select another tenant of this name with --incarnation'
+          : 'To erase it everywhere, run the command there. To erase only what this site has, give that site an archive of its own, and drop the standby here first',
       );
     for (const { id, isChangingRole } of copies) {
       if (isChangingRole)
@@ -218,9 +258,17 @@ export class Erasure {
       if (tenant !== undefined) await root().tenants.refuseMember(tenant, true);
     }
     const ended = (before && endedIn(before.record)) ?? known?.epoch ?? 0;
-    const epoch = 1 + Math.max(ended, unrecorded.epoch, ...copies.map(copy => copy.epoch));
+    const epoch = leftIn ?? 1 + Math.max(ended, unrecorded.epoch, ...copies.map(copy => copy.epoch));
     const names = [...new Set([name, ...copies.map(copy => copy.name)])];
-    const cleanup = { names, archives: known?.archives ?? unrecorded.archives, awaitsSites: true };
+    // The record of a site that has taken the tenant over also lists the archives that it uses now.
+    const isTheirs = leftIn !== undefined && known?.drop === null && before?.origin !== null;
+    const archives = isTheirs ? [] : (known?.archives ?? unrecorded.archives);
+    const cleanup = {
+      names,
+      archives,
+      awaitsSites: true,
+      ...(leftIn !== undefined && { hasLeft: true as const }),
+    };
     const record =
       before?.record.kind === 'erased' && before.record.epoch === epoch
         ? before.record
@@ -255,7 +303,12 @@ export class Erasure {
     const { store, root, askServer } = this.#ports;
     const [incarnation, names] = [keyOf(record), cleanup?.names ?? []];
     for (const copy of planOnly ? [] : store.copiesOf(incarnation))
-      if (copy.epoch <= (endedIn(record) ?? 0) || copy.isFenced) await removeCopy(this.#ports, copy);
+      if (
+        copy.epoch <= (endedIn(record) ?? 0) ||
+        copy.isFenced ||
+        (cleanup?.hasLeft && isSettledStandby(copy))
+      )
+        await removeCopy(this.#ports, copy);
     const spared = store.entries.flatMap(entry => {
       const other = tenantOf(entry);
       return other && other.incarnation !== incarnation && names.includes(other.name) ? other.periods : [];
@@ -285,7 +338,14 @@ export class Erasure {
     return visit(`archive ${publicLocation(location)}`, () =>
       withArchive(location, async archive => {
         const claim = await claimOf(archive, incarnation, clock);
-        if (claim !== null && claim.epoch > (endedIn(record) ?? 0))
+        const ended = endedIn(record) ?? 0;
+        const hasLeft =
+          cleanup?.hasLeft === true || (record.kind === 'tenant' && record.movedTo !== undefined);
+        if (
+          claim !== null &&
+          claim.epoch > ended &&
+          (!hasLeft || (await hasLogAfter(archive, incarnation, ended, clock)))
+        )
           return {
             state: 'manual',
             detail: `site ${claim.siteId} has opened the tenant since; erase it there`,

@@ -71,14 +71,16 @@ export function claimsOn(name: string, facts: NameFacts): { owners: Owner[]; sup
   });
   const dropped = named
     .flatMap(entry => (isUnconfirmed(entry) ? [] : (tenantOf(entry) ?? [])))
-    .filter(({ drop }) => drop !== null && sites.length > 0)
+    .filter(({ drop, movedTo }) => drop !== null && movedTo === undefined && sites.length > 0)
     .sort((one, other) => dropTimeOf(other) - dropTimeOf(one))
     .slice(0, droppedMax);
   const lost = sites.flatMap(({ state, id }) => (state === 'lost' && id !== undefined ? id : []));
   // An erasure has no name. Its cleanup has one, until every paired site has removed its copy.
   const erased = facts.entries
     .flatMap(({ record, cleanup }) =>
-      record.kind === 'erased' && sites.length > 0 && cleanup?.names.includes(name) ? record : [],
+      record.kind === 'erased' && sites.length > 0 && cleanup?.names.includes(name) && !cleanup.hasLeft
+        ? record
+        : [],
     )
     .slice(-droppedMax)
     // Each period began with a new epoch, so the epoch is an upper bound for the lost number of periods.

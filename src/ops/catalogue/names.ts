@@ -11,7 +11,7 @@ import { cataloguePrefix } from '../../archive/layout.ts';
 import { ObError } from '../../base/errors.ts';
 import { within } from '../../platform/clock.ts';
 import type { ArchiveExchange } from './archive-exchange.ts';
-import { endedIn, tenantOf } from './entries.ts';
+import { endedIn, movedAway, tenantOf } from './entries.ts';
 import { askWaitMs, refreshWaitMs, takeoverWaitMs } from './limits.ts';
 import {
   claimsOfUndrop,
@@ -134,6 +134,12 @@ export class Names {
   async claim(name: string, { accepts, continues }: Claim = {}): Promise<string[] | null> {
     await this.untilTakenOver();
     const { owners, supersedes } = claimsOn(name, this.#facts(await this.catchUp()));
+    const moved = movedAway(this.#ports.store.entries, name);
+    if (moved !== undefined) {
+      if (accepts?.(moved) === true) return null;
+      const nextStep = `It has moved to ${moved.movedTo}. Use it there. If it is gone there, free the name here: obstandby tenant erase ${name}`;
+      throw new ObError('OBS_SERVER_TENANT_EXISTS', { tenant: name, nextStep });
+    }
     for (const owner of owners) {
       const { record, state } = owner;
       const isWanted = accepts?.(record) === true;

@@ -155,6 +155,10 @@ export class SiteCatalogue {
     ).start();
   }
 
+  get ports(): CataloguePorts {
+    return this.#ports;
+  }
+
   /** The ids of the tenants whose creation or removal has not ended. */
   get unfinished(): readonly number[] {
     return this.#ports.root().rootState.unfinishedTenants;

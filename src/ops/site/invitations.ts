@@ -32,6 +32,9 @@ import type { Clock } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/logger.ts';
 import type { Random } from '../../platform/random.ts';
 import { type AuditOptions, auditedCall } from '../events/audit.ts';
+import type { Arrivals } from '../move/arrivals.ts';
+import { moveOffer } from '../move/messages.ts';
+import { withMove } from '../move/ports.ts';
 import { idOf, newCredential } from './credential.ts';
 import { expiredError, hexDigits, invitationText, refusedError } from './invitation-text.ts';
 import { withAutoFailover } from './invited-enrolment.ts';
@@ -61,9 +64,11 @@ export interface InvitationPorts extends ProxyAdmissionPorts {
   /** What a new server needs; null on a standalone server. */
   readonly cluster: { readonly secret: string; readonly settings: object } | null;
   readonly record: AuditOptions['record'];
+  readonly admitTenant: Arrivals['admit'];
 }
 
 interface InvitationsOptions {
+  readonly siteId: string;
   readonly store: SiteStore;
   readonly ports: InvitationPorts;
   readonly operations: ServerOperations;
@@ -82,6 +87,7 @@ const redemption = z.discriminatedUnion('kind', [
   z.object({ kind: z.literal('server'), claim, address: z.string().max(255).nullable() }),
   z.object({ kind: z.literal('proxy'), claim }),
   z.object({ kind: z.literal('observer'), claim, address: z.string().max(255), secret: z.string().max(256) }),
+  z.object({ kind: z.literal('tenant'), claim, pin: hexDigits(32), offer: moveOffer }),
 ]);
 export type Redemption = z.output<typeof redemption>;
 
@@ -203,6 +209,7 @@ export class Invitations implements InvitationOperations {
     const { id, kind, invitee, replaces: lost } = this.#get(user);
     if (request.kind !== kind)
       throw new ObError('OBS_INVITATION_WRONG_KIND', { kind, why: `it was given to a ${request.kind}` });
+    if (request.kind === 'tenant') return this.#grantMove(user, request);
     // Read first, so that a missing key does not use up the invitation.
     const shared = kind === 'site' || kind === 'server' ? ports.sharedKey : undefined;
     const archiveKey = shared && { file: shared.file, key: await shared.read() };
@@ -254,6 +261,32 @@ export class Invitations implements InvitationOperations {
     // The pairing was ended since.
     if (secret === undefined) throw new ObError('OBS_INVITATION_USED');
     return kind === 'reader' ? { secret } : { secret, archiveKey, notifyUrl: this.#notifyUrl };
+  }
+
+  /** The tenant is checked first, so that a refusal does not use up the invitation. */
+  async #grantMove(user: string, request: Extract<Redemption, { kind: 'tenant' }>): Promise<object> {
+    const { store, ports, siteId } = this.#options;
+    const { id, invitee } = this.#get(user);
+    const claimed = hash('sha256', request.claim);
+    const isUnused = (): boolean => {
+      const refusal = this.#refusal(this.#get(user), claimed);
+      if (refusal !== null) throw refusal;
+      return this.#get(user).claim === null;
+    };
+    if (request.offer.name !== invitee)
+      throw refusedError(`it is for the tenant ${invitee}`, 'create one for this tenant');
+    if (isUnused()) {
+      const arrival = await ports.admitTenant(id, request.offer, request.pin);
+      await store.update(state => {
+        const invitations = state.invitations.map(each =>
+          each.id === id ? { ...each, claim: claimed } : each,
+        );
+        return isUnused() ? { invitations, ...withMove(state, arrival) } : {};
+      });
+    }
+    const move = store.state.moves?.find(each => each.id === id);
+    if (move?.stage !== 'invited') throw new ObError('OBS_INVITATION_USED');
+    return { secret: move.secret, siteId };
   }
 
   get #notifyUrl(): string | undefined {

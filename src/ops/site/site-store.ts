@@ -17,6 +17,7 @@ import { initialProtection, type ProtectionSetting } from '../../role/protection
 import { decryptJson, encryptJson } from '../../rpc/encrypted-json.ts';
 import type { SecretBox } from '../../rpc/secret-box.ts';
 import type { Statements, SysSession } from '../../sys/sys-session.ts';
+import type { Move } from '../move/move-core.ts';
 import { acceptedSitesMax, formerAddressesMax, pairingsMax } from './limits.ts';
 
 export interface Pairing {
@@ -168,6 +169,8 @@ export interface SiteState {
   readonly unfollowedArchives?: readonly string[];
   /** The ids of the unpaired sites that were restored here, or whose tenants an operator has accepted. */
   readonly acceptedSites?: readonly string[];
+  /** The tenants that are moving to or from another pair. */
+  readonly moves?: readonly Move[];
   readonly journal: BatchJournal | null;
   readonly restore?: RestoreJournal | undefined;
 }

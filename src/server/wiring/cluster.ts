@@ -3,6 +3,7 @@
  * server that must run it, and the root service, which runs while this server leads the sys tenant.
  */
 import type { LimitWarning } from '../../api/status/limit-warnings.ts';
+import type { MoveOperations } from '../../api/site/move-operations.ts';
 import type { AutoFailoverOperations } from '../../api/site/auto-failover-types.ts';
 import { must } from '../../base/assert.ts';
 import { ObError } from '../../base/errors.ts';
@@ -47,6 +48,7 @@ export interface ClusterComponentsOptions extends ClusterNodeOptions {
   readonly findings: RootHandlersOptions['findings'];
   readonly autoFailover: () => AutoFailoverOperations;
   readonly groups: () => GroupControl;
+  readonly moves: () => MoveOperations;
   readonly probes: WitnessProbes;
   readonly tokens: ApiTokens;
   readonly proxyFile: Pick<ProxyListOptions, 'disk' | 'path'>;
@@ -111,7 +113,7 @@ export class ClusterComponents implements Service {
             opening: () => must(this.#opening, 'the opening of a root service'),
             templates: this.operations,
           }),
-          { ...this.fleets.operations, ...options.site().catalogue.operations },
+          { ...this.fleets.operations, ...options.site().catalogue.operations, ...options.moves() },
           options.groups().operations,
         ),
       wakeAtRoot: (name, stage) => this.node.root().tenants.wake(name, stage),

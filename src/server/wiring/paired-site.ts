@@ -21,6 +21,7 @@ export const siteOps = {
   /** These requests keep their names on their way to the root service. */
   stop: 'site.stopping',
   catalogue: 'catalogue.exchange',
+  move: 'move.request',
 } as const;
 
 export function pairedSiteClient(host: TenantHost, isKept: (route: SiteRoute) => boolean): PairedSiteClient {

@@ -26,6 +26,7 @@ import { serveCatalogueCalls } from '../../ops/catalogue/call-handlers.ts';
 import { serveColdSite } from '../../ops/cold/site-requests.ts';
 import { siteRecordOf } from '../../ops/config-server/records-core.ts';
 import type { NewEvent } from '../../ops/events/event-log.ts';
+import type { Moves } from '../../ops/move/moves.ts';
 import { ArchiveKeeper } from '../../ops/site/archive-keeper.ts';
 import { serveSiteCalls } from '../../ops/site/call-handlers.ts';
 import { isSiteUser, SiteVerifiers, userOf } from '../../ops/site/credential.ts';
@@ -64,6 +65,7 @@ import { callInviter, redeemOp } from '../joining/invitation-call.ts';
 import { readSharedKey, storeSecret } from '../joining/private-file.ts';
 import { leadPromises } from './archive-promises.ts';
 import { leadCatalogue, retentionMsOf } from './catalogue.ts';
+import { leadMoves, moveAccessOf } from './moves.ts';
 import { pairedSiteClient, requestListing, serveListing, siteOps } from './paired-site.ts';
 import type { Service, StepDown } from './services.ts';
 
@@ -106,6 +108,7 @@ export class SiteComponents implements Service {
   #control: SiteControl | null = null;
   #client: PairedSiteClient | null = null;
   #news: SiteNews | null = null;
+  #tenantMoves: Moves | null = null;
 
   constructor(options: SiteComponentsOptions) {
     const { host } = options;
@@ -116,6 +119,10 @@ export class SiteComponents implements Service {
     this.demand = new PromotionDemand(host.clock);
     serveSiteCalls({ ...options, redeemOp, introduceOp: siteOps.introduce }, this);
     serveCatalogueCalls(options, () => this.control().catalogue, userRestorer(host));
+    opsCalls.serve(options.calls, {
+      'move.access': ({ user }) => this.moves().accessOf(user) ?? null,
+      'move.request': ({ user, request }) => this.moves().serve(user, request),
+    });
   }
 
   async lead(term: RootTerm): Promise<StepDown> {
@@ -130,7 +137,9 @@ export class SiteComponents implements Service {
       throw error;
     });
     const client = pairedSiteClient(host, route =>
-      store.state.pairings.some(({ from, secret }) => from === route.from && secret === route.secret),
+      [...store.state.pairings, ...(store.state.moves ?? [])].some(
+        ({ from, secret }) => from === route.from && secret === route.secret,
+      ),
     );
     const catalogue = leadCatalogue(this.#options, term, store, retentionMs, (from, secret, body) =>
       client.ask({ from, secret }, { op: siteOps.catalogue, body, timeoutMs: siteCallMs }),
@@ -152,6 +161,7 @@ export class SiteComponents implements Service {
       pairings: () => store.state.pairings,
       send: (route, body) => client.ask(route, { op: siteOps.news, body, timeoutMs: siteCallMs }),
     });
+    const ports = this.#ports(client, news);
     const control = new SiteControl({
       ...host,
       archives,
@@ -161,11 +171,20 @@ export class SiteComponents implements Service {
       operations,
       isRecovering,
       startedAt: this.#startedAt,
-      ports: this.#ports(client, news),
+      ports,
+    });
+    const { disconnect } = ports;
+    const moves = leadMoves(this.#options, {
+      siteStore: store,
+      catalogue,
+      client,
+      pin: () => ports.pin,
+      disconnect,
     });
     promises.start(site => control.archiveAfter(site));
     this.#client = client;
     this.#news = news;
+    this.#tenantMoves = moves;
     this.#control = control;
     this.#publishMoves();
     return async () => {
@@ -173,6 +192,8 @@ export class SiteComponents implements Service {
       this.#control = null;
       this.#client = null;
       this.#news = null;
+      this.#tenantMoves = null;
+      moves.stop();
       control.stop();
       promises.stop();
       client.stop();
@@ -185,7 +206,7 @@ export class SiteComponents implements Service {
   }
 
   findings(): readonly SiteFinding[] {
-    return this.control().findings;
+    return [...this.control().findings, ...this.moves().findings];
   }
 
   /**
@@ -193,6 +214,7 @@ export class SiteComponents implements Service {
    * and the catalogue earlier, because they would otherwise act on tenants that are closing.
    */
   stop(): void {
+    this.#tenantMoves?.stop();
     this.#control?.stop();
     this.#control?.catalogue.stop();
   }
@@ -215,6 +237,11 @@ export class SiteComponents implements Service {
   /** Throws as `control` does. */
   news(): SiteNews {
     return this.#news ?? this.#notLeading();
+  }
+
+  /** Throws as `control` does. */
+  moves(): Moves {
+    return this.#tenantMoves ?? this.#notLeading();
   }
 
   /** Tells the paired sites who has asked for a role change. `event` is its audit record. */
@@ -255,7 +282,12 @@ export class SiteComponents implements Service {
     return (await this.#secretOf(user)) !== null;
   }
 
-  /** Lets paired sites log in to every tenant, and list them. */
+  /** Whether `user` belongs to a paired site, or to a move that has reached its switchover. */
+  async mayChangeRoles(user: string): Promise<boolean> {
+    return (await this.isPaired(user)) || (await moveAccessOf(this.#toRoot, user))?.changesRoles === true;
+  }
+
+  /** Lets paired sites log in to every tenant and list them, and the other site of a move to its tenant. */
   withPairedSites(directory: PeerDirectory): PeerDirectory {
     const verifiers = new SiteVerifiers();
     return {
@@ -265,6 +297,8 @@ export class SiteComponents implements Service {
         if (name === 'sys' && isInvitedUser(user)) return this.#invitationVerifier(user);
         const secret = await this.#secretOf(user);
         if (secret !== null) return verifiers.of(secret);
+        const move = await moveAccessOf(this.#toRoot, user);
+        if (move !== null && (name === 'sys' || name === move.tenant)) return verifiers.of(move.secret);
         return name === 'sys' ? undefined : directory.verifier(name, user, loopback);
       },
     };
@@ -361,7 +395,7 @@ export class SiteComponents implements Service {
           return this.isPaired(user).then(isPaired =>
             serveColdSite(this.#options.node, site, isPaired, request),
           );
-        if (op === siteOps.catalogue || op === siteOps.stop)
+        if (op === siteOps.catalogue || op === siteOps.stop || op === siteOps.move)
           return opsCalls.ask(this.#toRoot, op, { user, request });
         if (op === siteOps.news) return opsCalls.ask(this.#toRoot, 'site.news', { user, request });
         if (op === siteOps.failover && isSiteUser(user))
@@ -413,6 +447,7 @@ export class SiteComponents implements Service {
         return pin();
       },
       record,
+      admitTenant: (...all) => this.moves().arrivals.admit(...all),
       autoFailover: this.#options.autoFailover,
       changeGroup: this.#options.changeGroup,
       coldRoles: this.#options.coldRoles,

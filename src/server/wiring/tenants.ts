@@ -403,6 +403,7 @@ export class TenantComponents {
       findings: () => this.#services.findings(),
       autoFailover: () => this.failover.control(),
       groups: () => this.groups.control(),
+      moves: () => this.site.moves().operations,
       probes: new WitnessProbes(this.host),
       tokens: this.tokens,
       proxyFile: { disk: host.disk, path: `${directory.path}/known-proxies` },

@@ -280,7 +280,7 @@ export class Server {
         readers: incarnation => logServer.readers.of(incarnation),
         dismissReader: user => logServer.readers.dismiss(user),
         forgetFollowers: incarnation => logServer.forget(incarnation),
-        mayChangeRoles: async (_engine, user) => user === 'root' || parts.site.isPaired(user),
+        mayChangeRoles: async (_engine, user) => user === 'root' || parts.site.mayChangeRoles(user),
         engineClosed: () => {},
         routeChanged: id => routes?.publisher.changed(id),
         reached: point => process.isAlive && this.#surroundings.reached(this, point),
