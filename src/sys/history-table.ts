@@ -144,10 +144,13 @@ export class HistoryTable {
 /** Newest first. */
 export async function readHistory(session: SysSession, query: HistoryQuery): Promise<StoredHistoryEvent[]> {
   const rows = await session.query(
-    `SELECT * FROM __obs_history WHERE id < ? AND module = coalesce(?, module) AND tenant IS coalesce(?, tenant)
+    `SELECT * FROM __obs_history WHERE id < ? AND module = coalesce(?, module)
+     AND (tenant IS coalesce(?, tenant)
+       OR event = 'COLD_PROMOTION' AND instr(' ' || (detail ->> 'changed') || ' ', ' ' || ? || ' '))
      AND time BETWEEN ? AND ? ORDER BY id DESC LIMIT ?`,
     query.beforeId ?? Number.MAX_SAFE_INTEGER,
     query.module,
+    query.tenant,
     query.tenant,
     query.since ?? 0,
     query.until ?? Number.MAX_SAFE_INTEGER,

@@ -21,6 +21,8 @@ export interface ClusterEvent extends ServerEventInfo {
 export interface ArchivedEvents {
   /** Oldest first. `site` is the name of the site that recorded the event. */
   readonly events: readonly (ClusterEvent & { readonly site: string })[];
+  /** Retention may have deleted the events before this time, in microseconds since 1970. 0 if none. */
+  readonly keptSince: number;
   /** Why some archives or objects could not be read. Events may be missing unless this is empty. */
   readonly problems: readonly string[];
   /** Why this site's newest events are not in the archive yet. Null unless the last attempt has failed. */

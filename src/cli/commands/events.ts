@@ -61,6 +61,8 @@ export function addEvents(program: CliCommand): void {
         output.note(
           `These are the newest ${limit}. For earlier ones, add --until ${momentText(events[0]?.time ?? 0)}`,
         );
+      if (since !== undefined && since < state.keptSince)
+        output.note(`Retention may have deleted other sites' events before ${momentText(state.keptSince)}`);
       for (const problem of state.problems) output.note(`Archived events may be missing: ${problem}`);
       if (state.writeProblem !== null)
         output.note(`This site's newest events are not archived yet: ${state.writeProblem}`);
@@ -70,7 +72,7 @@ export function addEvents(program: CliCommand): void {
 /** The site's own events are wanted most when something is broken. */
 function unread(error: unknown): ArchivedEvents {
   if (!isObError(error)) throw error;
-  return { events: [], problems: [error.message], writeProblem: null };
+  return { events: [], keptSince: 0, problems: [error.message], writeProblem: null };
 }
 
 function row(event: ClusterEvent & { readonly site?: string }): string[] {

@@ -153,7 +153,8 @@ export class Erasure {
       ...sites,
       ...(cleanup?.awaitsSites === true ? (this.#ports.site().readers ?? []).map(readerPlace) : []),
     ];
-    if (record.kind === 'erased' && !planOnly) places.push(...(await this.#events.erase(entry, places)));
+    if (record.kind === 'erased' && !planOnly)
+      places.push(...(await this.#events.erase(entry, places, abandon)));
     if (planOnly || (places.some(isPending) && !abandon)) return places;
     await store.amend(incarnation, now => (now.record === record ? { cleanup: undefined } : {}));
     return places.map(place => (isPending(place) ? { ...place, state: 'manual' } : place));

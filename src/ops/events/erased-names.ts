@@ -38,5 +38,9 @@ function withoutName<Event extends Named>(event: Event, name: string): Event {
 /** The words of an event that are certainly names of tenants. */
 export function namesIn({ tenant, detail }: Named): string[] {
   const changed = String(detail['changed'] ?? '').split(' ');
-  return [tenant ?? '', ...changed.map(word => word.replace(/^-/, ''))].filter(word => /^[\w-]+$/.test(word));
+  const template = /(?:^| )template=(\S+)/.exec(String(detail['arguments']))?.[1];
+  const login = detail['via'] === 'sql' ? /@([^@]+)$/.exec(String(detail['caller']))?.[1] : undefined;
+  return [tenant ?? '', template ?? '', login ?? '', ...changed.map(word => word.replace(/^-/, ''))].filter(
+    word => /^[\w-]+$/.test(word),
+  );
 }

@@ -17,7 +17,7 @@ import {
   EventObjects,
   type EventRecord,
 } from '../../archive/events/objects.ts';
-import { isSameArchive, publicLocation } from '../../archive/store/location.ts';
+import { isSameArchive, publicLocation, type StoreAccess } from '../../archive/store/location.ts';
 import { failureOf } from '../../base/errors.ts';
 import { tenantId } from '../../base/scalars.ts';
 import { SerialQueue } from '../../base/serial-queue.ts';
@@ -45,7 +45,7 @@ export class EventArchive {
   /** The records whose names have been removed once, while other places were pending. */
   readonly #erased = new WeakSet<object>();
   #chosen = { state: '', locations: [] as readonly EventLocation[] };
-  /** The `#state` as of which the archive is complete. */
+  /** The `#state` as of which the archive is complete, or has refused this standby site. */
   #written = '';
   #dueAt: number | null = null;
   /** In microseconds since 1970. */
@@ -73,7 +73,7 @@ export class EventArchive {
   /** Writes the new events once they have waited for others, or `now`. Rejects only with a fatal error. */
   async send(when: 'due' | 'now'): Promise<void> {
     const { clock, history } = this.#ports;
-    const location = this.#locations[0]?.location;
+    const { location, isOwn } = this.#locations[0] ?? {};
     this.#work.retain(each => each === location);
     if (this.#written === this.#state) return;
     if (location === undefined) {
@@ -82,7 +82,13 @@ export class EventArchive {
     }
     this.#dueAt ??= clock.now() + eventArchiveDelayMs;
     if (when === 'due' && (clock.now() < this.#dueAt || !this.#work.isDue(location))) return;
-    await this.#work.run(location, () => this.#turns.run(() => this.#write(location)));
+    const state = this.#state;
+    // A paired site's directory may be an unrelated one here, or an empty mount point.
+    const access = isOwn === false && publicLocation(location).startsWith('file:') ? 'existing' : 'read';
+    await this.#work.run(location, () => this.#turns.run(() => this.#write(location, access)));
+    // A standby site's keys may only read, so it tries again only with its next event.
+    if (isOwn === false && this.#work.failures.get(location)?.error.code === 'OBS_ARCHIVE_DENIED')
+      [this.#written, this.#dueAt] = [state, null];
   }
 
   /** The newest archived events that match, without those that this site's history has. */
@@ -90,7 +96,10 @@ export class EventArchive {
     const { store, stores, history } = this.#ports;
     if (store.number === 0) await store.update();
     const matches = (each: EventRecord): boolean =>
-      each.module === (module ?? each.module) && each.tenant === (tenant ?? each.tenant);
+      each.module === (module ?? each.module) &&
+      (tenant === null ||
+        each.tenant === tenant ||
+        (each.event === 'COLD_PROMOTION' && namesIn(each).includes(tenant)));
     const found = new Map<string, EventRecord>();
     const problems = new Set<string>();
     const readAt = async ({ location }: EventLocation): Promise<void> => {
@@ -122,20 +131,22 @@ export class EventArchive {
         };
       });
     const [failure] = this.#work.failures.values();
-    return { events, problems: [...problems], writeProblem: failure?.error.message ?? null };
+    const keptSince = this.#locations.length === 0 ? 0 : this.#keptSince;
+    return { events, keptSince, problems: [...problems], writeProblem: failure?.error.message ?? null };
   }
 
   /**
    * Removes an erased tenant's names from the history and the archives, and returns the archives at which
    * that has not succeeded. `others` is the state of the erasure's other places. While one is pending, a
    * paired site may still archive the name, so the work is done once at first, and again at the end.
+   * `isLast` says that no attempt will follow.
    */
-  async erase(entry: Entry, others: readonly ErasedPlace[]): Promise<ErasedPlace[]> {
+  async erase(entry: Entry, others: readonly ErasedPlace[], isLast: boolean): Promise<ErasedPlace[]> {
     const { store, history, failures } = this.#ports;
     const { record, cleanup, locations: used = [] } = entry;
     const pending = new Set(others.flatMap(({ place, state }) => (state === 'pending' ? place : [])));
     const names = cleanup?.names ?? [];
-    if (names.length === 0 || (pending.size > 0 && this.#erased.has(record))) return [];
+    if (names.length === 0 || (!isLast && pending.size > 0 && this.#erased.has(record))) return [];
     const namesakes = store.entries
       .flatMap(each => tenantOf(each) ?? [])
       .filter(({ incarnation, name }) => incarnation !== keyOf(record) && names.includes(name));
@@ -157,8 +168,10 @@ export class EventArchive {
     return this.#turns.run(async () => {
       for (const name of names) await history.rewrite(name, change);
       const places: ErasedPlace[] = [];
+      let isSkipped = false;
       for (const { location, isOwn } of locations) {
         const place = `archive ${publicLocation(location)}`;
+        isSkipped ||= pending.has(place);
         if (pending.has(place)) continue;
         const onDamaged = ({ message }: Error): void =>
           void places.push({ place, state: 'manual', detail: `its events may have the name: ${message}` });
@@ -170,7 +183,8 @@ export class EventArchive {
         const error = isOwn ? await failureOf(erasing) : await failures.attempt('erase events', erasing);
         if (error) places.push({ place, state: 'pending', detail: `its events: ${error.message}` });
       }
-      this.#erased.add(record);
+      // A retry lists only what it visits, so it may be left out only if there is nothing to list.
+      if (!isSkipped && places.length === 0) this.#erased.add(record);
       return places;
     });
   }
@@ -211,25 +225,31 @@ export class EventArchive {
     return ownKeepMs(this.#ports.store.site(this.#ports.siteId));
   }
 
-  async #write(location: string): Promise<void> {
-    const { history, clock, siteId, failures } = this.#ports;
-    const [state, keepMs] = [this.#state, this.#keepMs];
+  /** The start of this site's own retention window. */
+  get #keptSince(): number {
+    const keepMs = this.#keepMs;
+    return keepMs === null ? 0 : Math.max(0, earliestWall(this.#ports.clock) - keepMs * 1_000);
+  }
+
+  async #write(location: string, access: StoreAccess): Promise<void> {
+    const { history, siteId, failures } = this.#ports;
     // Retention would delete older events again.
-    const since = keepMs === null ? 0 : earliestWall(clock) - keepMs * 1_000;
+    const [state, since] = [this.#state, this.#keptSince];
+    const write = async (objects: EventObjects, archive: ObjectStore): Promise<void> => {
+      let listed = await objects.list(siteId);
+      history.archivedId = await this.#archivedId(listed);
+      for (let isFirst = true; ; isFirst = false) {
+        const rows = await history.evidenceAfter(history.archivedId, since);
+        const last = rows.at(-1);
+        if (last === undefined) break;
+        if (!isFirst) listed = await objects.list(siteId);
+        await objects.append(siteId, listed, this.#recordsOf(rows));
+        history.archivedId = last.id;
+      }
+      await failures.attempt('delete old events', this.#expire(objects, archive, since));
+    };
     if (this.#written !== state && (await history.hasEvidence(since)))
-      await this.#using(location, async (objects, archive) => {
-        let listed = await objects.list(siteId);
-        history.archivedId = await this.#archivedId(listed);
-        for (let isFirst = true; ; isFirst = false) {
-          const rows = await history.evidenceAfter(history.archivedId, since);
-          const last = rows.at(-1);
-          if (last === undefined) break;
-          if (!isFirst) listed = await objects.list(siteId);
-          await objects.append(siteId, listed, this.#recordsOf(rows));
-          history.archivedId = last.id;
-        }
-        await failures.attempt('delete old events', this.#expire(objects, archive, since));
-      });
+      await this.#using(location, write, access);
     [this.#written, this.#dueAt] = [state, null];
   }
 
@@ -272,12 +292,13 @@ export class EventArchive {
   #using(
     location: string,
     use: (objects: EventObjects, archive: ObjectStore) => Promise<void>,
+    access: StoreAccess = 'read',
   ): Promise<void> {
     const { withArchive, clock } = this.#ports;
     const unique = (): string => {
       this.#objectsWritten += 1;
       return `${clock.wall()}-${this.#objectsWritten}`;
     };
-    return withArchive(location, archive => use(new EventObjects(archive, unique), archive));
+    return withArchive(location, archive => use(new EventObjects(archive, unique), archive), access);
   }
 }

@@ -53,7 +53,10 @@ function outageStart({ operation, certificate, order }: RoleRow): number | null 
   return certificate?.lastContact ?? null;
 }
 
-/** The cold tenants that one transaction promotes share an event, which has the longest of their outages. */
+/**
+ * The cold tenants that one transaction promotes share as few events as their names need. Each has the
+ * longest of the transaction's outages.
+ */
 export function coldPromotionEvents(
   changes: readonly (readonly [before: RoleRow, after: RoleRow])[],
   address: string,
@@ -68,19 +71,25 @@ export function coldPromotionEvents(
   const [first] = promoted;
   if (first === undefined) return [];
   const starts = promoted.flatMap(({ start }) => start ?? []);
-  let length = 0;
-  const named = promoted
-    .map(({ tenant }) => tenant)
-    .filter(name => (length += name.length + 1) <= eventTextMax);
+  const parts: string[][] = [];
+  for (const { tenant } of promoted) {
+    const last = parts.at(-1);
+    if (last !== undefined && [...last, tenant].join(' ').length <= eventTextMax) last.push(tenant);
+    else parts.push([tenant]);
+  }
   const detail = {
-    tenants: promoted.length,
-    changed: named.join(' '),
     operation: first.order === undefined ? 'switchover' : 'failover',
     ...(first.order?.automatic && { trigger: 'automatic' }),
     ...span('outageMs', starts.length === promoted.length ? Math.min(...starts) : null, time),
   };
   const event = { module: 'ROLE', event: 'COLD_PROMOTION', tenantId: sysTenantId, tenant: null };
-  return [{ uuid: `promotion ${first.id}`, time, address, ...event, detail }];
+  return parts.map((names, index) => ({
+    uuid: `promotion ${first.id} ${time} ${index}`,
+    time,
+    address,
+    ...event,
+    detail: { tenants: names.length, changed: names.join(' '), ...detail },
+  }));
 }
 
 function protectionEvents(before: RoleRow, after: RoleRow, now: number): NewEvent[] {

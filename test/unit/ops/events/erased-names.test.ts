@@ -29,3 +29,12 @@ test("the tenant's own event loses its name and its paths, and keeps the rest", 
 test('a pattern is no name', () => {
   expect(namesIn({ tenant: null, detail: { changed: 't* -t1' } })).toEqual(['t1']);
 });
+
+test("a sign-up's template and the tenant of an SQL login are names, and a token's name is none", () => {
+  const names = (via: string) =>
+    namesIn({ tenant: 'new', detail: { via, caller: 'root@acme', arguments: 'new template=base' } });
+  expect([names('sql'), names('token')]).toEqual([
+    ['new', 'base', 'acme'],
+    ['new', 'base'],
+  ]);
+});

@@ -150,3 +150,11 @@ test('the degrades of one server are listed as one event, except when asked for 
   ]);
   expect(await names({ module: 'AUDIT' })).toEqual([]);
 });
+
+test("a tenant's events include the cold promotions that name it", async () => {
+  log.start();
+  log.record({ ...audit('COLD_PROMOTION'), module: 'ROLE', detail: { changed: 'shop blog' } });
+  await log.stop();
+  const found = await Promise.all(['shop', 'blog', 'sho'].map(tenant => names({ tenant })));
+  expect(found).toEqual([['COLD_PROMOTION'], ['COLD_PROMOTION'], []]);
+});

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
-import { roleEvents } from '../../../../src/ops/events/role-events.ts';
+import { eventTextMax } from '../../../../src/ops/events/limits.ts';
+import { coldPromotionEvents, roleEvents } from '../../../../src/ops/events/role-events.ts';
 
 const standby = kind => ({ tenant: 'shop', role: 'STANDBY', epoch: 1, fenced: null, operation: { kind } });
 const primary = { tenant: 'shop', role: 'PRIMARY', epoch: 2, fenced: null, operation: null };
@@ -42,4 +43,18 @@ test('the end of a span without protection has its length, also if a new mode en
     { event: 'PROTECTION_RESTORED', detail: { unprotectedMs: 3_000 } },
     { event: 'PROTECTION_MODE', detail: { unprotectedMs: 3_000 } },
   ]);
+});
+
+test('the events of a cold promotion name every tenant', () => {
+  const names = Array.from({ length: 200 }, (_, index) => `tenant-${index}`);
+  const before = { ...standby('switchover'), operation: null, handover: { id: 'one', time: 0 } };
+  const events = coldPromotionEvents(
+    names.map(tenant => [before, { ...primary, tenant }] as const),
+    'a:1',
+    9,
+  );
+  const texts = events.map(({ detail }) => String(detail['changed']));
+  expect(texts.join(' ')).toBe(names.join(' '));
+  expect(texts.filter(text => text.length > eventTextMax)).toEqual([]);
+  expect(new Set(events.map(({ uuid }) => uuid)).size).toBe(events.length);
 });
