@@ -360,9 +360,12 @@ export class RouteWatcher implements RouteSource {
     while (this.#isUnsaved) {
       this.#isUnsaved = false;
       try {
+        // The next start would take a part of a site's routes for all of them.
         await writeRouteCache(
           path,
-          this.#sites.map(({ urls, routes }) => ({ urls: [...urls], routes: routes.all() })),
+          this.#sites
+            .filter(({ isPartial }) => !isPartial)
+            .map(({ urls, routes }) => ({ urls: [...urls], routes: routes.all() })),
         );
         this.#hasSaveFailed = false;
       } catch (error) {

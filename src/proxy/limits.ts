@@ -61,7 +61,7 @@ export const checkMs = 10_000;
 export const exactDigestsPerReport = 50;
 export const sampleWeight = 128;
 export const digestsPerReportMax = 2_000;
-/** The sign-ups that a proxy passes on at a time. */
+/** The sign-ups that a proxy passes on to one pair at a time. */
 export const signUpsMax = 1_000;
 /** How long a sign-up may take. Transient errors are reported before a client's attempt of 10 s has ended. */
 export const signUpMs = 60_000;

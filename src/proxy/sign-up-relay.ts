@@ -89,7 +89,8 @@ export class SignUpRelay {
   /** By the identity of a template: its newest epoch, and when a sign-up first saw that. */
   readonly #epochs = new Map<string, { readonly epoch: number; readonly at: number }>();
   readonly #names: SignUpNames;
-  #running = 0;
+  /** The sign-ups in progress at each pair. Those whose pair is not known yet are under null. */
+  readonly #running = new Map<string | null, number>();
 
   constructor(options: SignUpRelayOptions) {
     this.#options = options;
@@ -115,18 +116,22 @@ export class SignUpRelay {
     }
   }
 
-  async #relay(token: string, body: Body): Promise<unknown> {
-    if (this.#running >= signUpsMax) throw new ObError('OBS_LIBSQL_FULL', { what: 'another sign-up' });
-    this.#running += 1;
+  #relay(token: string, body: Body): Promise<unknown> {
+    const pairs = this.#options.pairs();
+    if (hasSeveral(pairs)) return this.#relayAmongPairs(token, body);
+    const [pair = ''] = pairs.values();
+    return this.#attempt(token, body, pair, (server, signal) => askForSignUp({ ...server, body, signal }));
+  }
+
+  /** Each pair has its own limit, so a hung one refuses no sign-up of another. Throws OBS_LIBSQL_FULL. */
+  async #counted<Result>(pair: string | null, run: () => Promise<Result>): Promise<Result> {
+    const running = (): number => this.#running.get(pair) ?? 0;
+    if (running() >= signUpsMax) throw new ObError('OBS_LIBSQL_FULL', { what: 'another sign-up' });
+    this.#running.set(pair, running() + 1);
     try {
-      const pairs = this.#options.pairs();
-      if (hasSeveral(pairs)) return await this.#relayAmongPairs(token, body);
-      const [pair = ''] = pairs.values();
-      return await this.#attempt(token, body, pair, (server, signal) =>
-        askForSignUp({ ...server, body, signal }),
-      );
+      return await run();
     } finally {
-      this.#running -= 1;
+      this.#running.set(pair, running() - 1);
     }
   }
 
@@ -136,13 +141,15 @@ export class SignUpRelay {
     pair: string,
     send: SignUpAttempts<unknown>['send'],
   ): Promise<unknown> {
-    return attemptSignUp({
-      servers: () => this.#serversFor(template, token, pair),
-      send,
-      timeoutMs: signUpMs,
-      patienceMs: signUpPatienceMs,
-      awaitsToken: () => this.#hasJustMoved(template),
-    });
+    return this.#counted(pair, () =>
+      attemptSignUp({
+        servers: () => this.#serversFor(template, token, pair),
+        send,
+        timeoutMs: signUpMs,
+        patienceMs: signUpPatienceMs,
+        awaitsToken: () => this.#hasJustMoved(template),
+      }),
+    );
   }
 
   async #relayAmongPairs(token: string, body: Body): Promise<unknown> {
@@ -154,7 +161,7 @@ export class SignUpRelay {
     const original = { name, template, secret, untilScn: isCount(untilScn) ? scn(untilScn) : undefined };
     const request: NameRequest = {
       name,
-      pair: await this.#pairOf(template),
+      pair: await this.#counted(null, () => this.#pairOf(template)),
       resultFor: identity => this.#options.resultFor(original, identity),
     };
     let mayExist = true;

@@ -329,12 +329,13 @@ async function addToProxy(joining: Joining): Promise<undefined> {
     output.result({ ok: true, joined: true, sites: [] }, `${path} already has the sites of this invitation.`);
   else {
     const { sites, names } = await withRetries(joining, () => machine.fetchSites(claimed, true));
+    await steps.mustHaveNewNames(path, sites, names);
     const renewed = await steps.addPair(path, pair, sites);
     output.result(
       { ok: true, joined: true, sites: names, renewed },
       renewed
         ? `Renewed ${names.join(', ')} in ${path}. Restart the proxy, and then revoke its earlier token there.`
-        : `Added ${names.join(', ')} to ${path}. A running proxy serves their tenants within seconds.`,
+        : `Added ${names.join(', ')} to ${path}. A running proxy serves their tenants within seconds, unless it is in a fleet: it then serves only the clusters that the fleet assigns to it.`,
     );
   }
   await steps.dropClaim(claimed);

@@ -30,7 +30,7 @@ import { listening } from '../network/listening.ts';
 import type { ProxySite } from '../proxy/config.ts';
 
 export { parseInvitation } from '../../ops/site/invitation-text.ts';
-export { addPair, hasPair, pairNameOf } from '../proxy/added-pair.ts';
+export { addPair, hasPair, mustHaveNewNames, pairNameOf } from '../proxy/added-pair.ts';
 export { inheritNotifyUrl } from './inherited-url.ts';
 export { type Invitation, readText, writePrivate };
 

@@ -3,10 +3,14 @@
  * comments, its mode and its group.
  */
 import { open, realpath, rename, rm, stat } from 'node:fs/promises';
-import { dirname } from 'node:path';
+import { dirname, join } from 'node:path';
 import { parseDocument } from 'yaml';
 import { ObError } from '../../base/errors.ts';
+import { readRouteCache } from '../../client/route-cache.ts';
+import { RouteWatcher } from '../../client/route-watcher.ts';
 import { type Invitation, refusedError } from '../../ops/site/invitation-text.ts';
+import { nodeClock } from '../../platform/clock.ts';
+import { silentLogger } from '../../platform/logger.ts';
 import { readSource } from '../config/file.ts';
 import { onFile } from '../joining/private-file.ts';
 import { type ProxySite, readProxyConfig } from './config.ts';
@@ -23,6 +27,38 @@ export async function hasPair(path: string, pair: string): Promise<boolean> {
   if (sites.some(each => each.pair === pair)) return true;
   if ((await stat(path)).uid === process.getuid?.()) return false;
   throw new ObError('OBS_CLI_USAGE', { what: `run this command as the user who owns ${path}` });
+}
+
+/**
+ * Throws if a new pair has a site with the name of one that the proxy serves, since a login names its site.
+ * The file has no names, so the sites are asked, and the route cache stands in for those that are down.
+ */
+export async function mustHaveNewNames(
+  path: string,
+  added: readonly ProxySite[],
+  names: readonly string[],
+): Promise<void> {
+  const { sites, cacheFile } = readProxyConfig(path);
+  const isAdded = ({ id }: { id: string }): boolean => added.some(each => each.id === id);
+  if (sites.some(isAdded)) return;
+  const options = { cacheFile: null, ignoreLocalConfig: true, clock: nodeClock, logger: silentLogger };
+  const watcher = new RouteWatcher({ sites, ...options });
+  await watcher.start();
+  await watcher.stop();
+  // The second is the cache of the systemd service.
+  const files = [cacheFile, join(dirname(path), 'routes.json')];
+  const cached = (await Promise.all(files.map(file => readRouteCache(file).catch(() => []))))
+    .flat()
+    .flatMap(({ routes }) => routes.catalog?.site ?? [])
+    .filter(({ id }) => sites.some(each => each.id === id));
+  const taken = [...watcher.table().sites, ...cached].find(
+    site => !isAdded(site) && names.includes(site.clusterName),
+  );
+  if (taken !== undefined)
+    throw refusedError(
+      `this proxy already serves another site named ${taken.clusterName}`,
+      'give one of the two sites another clusterName and repeat the command, or give that pair its own proxy',
+    );
 }
 
 /** Returns true if the file had one of the sites. They then stay in that pair, with new credentials. */

@@ -16,6 +16,7 @@ import { RouteFeed } from '../../../src/ops/config-server/route-feed.ts';
 import { nodeClock } from '../../../src/platform/clock.ts';
 import { silentLogger } from '../../../src/platform/logger.ts';
 import { signUrls } from '../../../src/platform/signed-urls.ts';
+import { mustHaveNewNames } from '../../../src/server/proxy/added-pair.ts';
 import { catalog, link, route, site } from '../../support/route-records.ts';
 
 let cacheFile: string;
@@ -296,4 +297,31 @@ test("a remote site's wildcard and loopback addresses do not mean this machine",
     configServers: ['https://a2.example.com:2886'],
     servers: [{ sqlAddress: 'a1.example.com:2881' }],
   });
+});
+
+test("a part of a site's first routes is not cached", async () => {
+  const tenants = Array.from({ length: 2_000 }, (_, n) => route('a', { tenantId: 1002 + n, name: `t${n}` }));
+  const [a, b] = [await configServer('a', tenants), await configServer('b')];
+  const page = a.feed.watch.bind(a.feed);
+  a.feed.watch = body => (body.cursor === null ? page(body) : new Promise(() => {}));
+  const first = await watch([[a.url], [b.url]], { longMs: 60_000 });
+  await expect.poll(() => first.table().sites.length).toBe(2);
+  await first.stop();
+  a.reply = 'down';
+  expect(epochs(await watch([[a.url], [b.url]]))).toEqual(['b1']);
+});
+
+test("a proxy gets no pair with one of its sites' names, also while that site is down", async () => {
+  const server = await configServer('a');
+  const path = `${cacheFile}.yaml`;
+  const entry = { id: 'a', urls: [server.url], token: 'right', key: '0'.repeat(64) };
+  writeFileSync(path, JSON.stringify({ sites: [entry] }), { mode: 0o600 });
+  const { clusterName } = site('a');
+  const add = (id: string, name: string) => mustHaveNewNames(path, [{ ...entry, id }], [name]);
+  await expect(add('b', clusterName)).rejects.toThrow(`another site named ${clusterName}`);
+  await expect(add('b', 'other')).resolves.toBeUndefined();
+  await expect(add('a', clusterName)).resolves.toBeUndefined();
+  await (await watch([[server.url]])).stop();
+  server.reply = 'down';
+  await expect(add('b', clusterName)).rejects.toThrow(`another site named ${clusterName}`);
 });

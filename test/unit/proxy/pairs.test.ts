@@ -2,7 +2,7 @@
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { json } from 'node:stream/consumers';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { ObError } from '../../../src/base/errors.ts';
 import { nodeClock } from '../../../src/platform/clock.ts';
 import { silentLogger } from '../../../src/platform/logger.ts';
@@ -12,6 +12,8 @@ import { SignUpNames } from '../../../src/proxy/sign-up-names.ts';
 import { SignUpRelay } from '../../../src/proxy/sign-up-relay.ts';
 import { route, site } from '../../support/route-records.ts';
 import { tableOf } from '../../support/test-proxy.ts';
+
+vi.mock('../../../src/proxy/limits.ts', async original => ({ ...(await original()), signUpsMax: 2 }));
 
 const pairs = pairsOf([{ id: 'rome' }, { id: 'oslo' }, { id: 'paris', pair: 'second' }]);
 const named = (id: string, name: string, fields = {}) => route(id, { name, identity: name, ...fields });
@@ -28,7 +30,7 @@ async function listen(serve): Promise<string> {
 }
 
 /** Each site accepts its own name as a token. */
-async function start(table) {
+async function start(table, hung = new Map()) {
   const calls: string[] = [];
   const serverOf = async (id: string) => ({
     site: id,
@@ -36,6 +38,7 @@ async function start(table) {
     url: await listen(async (request, response) => {
       const [token, { name }] = [request.headers.authorization.slice(7), await json(request)];
       calls.push(`${id} got ${token} for ${name ?? 'nothing'}`);
+      await hung.get(id);
       const code = token === id ? name === undefined && 'OBS_API_ARGUMENTS' : 'OBS_API_UNAUTHORIZED';
       response.end(JSON.stringify(code ? { error: new ObError(code) } : { kind: 'result', value: id }));
     }),
@@ -134,4 +137,16 @@ test("a pair is told nothing of another's servers and tenants", () => {
     { twoPrimaries: ['acme', 'moving'], blocklist: [atRome] },
     { twoPrimaries: ['globex', 'moving'], blocklist: [atParis] },
   ]);
+});
+
+test('a hung pair uses up only its own limit of sign-ups', async () => {
+  const { promise, resolve } = Promise.withResolvers();
+  const { calls, signUp } = await start(tableWith(), new Map([['rome', promise]]));
+  const waiting = ['one', 'two'].map(name => signUp(name, 'italy', 'rome'));
+  await vi.waitUntil(() => calls.length === 2, 30_000);
+  expect(await signUp('three', 'italy', 'rome')).toMatchObject({ code: 'OBS_LIBSQL_FULL' });
+  expect(await signUp('acme', 'france', 'paris')).toBe('paris');
+  resolve();
+  expect(await Promise.all(waiting)).toEqual(['rome', 'rome']);
+  expect(await signUp('three', 'italy', 'rome')).toBe('rome');
 });
