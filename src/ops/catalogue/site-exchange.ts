@@ -125,8 +125,8 @@ export class SiteExchange {
   }
 
   /**
-   * A reader learns of tenants, drops and erasures, and nothing of tokens, settings or archives. Its own
-   * records are confirmed, so that it stops sending them, and are ignored.
+   * A reader gets the records of tenants, drops and erasures, without their archives, and no other kind. Its
+   * own records are confirmed, so that it stops sending them, and are ignored.
    */
   serveReader(user: string, request: unknown): Message {
     const { store } = this.#ports;

@@ -230,7 +230,8 @@ export class Invitations implements InvitationOperations {
       const secret = newCredential(random, { id, pins: [ports.pin, request.pin], isReader });
       if (isReader)
         return { invitations, readers: withReader(state.readers ?? [], { site: invitee, secret }) };
-      const third = partnersOf(state.pairings).some(({ site }) => site !== invitee) && { isThird: true };
+      const replaced = lost && pairingOfLost(state, lost);
+      const isThird = replaced ? replaced.isThird === true : partnersOf(state.pairings).length > 0;
       const failover = stored.autoFailover && withAutoFailover(clock.wall());
       const inherited = lost && {
         replaced: lost.ids,
@@ -239,7 +240,7 @@ export class Invitations implements InvitationOperations {
       const pairing = {
         ...issuedPairing(invitee, secret),
         isMutual: true,
-        ...third,
+        ...(isThird && { isThird }),
         ...failover,
         ...inherited,
       };
@@ -304,7 +305,7 @@ export class Invitations implements InvitationOperations {
     const { clock } = this.#options;
     const paired = this.proxies.pairings;
     const site =
-      paired.find(({ from }) => from === null)?.site ??
+      this.proxies.required.find(({ from }) => from === null)?.site ??
       this.#kept().find(
         each =>
           each.kind === 'site' &&

@@ -51,9 +51,14 @@ export class ProxyAdmission {
     return this.#options.store.state.pairings.filter(({ secret }) => isPinned(secret));
   }
 
+  /** A joining proxy needs these. It learns of a third site later, if that has not called this one yet. */
+  get required(): readonly Pairing[] {
+    return this.pairings.filter(({ from, isThird }) => from !== null || isThird !== true);
+  }
+
   /** Gives a joining proxy a token of this name at every site. */
   admit(token: string): Promise<unknown[]> {
-    return Promise.all([this.#withNewToken(token), ...this.pairings.map(each => this.#ask(each, { token }))]);
+    return Promise.all([this.#withNewToken(token), ...this.required.map(each => this.#ask(each, { token }))]);
   }
 
   /** Serves a running proxy. A site that does not respond is left for its next request. */

@@ -14,6 +14,7 @@ import { placeOf } from '../../base/location.ts';
 import { pairingsMax, reconcileMsPerTenant, standbyReportMs } from './limits.ts';
 import type { Observation } from './reconcile-core.ts';
 import { type Pairing, type SiteState, withPairing } from './site-store.ts';
+import { withHeir } from './third-site-core.ts';
 
 export type ArchivePairing = Pairing & { readonly archive: string };
 
@@ -153,8 +154,12 @@ export function countableAmong(
 }
 
 /** The state after the operator has ended a pairing. */
-export function unpaired(state: SiteState, { site, from, archive }: Pairing): Partial<SiteState> {
-  const pairings = state.pairings.filter(each => each.site !== site);
+export function unpaired(state: SiteState, ended: Pairing): Partial<SiteState> {
+  const { site, from, archive } = ended;
+  const pairings = withHeir(
+    state.pairings.filter(each => each.site !== site),
+    ended,
+  );
   if (from !== null || archive === null) return { pairings };
   const places = new Set([...(state.unfollowedArchives ?? []), placeOf(archive)]);
   return { pairings, unfollowedArchives: [...places].slice(-pairingsMax) };

@@ -11,6 +11,21 @@ import type { Pairing, Reader, SiteState } from './site-store.ts';
 export const partnersOf = (pairings: readonly Pairing[]): Pairing[] =>
   pairings.filter(({ secret, pattern, isThird }) => isPinned(secret) && pattern === '*' && isThird !== true);
 
+/** The partners that accept an introduction from this site. The pair accepts none from its third site. */
+export function partnersToMeet(pairings: readonly Pairing[]): Pairing[] {
+  const partners = partnersOf(pairings);
+  return partners.length > 1 && partners.some(({ isIntroduced }) => isIntroduced) ? [] : partners;
+}
+
+/** The pairings after one has ended. If that was the last partner, a sole third site takes its place. */
+export function withHeir(remaining: readonly Pairing[], ended: Pairing): readonly Pairing[] {
+  const [heir, ...others] = remaining.filter(({ isThird, pattern }) => isThird === true && pattern === '*');
+  const isVacant = partnersOf([ended]).length > 0 && partnersOf(remaining).length === 0;
+  if (!isVacant || heir === undefined || others.length > 0) return remaining;
+  const { isThird: _, ...partner } = heir;
+  return remaining.map(each => (each === heir ? partner : each));
+}
+
 export const readerOf = ({ readers = [] }: Pick<SiteState, 'readers'>, user: string): Reader | undefined =>
   readers.find(({ secret }) => userOf(secret) === user);
 

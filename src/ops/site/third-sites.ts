@@ -21,7 +21,7 @@ import type { SiteReplacement } from './replacement.ts';
 import type { SiteControlOptions } from './site-control.ts';
 import { addresses } from './site-listing.ts';
 import { issuedPairing, type Pairing, type SiteState, withPairing } from './site-store.ts';
-import { endedKeyOf, partnersOf, thirdSiteOf, withReader } from './third-site-core.ts';
+import { endedKeyOf, partnersOf, partnersToMeet, thirdSiteOf, withReader } from './third-site-core.ts';
 
 const name = z.string().min(1).max(128);
 const replaced = z.array(name).max(replacedSitesMax).readonly();
@@ -74,7 +74,7 @@ export class ThirdSites {
   /** The ids of the other sites that this user may follow. Undefined unless it is a third site's. */
   partnersFor(user: string): string[] | undefined {
     const { state } = this.#options.store;
-    return thirdSiteOf(state, user) && partnersOf(state.pairings).flatMap(({ id }) => id ?? []);
+    return thirdSiteOf(state, user) && partnersToMeet(state.pairings).flatMap(({ id }) => id ?? []);
   }
 
   /** Starts to meet the partners that the site of `via` has listed. */

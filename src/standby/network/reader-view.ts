@@ -2,7 +2,7 @@
  * What a read-only site gets of a tenant: its pages, its log, and the requests that only read. Everything
  * else that a peer can report or request ends here, before it reaches the tenant.
  *
- * Must never pass on an epoch, an acknowledgement, an address or a site id that a reader has sent.
+ * Must never pass on an epoch, an acknowledgement, an address or a site id that a reader has sent (P6).
  */
 import { ObError } from '../../base/errors.ts';
 import type { PeerDescription } from '../../codec/peer-message.ts';

@@ -208,7 +208,7 @@ test("a reader's credential changes nothing at the pair, whatever its holder cla
     });
     expect(await succeed(c, 'status')).toContain('Reads from a');
 
-    // With the standby gone, the reader still gets the log, and its acknowledgements confirm no commit.
+    // P6: with the standby gone, the reader still gets the log, and its acknowledgements confirm no commit.
     world.kill(b);
     const wrote = await Promise.race([world.write(a, 't0'), world.scheduler.sleep(20_000)]);
     expect(wrote).not.toBe(true);

@@ -2,6 +2,12 @@ import { expect, test } from 'vitest';
 import { newCredential, userOf } from '../../../../src/ops/site/credential.ts';
 import { planOf } from '../../../../src/ops/site/reconcile-core.ts';
 import { issuedPairing } from '../../../../src/ops/site/site-store.ts';
+import { Invitations } from '../../../../src/ops/site/invitations.ts';
+import { invitedUser, parseInvitation } from '../../../../src/ops/site/invitation-text.ts';
+import { unpaired } from '../../../../src/ops/site/standby-report-core.ts';
+import { partnersOf, partnersToMeet } from '../../../../src/ops/site/third-site-core.ts';
+import { nodeClock } from '../../../../src/platform/clock.ts';
+import { silentLogger } from '../../../../src/platform/logger.ts';
 import { SimRandom } from '../../../support/sim/random.ts';
 
 const random = new SimRandom(1);
@@ -51,4 +57,65 @@ test.for([
   ['there is no third site', { pairings: [a, { ...b, isIntroduced: undefined }] }],
 ])('a standby keeps its source if %s', ([, changes]) => {
   expect(newSources({ b: 3 }, changes)).toEqual([]);
+});
+
+const namesOf = pairings => pairings.map(({ site }) => site);
+const [d, e] = ['d', 'e'].map(site => pairingWith(site, { isThird: true }));
+
+test('a sole third site takes the place of the last partner', () => {
+  const partnersAfter = (ended, pairings) => namesOf(partnersOf(unpaired({ pairings }, ended).pairings));
+  expect(partnersAfter(a, [a, d])).toEqual(['d']);
+  expect(partnersAfter(a, [a, d, e])).toEqual([]);
+  expect(partnersAfter(a, [a, b, d])).toEqual(['b']);
+  expect(partnersAfter(e, [d, e])).toEqual([]);
+});
+
+test('a third site introduces nobody to the pair', () => {
+  expect(partnersToMeet([a, b, d])).toEqual([]);
+  expect(namesOf(partnersToMeet([a, d]))).toEqual(['a']);
+  expect(namesOf(partnersToMeet([b, d]))).toEqual(['b']);
+});
+
+/** Issues an invitation at a site with these pairings, and uses it. */
+async function redeemAt(pairings, request) {
+  const state = { pairings, invitations: [], proxies: [] };
+  const store = { state, update: async change => void Object.assign(state, change(state)) };
+  const describe = site => ({ user: userOf(pairings.find(each => each.site === site).secret), ids: [] });
+  const invitations = new Invitations({
+    store,
+    ports: {
+      name: 'c',
+      pin: 'c'.repeat(32),
+      advertise: () => 'c1:2882',
+      record() {},
+      describeForProxy: () => ({ name: 'c' }),
+      requestProxyAccess: async from => ({ name: from[0] }),
+    },
+    operations: { revokeToken: async () => {}, createToken: () => ({}), proxyKey: () => ({}) },
+    replacement: () => ({ describe, release: () => ({}), forget() {} }),
+    clock: nodeClock,
+    random,
+    logger: silentLogger,
+  });
+  const { invitation } = await invitations.invite({ validMs: 3_600_000, ...request });
+  const claim = { kind: request.kind, claim: '1'.repeat(64), pin: 'f'.repeat(32) };
+  return { state, given: await invitations.redeem(invitedUser(parseInvitation(invitation)), claim, 'f') };
+}
+
+test('a replacement is of the kind of the site that it replaces', async () => {
+  const partnersAfter = async (invitee, pairings) => {
+    const { state } = await redeemAt(pairings, { kind: 'site', invitee, replace: true });
+    return namesOf(partnersOf(state.pairings));
+  };
+  expect(await partnersAfter('a', [a, pairingWith('b')])).toEqual(['b', 'a']);
+  expect(await partnersAfter('d', [d, e])).toEqual([]);
+});
+
+test('a proxy waits for a partner that has not called yet, but not for a third site', async () => {
+  const request = { kind: 'proxy', invitee: 'app' };
+  const { given } = await redeemAt([a, { ...d, from: null }, e], request);
+  expect(given.sites.map(({ name }) => name)).toEqual(['c', 'a', 'e']);
+  await expect(redeemAt([{ ...a, from: null }], request)).rejects.toMatchObject({
+    code: 'OBS_INVITATION_SITE_PENDING',
+  });
 });
