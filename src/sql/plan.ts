@@ -307,6 +307,8 @@ export interface TableColumn {
   /** MySQL's name of the collation, if one is declared. */
   readonly collation?: string;
   readonly fillsKey?: boolean;
+  /** True if the column takes only the characters of its set. */
+  readonly keepsSet?: boolean;
   readonly notNull: boolean;
   readonly defaultSql: string | null;
   readonly autoIncrement: boolean;

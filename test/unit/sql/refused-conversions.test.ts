@@ -130,18 +130,14 @@ const asDump = (sql: string) =>
     `SET unique_checks = 0, foreign_key_checks = 0; ${sql}; SET unique_checks = 1, foreign_key_checks = 1`,
   );
 
-test.each(['utf8mb3', 'ascii'])(
-  'a column in %s keeps the characters of a dump, and takes no more',
-  async set => {
-    await asDump(
-      `CREATE TABLE t (n INT, s VARCHAR(9), d CHAR(1) DEFAULT '😀') CHARSET ${set}; INSERT INTO t VALUES (1, '😀', '')`,
-    );
-    await rows('ALTER TABLE t DROP d; ALTER TABLE t MODIFY n BIGINT; UPDATE t SET n = 2');
-    await expect(rows("INSERT INTO t VALUES (3, '😀')")).rejects.toMatchObject({ errno: 1366 });
-    await rows("ALTER TABLE t CONVERT TO CHARACTER SET utf8mb4; INSERT INTO t VALUES (3, '😀')");
-    expect(await rows("SELECT n FROM t WHERE s = '😀'")).toEqual([[2], [3]]);
-  },
-);
+test.each(['utf8mb3', 'ascii'])('a column in %s from a dump or from 0.8.0 takes any character', async set => {
+  await asDump(
+    `CREATE TABLE t (n INT, s VARCHAR(9) DEFAULT '男😀') CHARSET ${set}; INSERT INTO t (n) VALUES (1)`,
+  );
+  await rows("UPDATE t SET s = s; UPDATE t SET s = '😀'; ALTER TABLE t MODIFY n BIGINT, MODIFY s TEXT");
+  await rows("INSERT INTO t VALUES (2, '😀')");
+  expect(await rows("SELECT n FROM t WHERE s = '😀'")).toEqual([[1], [2]]);
+});
 
 test("MediaWiki's search index is accepted in MyISAM", async () => {
   await rows('CREATE TABLE mw_searchindex (s TEXT, FULLTEXT (s)) ENGINE = MyISAM');

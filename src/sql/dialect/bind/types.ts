@@ -36,6 +36,8 @@ export interface Collation {
   readonly origin: 'clause' | 'column' | 'connection';
   /** MySQL's name, if it is the collation of a text column, a COLLATE clause or the connection. */
   readonly declared?: string;
+  /** The column that has it takes only the characters of its set. */
+  readonly keepsSet?: boolean;
   /** A `binary` collation that ignores trailing spaces: SQLite's `RTRIM`. */
   readonly pads?: boolean;
   /** It pads, but its column and indexes are stored with SQLite's `BINARY`. */
@@ -359,7 +361,10 @@ export function columnType(
     !pads && declared.kind === 'text' && describeCollation(column.collation ?? '').padsBytes;
   const padding = isStoredUnpadded ? { pads: true, isStoredUnpadded } : pads && { pads };
   const hasCollation = isTextual(declared) && strict && (!isOfView || column.weights !== undefined);
-  const named = isTextual(declared) && !isOfView ? { declared: column.collation ?? 'utf8mb4_bin' } : {};
+  const named =
+    isTextual(declared) && !isOfView
+      ? { declared: column.collation ?? 'utf8mb4_bin', ...(column.keepsSet === true && { keepsSet: true }) }
+      : {};
   return {
     ...declared,
     nullable: !column.notNull && !column.autoIncrement,

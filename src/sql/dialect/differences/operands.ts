@@ -26,9 +26,12 @@ function isRelevance(value: Value): boolean {
 }
 
 export function refuseInexactOperands({ statement }: Binder, name: string, args: readonly Value[]): void {
-  const { declared = '' } = commonCollation(typesOf(args)) ?? {};
+  const { declared = '', origin, keepsSet } = commonCollation(typesOf(args)) ?? {};
   const { characterSet } = describeCollation(declared);
-  if (args.some(arg => arg.kind === 'string' && lacksCharacter(characterSet, arg.text)))
+  if (
+    (origin !== 'column' || keepsSet === true) &&
+    args.some(arg => arg.kind === 'string' && lacksCharacter(characterSet, arg.text))
+  )
     statement.differs(
       `a literal keeps a character that ${characterSet} lacks`,
       'convert the column to utf8mb4',

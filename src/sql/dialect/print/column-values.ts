@@ -21,8 +21,11 @@ import { called, type Fragment, isParameter, quoteCell, quoteText, sql, textOf }
 import { checkedInTrigger } from './type-checks.ts';
 
 /** The collation finds the members of an ENUM or a SET, and its character set may limit a text. */
-export function withCollationOf({ collation }: Pick<Declaration, 'collation'>, type: string): string {
-  const matters = /^(enum|set)\(/.test(type) || isNarrow(collation);
+export function withCollationOf(
+  { collation, keepsSet }: Pick<Declaration, 'collation' | 'keepsSet'>,
+  type: string,
+): string {
+  const matters = /^(enum|set)\(/.test(type) || (keepsSet === true && isNarrow(collation));
   return collation !== undefined && matters ? `${type} collate ${collation}` : type;
 }
 

@@ -4,7 +4,6 @@
  */
 import { describeCollation } from '../../../base/collations.ts';
 import { losesDigits, parseDecimal } from '../../../base/decimal.ts';
-import { isNarrow } from '../../../base/repertoires.ts';
 import { ObError } from '../../../base/errors.ts';
 import { functionPrefix } from '../../../builtins/functions/definition.ts';
 import { memberNamed } from '../../../builtins/values/coercion.ts';
@@ -524,7 +523,7 @@ function asTexts(comparison: Comparison): readonly Fragment[] {
     const text =
       members === undefined ? asText(printer, value) : memberText(printer, value, members, declared);
     const trimmed = trims && value.type.members === undefined ? called('rtrim', text) : text;
-    const mayLack = isPlaceholder(value) && collation?.origin === 'column' && isNarrow(declared);
+    const mayLack = isPlaceholder(value) && collation?.keepsSet === true;
     return mayLack
       ? called(`${functionPrefix}within_set`, trimmed, quoteText(characterSet), printer.acceptance)
       : trimmed;

@@ -365,6 +365,8 @@ export function columnDefinition(cursor: TokenCursor): ColumnDefinition {
   if (set?.toLowerCase() === 'binary' && type.text.startsWith('CHAR'))
     cursor.statement.declaresDifference('a binary CHAR is not padded with zeros', 'use BINARY');
   declared.collation ??= collationOfCharacterSet(cursor.statement, set);
+  if (cursor.statement.isNewDefinition && /^(\w*char|\w*text|enum|set)\b/.test(declared.type ?? ''))
+    declared.keepsSet = true;
   // Outside strict mode, MySQL drops an empty default of a type that takes none.
   if (
     defaultSql === "''" &&

@@ -7,6 +7,7 @@ import { describeCollation } from '../../../base/collations.ts';
 import { hasWords, sqliteTokens } from '../../../base/sqlite-script.ts';
 import { type Declaration, declarationComment, unquoted } from '../../../base/stored-schema.ts';
 import { valueType } from '../../../builtins/values/value-type.ts';
+import { isNarrow } from '../../../base/repertoires.ts';
 import type { TableColumn, TableShape } from '../../plan.ts';
 import { shapeOrThrow } from './alter-table.ts';
 import { warnOfBinaryDefault } from './collation-warnings.ts';
@@ -233,10 +234,12 @@ export const isText = (type: string): boolean => /^(?!JSON).*(CHAR|TEXT)/i.test(
 /** Completes a column that is being declared, with the table's collation unless it names its own. */
 export function withCollation(column: ColumnDefinition, inherited: string | undefined): ColumnDefinition {
   const collation = column.collation === null ? inherited : column.declared.collation;
-  if (!isText(column.type) || collation === undefined) return column;
+  const keepsSet = (column.declared.keepsSet === true && isNarrow(collation)) || undefined;
+  if (!isText(column.type) || collation === undefined)
+    return { ...column, declared: { ...column.declared, keepsSet } };
   const { weights, padsBytes } = describeCollation(collation);
   const hasWeights = /^\w*(char|text)\b/.test(column.declared.type ?? '');
-  const declared = { ...column.declared, collation, weights: hasWeights ? weights : undefined };
+  const declared = { ...column.declared, collation, weights: hasWeights ? weights : undefined, keepsSet };
   const ofBytes = hasWeights && padsBytes ? 'RTRIM' : null;
   return { ...column, declared, collation: column.collation ?? (weights === undefined ? ofBytes : 'NOCASE') };
 }

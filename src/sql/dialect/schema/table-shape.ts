@@ -84,6 +84,7 @@ export async function loadTableShape(query: SchemaQuery, name: string): Promise<
         noDefault,
         isDeclared,
         fillsKey = false,
+        keepsSet,
         bytewise = false,
         caseless = false,
         weights,
@@ -98,6 +99,7 @@ export async function loadTableShape(query: SchemaQuery, name: string): Promise<
         caseless,
         ...(collation === undefined ? {} : { collation }),
         ...(weights === undefined ? {} : { weights }),
+        ...(keepsSet === true && { keepsSet }),
         defaultSql: noDefault === true ? null : column.defaultSql,
       };
     }),

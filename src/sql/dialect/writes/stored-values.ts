@@ -1,7 +1,6 @@
 /** Interprets INSERT and UPDATE values for a column: DEFAULT, an id-generating zero and type conversion. */
 import type { Cell } from '../../../base/cell.ts';
 import { doubleText } from '../../../base/decimal.ts';
-import { isNarrow } from '../../../base/repertoires.ts';
 import { type Vec0Column, vec0Columns } from '../../../base/virtual-table.ts';
 import { nearestEven, numberOfBytes, storedValue } from '../../../builtins/values/coercion.ts';
 import {
@@ -72,10 +71,10 @@ export interface Destination {
 function forDump({ binder }: Printer, typed: TypedColumn): TypedColumn {
   const { column, type } = typed;
   const isLimited =
-    type.kind === 'float' ? type.scale !== undefined : isString(type) && isNarrow(column.collation);
+    type.kind === 'float' ? type.scale !== undefined : column.keepsSet === true && isString(type);
   if (!isLimited || !isOff(binder, 'unique_checks') || !isOff(binder, 'foreign_key_checks')) return typed;
   const typeText = typed.typeText.replace(/\(\d+,/, '(999,');
-  return { ...typed, column: { ...column, collation: 'utf8mb4_bin' }, type: valueType(typeText), typeText };
+  return { ...typed, column: { ...column, keepsSet: false }, type: valueType(typeText), typeText };
 }
 
 export function destinationOf(
