@@ -42,8 +42,8 @@ export interface Declaration {
   /** The column was declared as `INTEGER PRIMARY KEY`, which SQLite fills when an INSERT omits it. */
   readonly fillsKey?: boolean | undefined;
   /**
-   * The column takes only the characters of its set. Without this it takes any: 0.8.0 recorded the table's set
-   * for a column that named only `utf8mb4`, and wrote that set into its dumps.
+   * The column takes only the characters of its set. Without this it takes any: 0.8.0 recorded the table's
+   * set for a column that named only `utf8mb4`, and wrote that set into its dumps.
    */
   readonly keepsSet?: boolean | undefined;
   /** The index stands for a FULLTEXT key. */

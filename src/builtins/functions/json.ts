@@ -23,9 +23,9 @@ import {
 
 const any = Number.POSITIVE_INFINITY;
 
-function parse(name: string, text: Value): Json {
+function parse(name: string, text: Value, keepsZeros = false): Json {
   try {
-    return parseJson(asText(text));
+    return parseJson(asText(text), keepsZeros);
   } catch (error) {
     const why = error instanceof RangeError ? error.message : 'it is not JSON';
     throw new ObError('OBS_SQL_JSON_ARGUMENT', { name, why });
@@ -124,6 +124,7 @@ export const jsonFunctions: ClientFunctions = {
 
 export const jsonVersions: ClientFunctions = {
   json: strict(text => formatJson(parse('cast_as_json', text))),
+  json_with_decimals: strict(text => formatJson(parse('cast_as_json', text, true))),
   json_extract: strict((text, first, ...others) => {
     const document = parse('json_extract', text);
     const paths = [first, ...others].map(path => pathOf('json_extract', path, true));

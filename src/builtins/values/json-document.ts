@@ -16,14 +16,18 @@ function scalarOf(token: string): string {
   return /[.e]/.test(text) ? text : `${text}.0`;
 }
 
-/** Throws a SyntaxError, and a RangeError for a document that is too deep. */
-export function parseJson(text: string): Json {
+/**
+ * With `keepsZeros`, a number with trailing zeros is a DECIMAL, and stays as it is. Throws a SyntaxError,
+ * and a RangeError for a document that is too deep.
+ */
+export function parseJson(text: string, keepsZeros = false): Json {
   JSON.parse(text);
   const tokens = text.match(tokenPattern) ?? [];
   let at = 0;
   const read = (depth: number): Json => {
     if (depth > jsonDepthMax) throw new RangeError('it is too deep');
     const token = tokens[at++] ?? '';
+    if (keepsZeros && /^-?\d+\.\d+0$/.test(token)) return token;
     if (token !== '[' && token !== '{') return scalarOf(token);
     const value = token === '[' ? ([] as Json[]) : new Map<string, Json>();
     while (tokens[at] !== ']' && tokens[at] !== '}') {

@@ -34,7 +34,7 @@ test.each<[string, string, ...unknown[]]>([
   ['DELETE FROM t WHERE k IN (?, 1)', '2^53', LONGLONG(9007199254740993n)],
   ['SELECT id FROM t WHERE i > ANY (SELECT s FROM t)', 'ALL and ANY'],
   ['SELECT id FROM t WHERE (s, i) IN ((1, 2), (3, 4))', 'in a row'],
-  ['SELECT id FROM t WHERE g * 3 = 0.3', 'FLOAT(M,D)'],
+  ['SELECT id FROM t WHERE g * 3 <=> 0.3', 'FLOAT(M,D)'],
   ['SELECT id FROM t WHERE p = 2.5000000000000000001', '15 significant digits'],
   ['SELECT id FROM t WHERE p = ?', '15 significant digits', '2.5000000000000000001'],
   ['DELETE FROM t WHERE i < ?', '15 significant digits', NEWDECIMAL('5.0000000000000000001')],

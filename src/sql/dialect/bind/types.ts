@@ -65,8 +65,8 @@ export interface SqlType {
    * The type of a column whose text is not that of its number: a BIT, or a FLOAT or a DOUBLE with a scale.
    */
   readonly ofColumn?: ValueType | undefined;
-  /** True for a DOUBLE that is computed from a FLOAT(M,D) or a DOUBLE(M,D). */
-  readonly isFromScaled?: true;
+  /** Set for a DOUBLE that is computed from a FLOAT(M,D) or a DOUBLE(M,D). Infinity without a scale. */
+  readonly comparedScale?: number;
   /** True for the result of a condition, which JSON treats as `true` or `false`. */
   readonly isBoolean?: boolean;
   /** A hint for an `unknown` value: the kind of a bound string, or that it is a date in any format. */

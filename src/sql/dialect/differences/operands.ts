@@ -4,11 +4,13 @@ import { describeCollation } from '../../../base/collations.ts';
 import { lacksCharacter } from '../../../base/repertoires.ts';
 import type { Binder } from '../bind/binder.ts';
 import { resultValues, roundsItems } from '../bind/queries.ts';
+import { isFromScaled, largestScale } from '../bind/scaled-floats.ts';
 import { constantOf, isPlaceholder, type Value, wordOf } from '../bind/typed-tree.ts';
-import { commonCollation, type SqlType } from '../bind/types.ts';
+import { commonCollation, isExact, type SqlType } from '../bind/types.ts';
 import { type Arguments, typesOf } from '../operations/operation.ts';
 import { operationOf } from '../operations/table.ts';
 import { call } from '../parse/expressions.ts';
+import { divisionDigits } from '../print/decimals.ts';
 
 const comparisons = /^([<=>]+|between|in|any row|all rows)$/;
 
@@ -49,38 +51,38 @@ export function refuseInexactOperands({ statement }: Binder, name: string, args:
 
 const buildsDocument = /^(cast|json_(array|object|set|insert|replace|array_append|arrayagg|objectagg))$/;
 
-const mayEndInZero = (value: Value): boolean =>
-  value.type.kind === 'decimal' &&
-  (value.kind === 'number' ? /\.\d+0$/.test(value.text) : value.type.scale > 0);
+/** The functions whose DOUBLE has the largest scale of their arguments. A division adds to it. */
+const keepsScale =
+  /^([-+*/%]|negate|unary \+|mod|abs|sum|avg|min|max|if|ifnull|nullif|coalesce|greatest|least|case .*)$/;
+const readsNumber = /^([<>]=?|=|<>|between|in|format|is (not )?null|isnull|count|exists)$/;
 
 /**
  * Returns the type of a call's result, and refuses one that would show other digits than MySQL's. MySQL keeps
- * a DECIMAL's zeros in a document, and compares and writes what it computes from a FLOAT(M,D) at a scale.
+ * more digits of a quotient in a document, and writes what it computes from a FLOAT(M,D) at a scale.
  */
 export function checkingDigits(binder: Binder, name: string, args: readonly Value[], type: SqlType): SqlType {
-  const { statement, options } = binder;
-  if (
-    options.isWrite === true &&
-    type.kind === 'json' &&
-    buildsDocument.test(name) &&
-    args.some(mayEndInZero)
-  )
-    statement.differs(
-      'a DECIMAL loses its trailing zeros in a JSON document',
-      'CAST it AS DOUBLE or AS CHAR',
+  const isDocument = binder.options.isWrite === true && type.kind === 'json' && buildsDocument.test(name);
+  if (isDocument && args.some(arg => arg.type.unrounded === true))
+    binder.statement.differs(
+      'a quotient or an average has fewer digits in a JSON document than in MySQL',
+      'ROUND it to the digits that you want',
     );
-  const isComputed = args.some(arg => arg.type.isFromScaled);
-  const scaled = args.find(arg => arg.type.ofColumn?.kind === 'float')?.type;
-  if (type.kind === 'double')
-    return isComputed || (scaled && type.ofColumn === undefined) ? { ...type, isFromScaled: true } : type;
-  if (isComputed && !/^(is (not )?null|isnull|count|exists)$/.test(name)) refuseScaledResult(binder);
-  return type;
+  const isComputed = args.some(isFromScaled);
+  if (type.kind !== 'double') {
+    const isNumber = readsNumber.test(name) || (name === 'cast' && isExact(type));
+    if (isComputed && !isNumber) refuseScaledResult(binder);
+    return type;
+  }
+  const hasColumn = args.some(arg => arg.type.ofColumn?.kind === 'float');
+  if (!isComputed && (!hasColumn || type.ofColumn !== undefined)) return type;
+  const added = name === '/' || name === 'avg' ? divisionDigits : 0;
+  return { ...type, comparedScale: keepsScale.test(name) ? largestScale(args) + added : Infinity };
 }
 
 export const refuseScaledResult = ({ statement }: Binder): void =>
   statement.differs(
     'a value that is computed from a FLOAT(M,D) or a DOUBLE(M,D) has other digits',
-    'declare the column as a DECIMAL, or CAST it to one first',
+    'declare the column as a DECIMAL, or CAST the value to one first',
   );
 
 /** Whether MySQL holds the texts of this character set in other bytes than those of UTF-8. */

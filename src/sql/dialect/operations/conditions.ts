@@ -1,5 +1,6 @@
 /** Logical operators, comparisons, and the functions that choose one of their arguments. */
 import { hasNumericOffset } from '../../../builtins/values/temporal.ts';
+import { toleranceOf } from '../bind/scaled-floats.ts';
 import {
   type Call,
   childrenOf,
@@ -100,6 +101,14 @@ function compareSpellings(
   );
 }
 
+/** Compares two numbers that are equal if they differ by less than `tolerance`. */
+function compareWithin(tolerance: string, a: Fragment, operator: string, b: Fragment): Fragment {
+  const difference = operator.startsWith('<') ? sql`(${b}) - (${a})` : sql`(${a}) - (${b})`;
+  if (operator === '=' || operator === '<>')
+    return infix(called('abs', difference), operator === '=' ? '<' : '>=', [tolerance], rank.order);
+  return grouped(rank.order, sql`${difference} ${operator.endsWith('=') ? '> -' : '>= '}${tolerance}`);
+}
+
 function compare(printer: Printer, first: Value, operator: string, second: Value): Fragment {
   const spelled =
     compareSpellings(printer, first, operator, second) ??
@@ -122,6 +131,8 @@ function compare(printer: Printer, first: Value, operator: string, second: Value
           at === 0 ? side : sql`(${side})`,
         )
       : comparable(printer, [left, right], isEquality);
+  const tolerance = operator === '<=>' ? undefined : toleranceOf([first, second]);
+  if (tolerance !== undefined) return compareWithin(tolerance, a, operator, b);
   // IS TRUE would hold for any number but 0.
   if (operator === '<=>' && (right.kind === 'true' || right.kind === 'false'))
     return infix(a, 'IS', sql`+${b}`, rank.equality);
@@ -223,6 +234,9 @@ function checkDateList({ binder }: Printer, left: Value, list: readonly Value[])
 }
 
 function inList({ args: [value, ...list], isCondition }: Call, printer: Printer): Fragment {
+  const [only] = list;
+  if (only !== undefined && list.length === 1 && toleranceOf([value, only]) !== undefined)
+    return compare(printer, value, '=', only);
   checkRowList(printer, value, list);
   checkDateList(printer, value, list);
   const spelled = list.flatMap(each => spellingsOf(value, each)?.map(text => ({ ...each, text })) ?? each);

@@ -93,7 +93,7 @@ export const asNumber: Convert = (printer, value) => {
     return sql`CAST(replace(replace(${undashed}, ':', ''), ' ', '') AS NUMERIC)`;
   }
   // MySQL compares a FLOAT(M,D) at its scale, but what it stores elsewhere has the digits beyond that.
-  if (type.name === 'scaled float' && (printer.isStoring || printer.isPortable))
+  if (type.name === 'scaled float' && (printer.isStoring || printer.usesSingles || printer.isPortable))
     return asSingle(printer, given);
   if (printer.isPortable) return given;
   if (type.kind === 'json') {
@@ -245,11 +245,18 @@ export const asNative: Convert = (printer, value) =>
     ? called('json_extract', printer.value(value), "'$'")
     : printer.value(value);
 
+/** Whether a write gives the value to a document with the trailing zeros of its scale. */
+const keepsZeros = ({ binder }: Printer, { type }: Value): boolean =>
+  binder.options.isWrite === true && type.kind === 'decimal' && type.scale > 0;
+
 /** With MySQL's spacing and order of keys, which a column has already. */
 export const asNormalJson: Convert = (printer, value) =>
   printer.isPortable || value.kind === 'column'
     ? asDocument(printer, value)
-    : called(`${functionPrefix}json`, printer.value(value));
+    : called(
+        functionPrefix + (contains(value, each => keepsZeros(printer, each)) ? 'json_with_decimals' : 'json'),
+        printer.value(value),
+      );
 
 /** Whether JSON takes the value for `true` or `false`. */
 export const isBoolean = ({ type }: Value): boolean => type.isBoolean === true;
@@ -259,7 +266,10 @@ export const asJsonValue: Convert = (printer, value) => {
   const { type } = value;
   if (value.kind === 'true' || value.kind === 'false') return [`json('${value.kind}')`];
   if (type.kind === 'json') return called('json', asDocument(printer, value));
+  if (keepsZeros(printer, value)) printer.approximates();
   if (printer.isPortable) return printer.value(value);
+  if (keepsZeros(printer, value))
+    return called('json', called(textFunction, settled(printer, value), String(type.scale)));
   if (isBoolean(value) || isCall(value, 'strcmp'))
     return sql`json(CASE abs(${printer.value(value)}) WHEN 1 THEN 'true' WHEN 0 THEN 'false' END)`;
   if (type.kind === 'decimal' && type.scale === 0) return called('json', asText(printer, value));

@@ -240,7 +240,7 @@ function checkConversion({ binder }: Printer, value: Value, to: ValueType): void
       'a choice among decimals is stored in a text column with the digits of the longest',
       'ROUND it to the digits that you want',
     );
-  if (isText && type.isFromScaled === true) refuseScaledResult(binder);
+  if (isText && type.comparedScale !== undefined) refuseScaledResult(binder);
   const isOwnRule =
     to.kind === 'json'
       ? isExact(type) || type.kind === 'double' || isTemporal(type)
