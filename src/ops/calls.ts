@@ -47,8 +47,6 @@ const pageRequest = z.object({
   withFollowers: z.boolean().default(true),
   /** In ascending order. No other tenants are wanted. */
   only: z.array(tenantShape).optional(),
-  /** Idle tenants may be left out. */
-  skipsIdle: z.boolean().optional(),
   /** Asks the leaders for `changeScn`. Without it, the end of the log takes its place. */
   withChanges: z.boolean().optional(),
 });

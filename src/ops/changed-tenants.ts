@@ -10,11 +10,15 @@ import { createHash } from 'node:crypto';
 import { type ChangedTenants, cursorChangesMax, firstCursor } from '../api/changed-tenants.ts';
 import { isLed } from '../api/status/tenant-state.ts';
 import type { TenantInfo } from '../api/tenant-types.ts';
-import { arrivalMs } from './limits.ts';
 
 interface Cursor {
   /** The key of the site that issued it. */
   readonly site: string;
+  /** The number of its tenants, and a key of them all, by which another site recognizes them. */
+  readonly count: number;
+  readonly members: string;
+  /** A site gives each new copy a higher id, also the one that replaces a reinstated primary. */
+  readonly lastId: number;
   /** When it was issued, in microseconds since 1970. */
   readonly time: number;
   /** Every tenant showed all its commits up to this SCN. */
@@ -39,34 +43,47 @@ const keyLength = 12;
 const keyOf = (text: string): string => createHash('sha256').update(text).digest('hex').slice(0, keyLength);
 const tenantKey = ({ name, incarnation }: TenantInfo): string => keyOf(`${name} ${incarnation}`);
 const changeOf = ({ changeScn, log }: TenantInfo): number => changeScn ?? log.endScn;
+const membersKey = (tenants: readonly TenantInfo[]): string => keyOf(tenants.map(tenantKey).sort().join());
 
-const cursorText = ({ site, time, upTo, others, latest }: Cursor): string =>
+const cursorText = ({ site, members, count, lastId, time, upTo, others, latest }: Cursor): string =>
   [
     'c1',
     site,
-    ...[time, upTo, others].map(each => each.toString(36)),
+    members,
+    ...[count, lastId, time, upTo, others].map(each => each.toString(36)),
     ...latest.entries().map(([key, scn]) => key + scn.toString(36)),
   ].join('-');
 
 /** The operation's schema has checked the form. */
 function parseCursor(text: string): Cursor {
-  const [, site = '', ...fields] = text.split('-');
-  const [time = 0, upTo = 0, others = 0] = fields.slice(0, 3).map(each => Number.parseInt(each, 36));
+  const [, site = '', members = '', ...fields] = text.split('-');
+  const [count = 0, lastId = 0, time = 0, upTo = 0, others = 0] = fields
+    .slice(0, 5)
+    .map(each => Number.parseInt(each, 36));
   const latest = fields
-    .slice(3)
+    .slice(5)
     .map(each => [each.slice(0, keyLength), Number.parseInt(each.slice(keyLength), 36)] as const);
-  return { site, time, upTo, others, latest: new Map(latest) };
+  return { site, members, count, lastId, time, upTo, others, latest: new Map(latest) };
+}
+
+/**
+ * The copies that the cursor covers. Any other may hold any earlier state: that of a restore or a move, or
+ * the new history after a failover. If another site's tenants are not found here, it covers none.
+ */
+function coveredBy(cursor: Cursor, site: string, tenants: readonly TenantInfo[]): readonly TenantInfo[] {
+  if (cursor.site === site) return tenants.filter(({ tenantId }) => tenantId <= cursor.lastId);
+  const oldest = tenants.toSorted((one, other) => one.createTime - other.createTime).slice(0, cursor.count);
+  return membersKey(oldest) === cursor.members ? oldest : [];
 }
 
 function hasChanged(info: TenantInfo, cursor: Cursor, isSameSite: boolean): boolean {
   const { createTime, role, roleEpoch, readableScn, failover } = info;
   const [change, seen] = [changeOf(info), cursor.latest.get(tenantKey(info))];
-  // A new copy may hold any earlier state: that of a restore, or the new history after a failover.
-  if (change > Math.max(cursor.upTo, seen ?? 0) || createTime > cursor.time) return true;
-  if (isSameSite) return false;
-  // The other site may not have heard of the tenant yet.
-  if (seen === undefined && createTime > cursor.time - arrivalMs * 1_000) return true;
+  if (change > Math.max(cursor.upTo, seen ?? 0) || change < (seen ?? 0)) return true;
   const shown = seen ?? cursor.others;
+  // A primary that was cut off may have got a commit below `upTo` from its successor.
+  if (isSameSite) return change > shown;
+  if (createTime > cursor.time) return true;
   if (role !== 'PRIMARY' && readableScn < shown) return true;
   // A cursor that is later than the failover may be from the old primary.
   if (failover === undefined || (failover.time <= cursor.time && failover.epoch !== roleEpoch)) return false;
@@ -80,6 +97,9 @@ function cursorOf(site: string, time: number, tenants: readonly TenantInfo[]): C
     .sort((one, other) => other.scn - one.scn);
   return {
     site,
+    members: membersKey(tenants),
+    count: tenants.length,
+    lastId: tenants.reduce((last, { tenantId }) => Math.max(last, tenantId), 0),
     time,
     upTo: tenants.reduce((least, { readableScn }) => Math.min(least, readableScn), time),
     latest: new Map(changes.slice(0, cursorChangesMax).map(({ info, scn }) => [tenantKey(info), scn])),
@@ -93,12 +113,13 @@ const isKnown = (info: TenantInfo): boolean => info.status === 'NORMAL' && isLed
 export function changedSince(since: string, { id, time, tenants }: SiteTenants): ChangedTenants {
   const site = keyOf(id);
   const cursor = since === firstCursor ? null : parseCursor(since);
-  const { known = [], others = [] } = Object.groupBy(
-    tenants.filter(({ status }) => status !== 'DROPPING'),
-    info => (isKnown(info) ? 'known' : 'others'),
-  );
+  const living = tenants.filter(({ status }) => status !== 'DROPPING');
+  const { known = [], others = [] } = Object.groupBy(living, info => (isKnown(info) ? 'known' : 'others'));
+  const covered = new Set(cursor === null ? [] : coveredBy(cursor, site, living));
   const unknown = others.map(({ name }) => name).sort();
-  const changed = known.filter(info => cursor === null || hasChanged(info, cursor, cursor.site === site));
+  const changed = known.filter(
+    info => cursor === null || !covered.has(info) || hasChanged(info, cursor, cursor.site === site),
+  );
   return {
     tenants: changed.map(({ name }) => name).sort(),
     cursor: unknown.length > 0 ? since : cursorText(cursorOf(site, time, known)),

@@ -52,8 +52,6 @@ const unknownLags: Lags = { atRisk: null, transport: null, flush: null, apply: n
 export interface LocalTenants {
   /** Undefined if the tenant has no replica here, or if that is a follower and `withFollowers` is false. */
   tenantInfo(id: TenantId, withFollowers: boolean): TenantInfo | undefined;
-  /** Whether the replica here is cold, or has closed its database for lack of use. */
-  isIdle(id: TenantId): boolean;
   /** Reads the end of the log, without opening the database. Undefined if the replica is not open. */
   changeScn(id: TenantId): Promise<Scn | undefined>;
   columnstoreInfo?(id: TenantId): ColumnstoreInfo | undefined;
@@ -95,13 +93,6 @@ export class ClusterStatus {
   /** `ids` must be in ascending order. */
   tenantsAmong(ids: readonly TenantId[]): Promise<readonly TenantInfo[]> {
     return this.#infos(ids);
-  }
-
-  /** The reports of the leaders that are not idle, and of the replicas that have failed. */
-  async tenantsInUse(): Promise<readonly TenantInfo[]> {
-    const request = { withFollowers: false, skipsIdle: true };
-    const reports = await this.#gather(this.#options.node.topology, 'node.tenants', request, new Set());
-    return reports.map(({ info }) => info);
   }
 
   /** `time` is the present. Throws OBS_CLUSTER_NO_LEADER. */
@@ -303,11 +294,7 @@ export class ClusterStatus {
 
   #serveTenants(request: PageRequest): Page<TenantInfo> | Promise<Page<TenantInfo>> {
     const { local } = this.#options;
-    const page = pageOf(this.#idsFor(request), request, id =>
-      request.skipsIdle === true && local.isIdle(id)
-        ? undefined
-        : local.tenantInfo(id, request.withFollowers),
-    );
+    const page = pageOf(this.#idsFor(request), request, id => local.tenantInfo(id, request.withFollowers));
     return request.withChanges === true ? this.#withChanges(page) : page;
   }
 

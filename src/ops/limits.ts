@@ -73,5 +73,3 @@ export const causeScrapeMs = 250;
  * `status` warns when the free disk space is below this, so that it warns before the alert at 2 GiB fires.
  */
 export const lowDiskBytes = 3_221_225_472;
-/** The time in which a site learns of a new tenant of the paired site, and begins to create its standby. */
-export const arrivalMs = 30_000;

@@ -233,10 +233,6 @@ export class Router extends Forwarder implements ServerOperations {
     return this.#status.tenantsAmong(ids);
   }
 
-  tenantsInUse(): Promise<readonly TenantInfo[]> {
-    return this.#status.tenantsInUse();
-  }
-
   changedTenants(since: string): Promise<ChangedTenants> {
     return this.#status.changedTenants(since, this.#options.clock.wall());
   }

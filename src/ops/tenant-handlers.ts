@@ -145,13 +145,6 @@ export class TenantHandlers implements LocalOperations {
     return state && tenantJson(state);
   }
 
-  isIdle(id: TenantId): boolean {
-    const hosted = this.#registry.replica(id);
-    const replica = hosted?.userTenant?.replica;
-    if (replica === undefined) return hosted?.failed === undefined;
-    return replica.problem === null && replica.hasEngine && replica.engine.state().isSuspended;
-  }
-
   async changeScn(id: TenantId): Promise<Scn | undefined> {
     const log = this.#registry.replica(id)?.userTenant?.log;
     return log && lastChangeScn(log, changeSearchBytes);

@@ -20,18 +20,26 @@ const schema = z.strictObject({
   timeoutMs: milliseconds.default(30_000),
 });
 
-/** If no server can respond, it throws the error of the first. */
+/**
+ * Returns the first response that has no unknown tenant, or else the one with the fewest. If no server can
+ * respond, it throws the error of the first.
+ */
 export async function changedTenants(options: ChangedTenantsOptions): Promise<ChangedTenants> {
   const { sites, since, timeoutMs } = checked(schema, options);
   const errors: unknown[] = [];
+  let best: ChangedTenants | undefined;
   for (const { urls, token } of sites)
     for (const url of urls)
       try {
         const api = connectApi({ url, token, signal: AbortSignal.timeout(timeoutMs) });
-        return await api.call('tenant-list-changed', { since });
+        const result = await api.call('tenant-list-changed', { since });
+        if (result.unknown.length === 0) return result;
+        if (best === undefined || result.unknown.length < best.unknown.length) best = result;
+        break;
       } catch (error) {
         if (!isObError(error) || !['unavailable', 'not-leader', 'unknown'].includes(error.kind)) throw error;
         errors.push(error);
       }
-  throw errors[0];
+  if (best === undefined) throw errors[0];
+  return best;
 }

@@ -16,10 +16,9 @@ export interface TenantStatuses {
   all(): Promise<readonly TenantInfo[]>;
   /** `ids` must be in ascending order. */
   among(ids: readonly TenantId[]): Promise<readonly TenantInfo[]>;
-  inUse(): Promise<readonly TenantInfo[]>;
 }
 
-type Source = Pick<Router, 'tenantsExcept' | 'tenantsAmong' | 'tenantsInUse'>;
+type Source = Pick<Router, 'tenantsExcept' | 'tenantsAmong'>;
 
 /**
  * Whether the status may be reused: it shows a healthy cold tenant, and agrees with the cold entry. The
@@ -70,5 +69,5 @@ export function tenantStatuses(
     const fresh = remember(await source.tenantsExcept(new Set(reused.keys())), unknown);
     return [...reused.values(), ...fresh];
   };
-  return { all, among, inUse: () => source.tenantsInUse() };
+  return { all, among };
 }

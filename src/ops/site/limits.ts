@@ -9,9 +9,11 @@ export const reconcileMs = 2_000;
 export const reconcileMsPerTenant = { network: 2.5, archive: 10 };
 /** For this long after a change, each poll reads the tenant's status and plans again. */
 export const settleMs = 30_000;
-/** How often the status of the tenants in use is read, and how many others each read includes. */
+/** How often the status of all tenants is read: at rest, and at most, as an amount per tenant. */
 export const statusRoundMs = 30_000;
-export const statusSampleSize = 64;
+export const statusRoundMsPerTenant = 10;
+/** A site with no more tenants than this always reads them all. */
+export const smallSiteTenants = 64;
 /** How long a request for the site's status waits for a comparison that was skipped. */
 export const reconcileRefreshMs = 1_000;
 /**

@@ -1,10 +1,9 @@
 /**
  * The root service's copy of the status of this site's tenants. The catalogue says whose rows have changed,
- * so the work of keeping it current grows with the changes and the tenants in use, not with the idle ones.
+ * so a change is followed without reading the other tenants.
  *
- * A fault changes no row. To find those, each read includes the unsettled tenants and a sample of the others,
- * and a periodic round includes the tenants in use. A fault that many tenants share shows in the sample, and
- * the next read is then a complete one.
+ * A fault changes no row. To find those, each read includes the unsettled tenants, and a periodic round
+ * includes all. It asks no server about a healthy cold tenant, whose status `TenantStatuses` reuses.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { obstacleOf } from '../../api/status/readiness.ts';
@@ -14,7 +13,7 @@ import { coalesced } from '../../base/coalesced.ts';
 import type { TenantId } from '../../base/scalars.ts';
 import type { Clock } from '../../platform/clock.ts';
 import type { TenantStatuses } from '../cold/tenant-statuses.ts';
-import { settleMs, statusRoundMs, statusSampleSize } from './limits.ts';
+import { settleMs, smallSiteTenants, statusRoundMs, statusRoundMsPerTenant } from './limits.ts';
 import { listed } from './listed-tenants.ts';
 
 export interface OwnTenantsOptions {
@@ -43,7 +42,7 @@ const isSettled = (info: TenantInfo): boolean =>
   obstacleOf(info) === null;
 
 export class OwnTenants {
-  /** Grows with each read, except one that has only sampled idle tenants and found them unchanged. */
+  /** Grows with each read, except one at a large site that has found all as it was. */
   revision = 0;
   readonly #options: OwnTenantsOptions;
   readonly #infos = new Map<TenantId, TenantInfo>();
@@ -53,7 +52,7 @@ export class OwnTenants {
     wishes => this.#read(wishes.includes(true)),
     Number.POSITIVE_INFINITY,
   );
-  #turn: Iterator<TenantId, undefined> = this.#infos.keys();
+  /** When the last complete read began. */
   #roundAt = Number.NEGATIVE_INFINITY;
 
   constructor(options: OwnTenantsOptions) {
@@ -73,9 +72,9 @@ export class OwnTenants {
     return this.revision === 0 || this.#options.catalogue.changedTenants.size > 0;
   }
 
-  /** Whether a read may find something new. */
+  /** Whether a site at rest must read. A fault that the plan reports ends the rest by itself. */
   get isStale(): boolean {
-    return this.lacksChanges || this.#watched.size > 0 || this.#options.clock.now() >= this.#roundAt;
+    return this.lacksChanges || this.#isRoundDue(statusRoundMs);
   }
 
   /** Resolves after a read that began after this call. */
@@ -83,36 +82,31 @@ export class OwnTenants {
     return this.#reads(isComplete);
   }
 
+  #isRoundDue(leastMs: number): boolean {
+    const spacingMs = Math.max(leastMs, this.count * statusRoundMsPerTenant);
+    return this.#options.clock.now() >= this.#roundAt + spacingMs;
+  }
+
   async #read(mustBeComplete: boolean): Promise<void> {
     const { catalogue, statuses, clock } = this.#options;
-    const mayBePartial = !mustBeComplete && this.count > statusSampleSize && (await catalogue.catchUp());
+    const isLarge = this.count > smallSiteTenants;
+    const mayBePartial = !mustBeComplete && isLarge && !this.#isRoundDue(0) && (await catalogue.catchUp());
     const now = clock.now();
     // They count as watched until the read has succeeded, so that a failure loses none.
     for (const id of catalogue.changedTenants) this.#watched.set(id, now + settleMs);
     catalogue.changedTenants.clear();
     const due = new Set(this.#watched.keys());
-    const isRound = now >= this.#roundAt;
-    if (mayBePartial && due.size < statusSampleSize / 2) {
-      for (const { tenantId } of isRound ? await statuses.inUse() : []) due.add(tenantId);
-      const ids = due.union(this.#sample());
-      this.#store(ids, await statuses.among([...ids].sort((one, other) => one - other)));
-      if (isRound) this.#roundAt = now + statusRoundMs;
-      if (due.size + this.#watched.size > 0) this.revision += 1;
+    if (mayBePartial && due.size < smallSiteTenants / 2) {
+      if (due.size === 0) return;
+      this.#store(due, await statuses.among([...due].sort((one, other) => one - other)));
     } else {
-      this.#store(due.union(this.#infos), await statuses.all());
-      this.#roundAt = now + statusRoundMs;
-      this.revision += 1;
+      const infos = await statuses.all();
+      this.#roundAt = now;
+      const isSame = (info: TenantInfo): boolean => isDeepStrictEqual(info, this.#infos.get(info.tenantId));
+      if (isLarge && due.size === 0 && infos.length === this.count && infos.every(isSame)) return;
+      this.#store(due.union(this.#infos), infos);
     }
-  }
-
-  #sample(): Set<TenantId> {
-    const ids = new Set<TenantId>();
-    while (ids.size < statusSampleSize) {
-      const { value } = this.#turn.next();
-      if (value === undefined) this.#turn = this.#infos.keys();
-      else ids.add(value);
-    }
-    return ids;
+    this.revision += 1;
   }
 
   /** The tenants of `asked` that `infos` lacks are gone. */

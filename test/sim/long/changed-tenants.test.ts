@@ -9,8 +9,8 @@ import type { Site } from '../clusters/server.ts';
 import { SiteRoles } from '../clusters/site-roles.ts';
 
 /** Returns a function that lists the changes since its last call, once every tenant can be judged. */
-function reader(world: SiteRoles): (site: Site) => Promise<readonly string[]> {
-  let since = 'start';
+function reader(world: SiteRoles, first = 'start'): (site: Site) => Promise<readonly string[]> {
+  let since = first;
   return async site => {
     let result: ChangedTenants | undefined;
     await world.eventually('all tenants are known', async () => {
@@ -66,6 +66,7 @@ test.for([false, true])('only changed data lists a tenant; cooling: %s', async c
     world.kill(b);
     await world.mustWrite(a, 't0');
     expect(await changed(a)).toEqual(['t0']);
+    const { cursor } = await world.call<ChangedTenants>(a, 'tenant-list-changed', {});
     // The archive has not got that commit yet, so the failover loses it.
     world.kill(a);
     await world.start(b);
@@ -74,6 +75,11 @@ test.for([false, true])('only changed data lists a tenant; cooling: %s', async c
     expect(await changed(b), 'a failover that has lost a commit').toEqual(['t0']);
     for (const name of world.names) await world.missing(b, name);
     expect(await changed(b)).toEqual([]);
+
+    await world.start(a);
+    await world.untilAll(a, 'know of the failover', info => Boolean(info.fenced) || info.role === 'STANDBY');
+    for (const name of world.names) await world.call(a, 'reinstate', { name });
+    expect(await reader(world, cursor)(a), "a reinstated primary's own cursor").toContain('t0');
 
     const server = must(b.servers[0].serving, 'a server');
     const { output } = await runCommand(server, ['tenant', 'list', '--changed-since', 'start']);

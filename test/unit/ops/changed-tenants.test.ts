@@ -17,7 +17,8 @@ const { input } = changeOperations['tenant-list-changed'];
 
 /** Site A at the time 100. More tenants have changed than the cursor names, and `busy` did so last. */
 const crowd = Array.from({ length: cursorChangesMax }, (_, index) => tenant(`c${index}`, 60, 98));
-const first = ask('a', 'start', 100, [tenant('idle', 10, 98), tenant('busy', 99, 100), ...crowd]);
+const all = [tenant('idle', 10, 98), tenant('busy', 99, 100), ...crowd];
+const first = ask('a', 'start', 100, all);
 
 test('the first call lists all, and its cursor is a valid input', () => {
   expect(first.tenants).toHaveLength(cursorChangesMax + 2);
@@ -33,7 +34,10 @@ test.for([
   ['a change above the slowest tenant was listed before', 'a', tenant('busy', 99, 200), false],
   ['a commit was not readable yet', 'a', tenant('idle', 99, 200), true],
   ['it has changed again', 'a', tenant('busy', 99.5, 200), true],
-  ['a new copy has an old state', 'a', tenant('busy', 5, 200, { createTime: at(150) }), true],
+  ['a new copy has an old state and an old time', 'a', tenant('idle', 5, 200, { tenantId: 9_999 }), true],
+  ['an old primary has followed its successor', 'a', tenant('idle', 80, 200, { role: 'STANDBY' }), true],
+  ['a copy has gone back', 'a', tenant('busy', 5, 200), true],
+  ["a new tenant's clock is behind", 'b', tenant('new', 5, 200, { createTime: at(5) }), true],
   [
     'a server reports only the end of the log',
     'a',
@@ -72,7 +76,13 @@ test.for([
     false,
   ],
 ] as const)('%s, asked at %s', ([, site, info, isListed]) => {
-  expect(ask(site, first.cursor, 200, [info]).tenants).toEqual(isListed ? [info.name] : []);
+  const tenants = [...all.filter(({ name }) => name !== info.name), info];
+  expect(ask(site, first.cursor, 200, tenants).tenants).toEqual(isListed ? [info.name] : []);
+});
+
+test('a cursor of another pair lists all, also a tenant of the same name', () => {
+  const tenants = all.map(info => ({ ...info, incarnation: 'unrelated' }));
+  expect(ask('c', first.cursor, 200, tenants).tenants).toEqual(first.tenants);
 });
 
 test('a commit that a standby has not applied is listed until it has', () => {

@@ -16,6 +16,16 @@ test('the next site gets the same cursor if the first is down', async () => {
   expect(call).toHaveBeenLastCalledWith('tenant-list-changed', { since: 'last' });
 });
 
+test.for([[[]], [['acme']]])(
+  'a fenced site gives way to one whose unknown tenants are %j',
+  async ([unknown]) => {
+    const changed = { tenants: ['shop'], cursor: 'next', unknown };
+    const fenced = { tenants: [], cursor: 'last', unknown: ['acme', 'shop'] };
+    vi.spyOn(ApiClient.prototype, 'call').mockResolvedValue(changed).mockResolvedValueOnce(fenced);
+    expect(await changedTenants({ sites, since: 'last' })).toEqual(changed);
+  },
+);
+
 test.for([
   [down, 2],
   [new ObError('OBS_API_UNAUTHORIZED'), 1],

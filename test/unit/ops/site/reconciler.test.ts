@@ -28,7 +28,6 @@ const refused = {
 
 class Site {
   readonly tenants = new Map<number, TenantInfo>();
-  readonly inUse = new Set<number>();
   readonly pairing = {
     site: 'other',
     from: 'other:1',
@@ -57,7 +56,7 @@ class Site {
   reconciler: Reconciler;
 
   constructor(count: number, role: string) {
-    for (let id = 1; id <= count; id++) this.tenants.set(id, tenant(id, { role }));
+    for (let id = 1; id <= count; id++) this.tenants.set(id, tenant(id, { role, cold: true }));
   }
 
   lead(clock: VirtualTime): void {
@@ -66,7 +65,15 @@ class Site {
       this.counts.work += infos.length;
       return infos;
     };
-    const statuses = { all: () => read(this.tenants.keys()), among: read, inUse: () => read(this.inUse) };
+    // As in `tenantStatuses`, a complete read reuses the status of a cold tenant.
+    const reused = new WeakSet<TenantInfo>();
+    const all = async () => {
+      const infos = [...this.tenants.values()];
+      this.counts.work += infos.filter(info => !reused.has(info)).length;
+      for (const info of infos) if (info.cold) reused.add(info);
+      return infos;
+    };
+    const statuses = { all, among: read };
     const listed = new ListedTenants(`${clock.now()}`, () => this.catalogue.unfinished);
     const requestListing = async (_from, _secret, request) => {
       if (this.other.isSilent)
@@ -145,10 +152,10 @@ async function atRest(count: number) {
   return { a, b, clock, during };
 }
 
-/** More than a sample, and few enough for the shortest interval between polls. */
+/** More than a small site has, and few enough for the shortest interval between polls. */
 const many = 500;
 
-test('a poll costs at most 1.5 times as much with 5,000 idle tenants as with 50', async () => {
+test('a poll costs at most 1.5 times as much with 5,000 cold tenants as with 50', async () => {
   const costOf = async (count: number) => {
     const { a, during } = await atRest(count);
     expect(a.observed.remote.get('other')).toHaveLength(count);
@@ -187,9 +194,8 @@ test('a tenant has no role until its creation has ended, whatever its replica re
   expect(a.remote('t1')?.role).toBe('STANDBY');
 });
 
-test('the fault of a tenant in use is found in the next round, and its end at the next poll', async () => {
+test('the fault of any one tenant is found in the next round, and its end at the next poll', async () => {
   const { a, b, during } = await atRest(many);
-  b.inUse.add(many);
   b.tenants.set(many, tenant(many, { role: 'STANDBY', ...refused }));
   await during(statusRoundMs + reconcileMs);
   expect(a.reconciler.unready).toMatchObject([{ tenant: `t${many}`, kind: 'refused' }]);
@@ -197,6 +203,15 @@ test('the fault of a tenant in use is found in the next round, and its end at th
   b.tenants.set(many, tenant(many, { role: 'STANDBY' }));
   await during(reconcileMs);
   expect(a.reconciler.unready).toEqual([]);
+});
+
+test('a site that is not at rest finds a further fault within 20 ms for each tenant', async () => {
+  const { a, b, during } = await atRest(many);
+  b.change(1, tenant(1, { role: 'STANDBY', ...refused }));
+  await during(2 * settleMs);
+  b.tenants.set(many, tenant(many, { role: 'STANDBY', ...refused }));
+  await during(20 * many);
+  expect(a.reconciler.unready).toHaveLength(2);
 });
 
 test('a fault that all idle tenants share is found for all in the next round', async () => {
