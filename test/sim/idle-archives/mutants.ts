@@ -60,7 +60,7 @@ const mutants: readonly Mutant[] = [
     mistake: 'a reader believes a marker of another log end',
     patches: [misreadsEvidence(({ marker }, { end }) => ({ marker: { ...marker, end: end ?? marker.end } }))],
     caughtBy: /^H6:/,
-    seed: 30,
+    seed: 33,
   },
   {
     mistake: 'a reader applies the watermark to a closed ticket',
@@ -70,13 +70,13 @@ const mutants: readonly Mutant[] = [
       })),
     ],
     caughtBy: /^H6:/,
-    seed: 246,
+    seed: 315,
   },
   {
     mistake: 'a reader reads the chain before the watermark',
     patches: [readsChainFirst, skipsReload(() => earlierHead.getStore() !== undefined)],
     caughtBy: /^H6:/,
-    seed: 10,
+    seed: 11,
   },
   {
     mistake: 'a claim sends no notice to idle archivers',
@@ -107,7 +107,7 @@ const mutants: readonly Mutant[] = [
       }),
     ],
     caughtBy: /^H[67]:/,
-    seed: 28,
+    seed: 30,
   },
   {
     mistake: 'a deposed leader stays in the watermark',
@@ -133,7 +133,7 @@ const mutants: readonly Mutant[] = [
       ),
     ],
     caughtBy: /^G9:/,
-    seed: 24,
+    seed: 25,
   },
 ];
 
