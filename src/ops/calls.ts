@@ -28,7 +28,7 @@ import type { HandoverRequest } from './role-change/cold-roles.ts';
 import { demandPoll } from './role-change/promotion-demand.ts';
 import { handoverPoll } from './role-change/stop-handover.ts';
 import { invitationCallMs, listingCallMs, siteCallMs } from './site/limits.ts';
-import { keyStateSchema } from './site/site-keys.ts';
+import { keyStateSchema } from './site/pairing/site-keys.ts';
 
 /** The limits of a call that may be repeated at the next leader. */
 const repeated = (findMs: number, timeoutMs = findMs) => ({ findMs, timeoutMs, repeatable: true });

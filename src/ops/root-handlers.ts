@@ -43,8 +43,8 @@ import type { GroupControl } from './group/group-control.ts';
 import type { Scheduler } from './jobs/scheduler.ts';
 import { copyPollMs } from './limits.ts';
 import type { SiteOpening } from './opening/site-opening.ts';
-import { firstProtection } from './site/protection-policy.ts';
-import type { SiteNews } from './site/site-news.ts';
+import { firstProtection } from './site/reconcile/protection-policy.ts';
+import type { SiteNews } from './site/pairing/site-news.ts';
 import type { SiteControl } from './site/site-control.ts';
 import { showsDamage } from './archive-maintenance.ts';
 

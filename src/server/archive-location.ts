@@ -12,14 +12,14 @@ import { type ArchiveAudit, verifyArchive } from '../archive/verify.ts';
 import { ObError } from '../base/errors.ts';
 import { momentText } from '../base/moment.ts';
 import { scn } from '../base/scalars.ts';
-import { type PlannedTenant, planTenants } from '../ops/site/restore-plan.ts';
+import { type PlannedTenant, planTenants } from '../ops/site/restore/restore-plan.ts';
 import { nodeClock as clock } from '../platform/clock.ts';
 import type { ObjectStore } from '../platform/object-store.ts';
 import { nodeRandom as random } from '../platform/random.ts';
 import { copyArchive } from '../replica/transfer/database-copy.ts';
 
 export { whyOutdated } from '../archive/catalogue/inventory.ts';
-export { takeTenant } from '../ops/site/restore-plan.ts';
+export { takeTenant } from '../ops/site/restore/restore-plan.ts';
 
 /** Copies a whole location. It needs no archive key. Throws OBS_ARCHIVE_*. */
 export async function copyLocation(

@@ -24,7 +24,7 @@ import { LocalSite } from '../../src/lab/local-site.ts';
 import { untilFollowing } from '../../src/lab/paired-sites.ts';
 import { PacketWriter } from '../../src/mysql/packet-writer.ts';
 import { decodeGreeting, encodeProxyLogin, signClaim } from '../../src/mysql/proxy-login.ts';
-import { invitationText, parseInvitation } from '../../src/ops/site/invitation-text.ts';
+import { invitationText, parseInvitation } from '../../src/ops/site/pairing/invitation-text.ts';
 import { connectService } from '../../src/platform/pinned-tls.ts';
 import { clusterSecret } from '../../src/server/entry.ts';
 import { callInviter } from '../../src/server/joining/invitation-call.ts';

@@ -11,7 +11,7 @@ import {
 import { defeatsFailover, type UnreadyTenant } from '../../api/status/readiness.ts';
 import type { FailoverPlan } from '../../role/observer/eligibility.ts';
 import { decidedOrder, holdsWrites, isDropped, type RoleRow } from '../../role/row.ts';
-import type { Compared } from '../site/uncopied.ts';
+import type { Compared } from '../site/reconcile/uncopied.ts';
 import { namesMax } from './limits.ts';
 
 export interface Census {

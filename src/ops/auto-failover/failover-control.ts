@@ -34,8 +34,8 @@ import { mayEnrol, needsLease, newSiteState, type Revocation } from '../../role/
 import { decryptJson, encryptJson } from '../../rpc/encrypted-json.ts';
 import { parseBody } from '../../rpc/node-body.ts';
 import { SecretBox } from '../../rpc/secret-box.ts';
-import { isReaderCredential, userOf } from '../site/credential.ts';
-import { withoutThirdSites } from '../site/third-site-core.ts';
+import { isReaderCredential, userOf } from '../site/pairing/credential.ts';
+import { withoutThirdSites } from '../site/pairing/third-site-core.ts';
 import { type Census, censusOf, withAllPrimaries } from './census.ts';
 import { EnrolledSite } from './enrolled-site.ts';
 import type { Routes } from './failover-store.ts';

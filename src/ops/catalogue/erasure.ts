@@ -15,7 +15,7 @@ import { publicLocation } from '../../archive/store/location.ts';
 import { failureOf, isSurvivable, ObError } from '../../base/errors.ts';
 import { placeOf } from '../../base/location.ts';
 import type { EventArchive } from '../events/event-archive.ts';
-import { isSiteUser } from '../site/credential.ts';
+import { isSiteUser } from '../site/pairing/credential.ts';
 import type { ArchiveExchange } from './archive-exchange.ts';
 import {
   type Copy,

@@ -3,7 +3,7 @@
  * roles have been dropped. Pure.
  */
 import { placeOf } from '../../base/location.ts';
-import type { Handovers } from '../site/reconcile-core.ts';
+import type { Handovers } from '../site/reconcile/reconcile-core.ts';
 import type { Pairing, SiteState } from '../site/site-store.ts';
 import { type Entry, tenantOf, wasPrimaryHere } from './entries.ts';
 

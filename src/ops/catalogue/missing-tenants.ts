@@ -7,7 +7,7 @@ import type { RoleChangeOutcome, SiteFinding, SiteRoleChange } from '../../api/s
 import type { ActionResult } from '../../api/tenant-batch.ts';
 import type { TenantRecord } from '../../archive/catalogue/records.ts';
 import { shellWord } from '../../base/shell-word.ts';
-import { sourceOf } from '../site/reconcile-core.ts';
+import { sourceOf } from '../site/reconcile/reconcile-core.ts';
 import type { Pairing } from '../site/site-store.ts';
 import type { ArchiveExchange } from './archive-exchange.ts';
 import { archiveSource } from './drops.ts';

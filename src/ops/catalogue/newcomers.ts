@@ -9,7 +9,7 @@ import { lateOutcome, matchesGlob, newcomerRoundsMax } from '../../api/tenant-ba
 import { isObError } from '../../base/errors.ts';
 import { TaskLimiter } from '../../base/task-limiter.ts';
 import { sleep, within } from '../../platform/clock.ts';
-import { sourceOf } from '../site/reconcile-core.ts';
+import { sourceOf } from '../site/reconcile/reconcile-core.ts';
 import type { Pairing } from '../site/site-store.ts';
 import { askWaitMs, lastLookWaitMs, newStandbyPollMs, newStandbyWaitMs } from './limits.ts';
 import type { Names } from './names.ts';

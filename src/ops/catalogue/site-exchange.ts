@@ -10,7 +10,7 @@ import { coalesced } from '../../base/coalesced.ts';
 import { ObError } from '../../base/errors.ts';
 import { BackgroundWork } from '../../platform/background-work.ts';
 import { sleep, within } from '../../platform/clock.ts';
-import type { Handovers } from '../site/reconcile-core.ts';
+import type { Handovers } from '../site/reconcile/reconcile-core.ts';
 import type { Pairing } from '../site/site-store.ts';
 import { stuckFindings } from '../stuck-findings.ts';
 import { handoversOf } from './handovers.ts';

@@ -1,7 +1,7 @@
 /** What the old site of a move sends to the new one, and the responses. */
 import { z } from 'zod';
 import { tenantRecord } from '../../archive/catalogue/records.ts';
-import { addresses, tenantName } from '../site/site-listing.ts';
+import { addresses, tenantName } from '../site/reconcile/site-listing.ts';
 import { arrivalStages, moveOrders } from './move-core.ts';
 
 const text = z.string().max(2048);

@@ -10,7 +10,7 @@ import { BackgroundWork } from '../../platform/background-work.ts';
 import { sleep } from '../../platform/clock.ts';
 import { Periodic } from '../../platform/periodic.ts';
 import { type Copy, movedAway } from '../catalogue/entries.ts';
-import { userOf } from '../site/credential.ts';
+import { userOf } from '../site/pairing/credential.ts';
 import { Arrivals } from './arrivals.ts';
 import { Departures } from './departures.ts';
 import { movePollMs, moveRetryPause, movesMax, moveStallMs } from './limits.ts';

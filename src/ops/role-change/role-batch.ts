@@ -17,12 +17,12 @@ import { must } from '../../base/assert.ts';
 import { isRetried, ObError } from '../../base/errors.ts';
 import type { NodeId, WallMicros } from '../../base/scalars.ts';
 import type { ChangeGroup } from '../group/group-change.ts';
-import { checkOutcomes } from '../site/checked-outcomes.ts';
+import { checkOutcomes } from './checked-outcomes.ts';
 import type { BatchCommand, Order } from './cold-batch.ts';
 import type { ColdStandby } from './cold-standby.ts';
 import { withLease } from './lapsed-lease.ts';
 import type { PromotionQueue } from './promotion-queue.ts';
-import { afterRunningMembers } from '../site/running-change.ts';
+import { afterRunningMembers } from './running-change.ts';
 import { SiteChange } from './site-change.ts';
 import {
   continues,

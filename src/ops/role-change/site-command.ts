@@ -21,7 +21,7 @@ import { ColdBatch, type Order } from './cold-batch.ts';
 import type { ColdRoles } from './cold-roles.ts';
 import type { ColdStandby } from './cold-standby.ts';
 import { failedCoolingsMax, overridesValidMs, probeValidMs } from '../site/limits.ts';
-import { afterRunningChange } from '../site/running-change.ts';
+import { afterRunningChange } from './running-change.ts';
 import type { Authority, Result, Turns } from './site-change.ts';
 import type { Page } from './site-plan.ts';
 import type { BatchJournal, SiteStore } from '../site/site-store.ts';

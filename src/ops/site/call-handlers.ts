@@ -7,9 +7,9 @@ import type { TenantRegistry } from '../../replica/lifecycle/tenant-registry.ts'
 import type { NodeCalls } from '../../rpc/node-calls.ts';
 import { opsCalls } from '../calls.ts';
 import type { PromotionDemand } from '../role-change/promotion-demand.ts';
-import { userOf } from './credential.ts';
+import { userOf } from './pairing/credential.ts';
 import type { SiteControl } from './site-control.ts';
-import { readNews, type SiteNews } from './site-news.ts';
+import { readNews, type SiteNews } from './pairing/site-news.ts';
 
 interface Parts {
   readonly host: TenantHost;

@@ -31,24 +31,24 @@ import { defaultAfter } from '../catalogue/destination-core.ts';
 import type { SiteCatalogue } from '../catalogue/site-catalogue.ts';
 import type { TenantStatuses } from '../cold/tenant-statuses.ts';
 import { stuckFindings } from '../stuck-findings.ts';
-import type { ArchiveKeeper } from './archive-keeper.ts';
-import { isCredential, isPinned, isReaderCredential, newCredential, userOf } from './credential.ts';
-import { type Invitation, isInvitation, parseInvitation, refusedError } from './invitation-text.ts';
-import { type InvitationPorts, Invitations } from './invitations.ts';
-import { cancelInvitedEnrolment, InvitedEnrolment } from './invited-enrolment.ts';
-import { ListedTenants } from './listed-tenants.ts';
-import { OwnTenants } from './own-tenants.ts';
-import { PairingPolls, withoutKeys } from './pairing-polls.ts';
-import type { PromiseKeeper, SharedArchive } from './promise-keeper.ts';
-import { mustProtectNothing } from './protected-primaries.ts';
-import { PolicyKeeper } from './protection-policy.ts';
-import type { RemoteTenant } from './reconcile-core.ts';
-import { Reconciler } from './reconciler.ts';
-import { SiteReplacement } from './replacement.ts';
+import type { ArchiveKeeper } from './archives/archive-keeper.ts';
+import { isCredential, isPinned, isReaderCredential, newCredential, userOf } from './pairing/credential.ts';
+import { type Invitation, isInvitation, parseInvitation, refusedError } from './pairing/invitation-text.ts';
+import { type InvitationPorts, Invitations } from './pairing/invitations.ts';
+import { cancelInvitedEnrolment, InvitedEnrolment } from './pairing/invited-enrolment.ts';
+import { ListedTenants } from './reconcile/listed-tenants.ts';
+import { OwnTenants } from './reconcile/own-tenants.ts';
+import { PairingPolls, withoutKeys } from './reconcile/pairing-polls.ts';
+import type { PromiseKeeper, SharedArchive } from './archives/promise-keeper.ts';
+import { mustProtectNothing } from './pairing/protected-primaries.ts';
+import { PolicyKeeper } from './reconcile/protection-policy.ts';
+import type { RemoteTenant } from './reconcile/reconcile-core.ts';
+import { Reconciler } from './reconcile/reconciler.ts';
+import { SiteReplacement } from './pairing/replacement.ts';
 import { RoleBatch, type RoleBatchOptions } from '../role-change/role-batch.ts';
-import { type KeyState, keyStateOf, rotateKey } from './site-keys.ts';
-import { addresses, type Listing } from './site-listing.ts';
-import { type OpenArchive, SiteRestore } from './site-restore.ts';
+import { type KeyState, keyStateOf, rotateKey } from './pairing/site-keys.ts';
+import { addresses, type Listing } from './reconcile/site-listing.ts';
+import { type OpenArchive, SiteRestore } from './restore/site-restore.ts';
 import {
   issuedPairing,
   type Pairing,
@@ -57,11 +57,11 @@ import {
   type SiteStore,
   withPairing,
 } from './site-store.ts';
-import { unpaired } from './standby-report-core.ts';
-import { StandbyReports, type StandbyReportsOptions } from './standby-reports.ts';
-import { readerOf, withEnded } from './third-site-core.ts';
-import { ThirdSites } from './third-sites.ts';
-import type { Compared } from './uncopied.ts';
+import { unpaired } from './archives/standby-report-core.ts';
+import { StandbyReports, type StandbyReportsOptions } from './archives/standby-reports.ts';
+import { readerOf, withEnded } from './pairing/third-site-core.ts';
+import { ThirdSites } from './pairing/third-sites.ts';
+import type { Compared } from './reconcile/uncopied.ts';
 
 /** Dependencies outside this site's root service. */
 export interface SitePorts extends InvitationPorts {

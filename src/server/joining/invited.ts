@@ -14,8 +14,8 @@ import { isLocalHost, isWildcardHost, parseAddress } from '../../base/address.ts
 import { isObError, ObError } from '../../base/errors.ts';
 import { pinnedUrl } from '../../client/pinned-url.ts';
 import { describeSite } from '../../client/site-description.ts';
-import { type Invitation, refusedError } from '../../ops/site/invitation-text.ts';
-import { SiteKeys } from '../../ops/site/site-keys.ts';
+import { type Invitation, refusedError } from '../../ops/site/pairing/invitation-text.ts';
+import { SiteKeys } from '../../ops/site/pairing/site-keys.ts';
 import { nodeDisk } from '../../platform/disk.ts';
 import { silentLogger } from '../../platform/logger.ts';
 import { type Net, nodeNet } from '../../platform/net.ts';
@@ -29,7 +29,7 @@ import { onFile, readText, storeSecret, writePrivate } from './private-file.ts';
 import { listening } from '../network/listening.ts';
 import type { ProxySite } from '../proxy/config.ts';
 
-export { parseInvitation } from '../../ops/site/invitation-text.ts';
+export { parseInvitation } from '../../ops/site/pairing/invitation-text.ts';
 export { addPair, hasPair, mustHaveNewNames, pairNameOf } from '../proxy/added-pair.ts';
 export { inheritNotifyUrl } from './inherited-url.ts';
 export { type Invitation, readText, writePrivate };

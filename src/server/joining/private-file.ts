@@ -2,7 +2,7 @@
 import { dirname } from 'node:path';
 import { ObError } from '../../base/errors.ts';
 import { decodeTextFile, whyUnreadable } from '../../base/text-file.ts';
-import { refusedError } from '../../ops/site/invitation-text.ts';
+import { refusedError } from '../../ops/site/pairing/invitation-text.ts';
 import { nodeDisk } from '../../platform/disk.ts';
 
 export const readText = (path: string): Promise<string | undefined> =>

@@ -8,7 +8,7 @@ import { parseDocument } from 'yaml';
 import { ObError } from '../../base/errors.ts';
 import { readRouteCache } from '../../client/route-cache.ts';
 import { RouteWatcher } from '../../client/route-watcher.ts';
-import { type Invitation, refusedError } from '../../ops/site/invitation-text.ts';
+import { type Invitation, refusedError } from '../../ops/site/pairing/invitation-text.ts';
 import { nodeClock } from '../../platform/clock.ts';
 import { silentLogger } from '../../platform/logger.ts';
 import { readSource } from '../config/file.ts';

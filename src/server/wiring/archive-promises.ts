@@ -1,5 +1,5 @@
 /** Connects the keeper of the archive promises to the archive. */
-import { PromiseKeeper } from '../../ops/site/promise-keeper.ts';
+import { PromiseKeeper } from '../../ops/site/archives/promise-keeper.ts';
 import type { TenantHost } from '../../replica/host.ts';
 import { openHostStore, withHostStore } from '../../replica/sites/host-store.ts';
 import type { ArchivePromiseTable } from '../../sys/archive-promise-table.ts';

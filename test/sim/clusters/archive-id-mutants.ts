@@ -1,6 +1,6 @@
 /** Mistakes that let a site take an empty or foreign location for its archive. */
 import { ExpectedId } from '../../../src/archive/identity/checked-store.ts';
-import { ArchiveKeeper } from '../../../src/ops/site/archive-keeper.ts';
+import { ArchiveKeeper } from '../../../src/ops/site/archives/archive-keeper.ts';
 import { SysTables } from '../../../src/sys/sys-tables.ts';
 import type { Mutant } from '../mutation.ts';
 import { type Patch, wrap } from '../patch.ts';

@@ -6,7 +6,7 @@ import { mkdirSync } from 'node:fs';
 import type { TenantInfo } from '../../../src/api/tenant-types.ts';
 import { Arrivals } from '../../../src/ops/move/arrivals.ts';
 import { Departures } from '../../../src/ops/move/departures.ts';
-import { invitedUser } from '../../../src/ops/site/invitation-text.ts';
+import { invitedUser } from '../../../src/ops/site/pairing/invitation-text.ts';
 import type { Mutant } from '../mutation.ts';
 import { applyPatches, type Patch, wrap } from '../patch.ts';
 import { check } from './protected-runs.ts';

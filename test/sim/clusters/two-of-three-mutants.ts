@@ -1,6 +1,6 @@
 /** Mistakes that a restart with an answer from only one other party invites. */
 import { Responsiveness } from '../../../src/archive/store/responsiveness.ts';
-import { StampStore } from '../../../src/ops/site/stamp-store.ts';
+import { StampStore } from '../../../src/ops/site/archives/stamp-store.ts';
 import { SiteArchives } from '../../../src/replica/leader/known-archives.ts';
 import { ExcuseGuard } from '../../../src/role/fencing/excused.ts';
 import { ArchivePromiseTable } from '../../../src/sys/archive-promise-table.ts';

@@ -1,8 +1,8 @@
 /** `invite site NAME --replace` puts a new machine in the place of a lost one. */
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { newCredential } from '../../../src/ops/site/credential.ts';
-import { invitedUser, parseInvitation } from '../../../src/ops/site/invitation-text.ts';
-import { Invitations } from '../../../src/ops/site/invitations.ts';
+import { newCredential } from '../../../src/ops/site/pairing/credential.ts';
+import { invitedUser, parseInvitation } from '../../../src/ops/site/pairing/invitation-text.ts';
+import { Invitations } from '../../../src/ops/site/pairing/invitations.ts';
 import { SiteStore } from '../../../src/ops/site/site-store.ts';
 import { SimRandom } from '../../support/sim/random.ts';
 import { joinSites, untilBackedUp } from '../clusters/equal-sites-runs.ts';

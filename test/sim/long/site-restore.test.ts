@@ -9,7 +9,7 @@ import { readHeads } from '../../../src/archive/catalogue/inventory.ts';
 import { ArchiveReader } from '../../../src/archive/restore-reader.ts';
 import { must } from '../../../src/base/assert.ts';
 import { ObError } from '../../../src/base/errors.ts';
-import { mustBeAbandoned } from '../../../src/ops/site/archive-takeover.ts';
+import { mustBeAbandoned } from '../../../src/ops/site/restore/archive-takeover.ts';
 import { openHostStore } from '../../../src/replica/sites/host-store.ts';
 import { StandbyArchiveSource } from '../../../src/standby/archive-source.ts';
 import { runCommand } from '../clusters/cli.ts';

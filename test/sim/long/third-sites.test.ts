@@ -1,7 +1,7 @@
 /** A third site follows whichever site of the pair is primary, and a read-only one can change nothing there. */
 import { expect, test, vi } from 'vitest';
-import { userOf } from '../../../src/ops/site/credential.ts';
-import { invitedUser, parseInvitation } from '../../../src/ops/site/invitation-text.ts';
+import { userOf } from '../../../src/ops/site/pairing/credential.ts';
+import { invitedUser, parseInvitation } from '../../../src/ops/site/pairing/invitation-text.ts';
 import { addressesOf, PeerLink } from '../../../src/replica/leader/peer-link.ts';
 import { siteOps } from '../../../src/server/wiring/paired-site.ts';
 import { joinSites } from '../clusters/equal-sites-runs.ts';

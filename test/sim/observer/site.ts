@@ -9,7 +9,7 @@ import { FailoverControl } from '../../../src/ops/auto-failover/failover-control
 import type { FailoverStore, StoredFailover } from '../../../src/ops/auto-failover/failover-store.ts';
 import { controlCallMs, rowsValidMs } from '../../../src/ops/auto-failover/limits.ts';
 import type { FailoverPorts } from '../../../src/ops/auto-failover/ports.ts';
-import type { SharedArchive } from '../../../src/ops/site/promise-keeper.ts';
+import type { SharedArchive } from '../../../src/ops/site/archives/promise-keeper.ts';
 import type { Logger } from '../../../src/platform/logger.ts';
 import { SiteLease } from '../../../src/replica/sites/site-lease.ts';
 import type { Answer, Renewal, RevokeRequest, Waiver } from '../../../src/role/observer/protocol.ts';

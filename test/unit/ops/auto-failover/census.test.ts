@@ -8,7 +8,7 @@ import { autoFailoverText } from '../../../../src/cli/text/auto-failover-text.ts
 import { linesText } from '../../../../src/cli/text/printable.ts';
 import { censusOf, emptyCensus } from '../../../../src/ops/auto-failover/census.ts';
 import { infoOf, takeoverOf } from '../../../../src/ops/auto-failover/report.ts';
-import { uncopiedOf } from '../../../../src/ops/site/uncopied.ts';
+import { uncopiedOf } from '../../../../src/ops/site/reconcile/uncopied.ts';
 import { gradeAutoFailover } from '../../../../src/server/doctor/production.ts';
 import { down, failoverPlan, siteView, staying } from '../../../support/failover-view.ts';
 import { tenantInfo } from '../../../support/tenant-info.ts';

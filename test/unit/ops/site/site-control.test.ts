@@ -1,9 +1,9 @@
 import { expect, test, vi } from 'vitest';
-import { newCredential, userOf } from '../../../../src/ops/site/credential.ts';
+import { newCredential, userOf } from '../../../../src/ops/site/pairing/credential.ts';
 import { SiteControl } from '../../../../src/ops/site/site-control.ts';
 import { nodeRandom } from '../../../../src/platform/random.ts';
 
-vi.mock('../../../../src/ops/site/reconciler.ts');
+vi.mock('../../../../src/ops/site/reconcile/reconciler.ts');
 
 test.each([
   { standby: 'reconnects', returnMs: 1_000, outcome: 'OBS_PROTECTION_STANDBY_IN_USE' },

@@ -7,7 +7,7 @@ import { createArchiveId, readArchiveId } from '../../../../src/archive/identity
 import type { StoreAccess } from '../../../../src/archive/store/location.ts';
 import { ObError } from '../../../../src/base/errors.ts';
 import { placeOf } from '../../../../src/base/location.ts';
-import { ArchiveKeeper } from '../../../../src/ops/site/archive-keeper.ts';
+import { ArchiveKeeper } from '../../../../src/ops/site/archives/archive-keeper.ts';
 import { nodeClock as clock } from '../../../../src/platform/clock.ts';
 import { silentLogger as logger } from '../../../../src/platform/logger.ts';
 import { nodeRandom as random } from '../../../../src/platform/random.ts';
