@@ -3,12 +3,10 @@ import type { CatalogueRow } from '../error-kind.ts';
 
 export const moveErrors = {
   OBS_MOVE_REFUSED: {
-    retry: ['slowly'],
     message: "cannot move tenant '{tenant}': {why}",
     hint: 'Next: {next}.',
   },
   OBS_MOVE_ROLLED_BACK: {
-    retry: ['slowly'],
     message: "the move of tenant '{tenant}' to {site} was rolled back: {why}",
     hint: 'The tenant stays with this pair. To try again, create another invitation at {site}: obstandby invite tenant {tenant}',
   },

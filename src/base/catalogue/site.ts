@@ -75,7 +75,6 @@ export const siteErrors = {
     hint: 'Run the command at a site of the pair. For a site that can take over, run obstandby invite site NAME there.',
   },
   OBS_SITE_NAME_TAKEN: {
-    retry: ['slowly'],
     message: "{at} already knows another site named '{site}'",
     hint: 'If that site is gone, run obstandby standby unfollow {site} at {at}.',
   },

@@ -52,6 +52,7 @@ test('only changes that are safe to make twice are repeatable', () => {
     'follow',
     'inheritProtection',
     'issueCredential',
+    'moveTenant',
     'openSite',
     'pauseJobs',
     'reinstate',
