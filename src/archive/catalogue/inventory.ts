@@ -203,12 +203,17 @@ export class Inventory {
   #listed(time: number | null, all: readonly NameOwner[]): History[] {
     const owners = new Map(all.map(owner => [owner.tenant.name, owner]));
     return (this.catalogue?.tenants ?? []).map(record => {
-      const { name, incarnation, periods, drop } = record;
+      const { name, incarnation, periods, drop, movedTo } = record;
       const isStored = this.stored.has(incarnation) && drop?.data !== 'expired';
       const known = { name, incarnation, record, absence: isStored ? null : this.#absence(record) };
       const owner = owners.get(name);
       if (owner?.contenders.length && [owner.tenant, ...owner.contenders].includes(record))
         return { ...known, state: 'rival', note: this.#contestNote(record) };
+      // Another pair may serve it. It would get a second primary, or a rival for its name at the proxies.
+      if (owner?.tenant === record && movedTo !== undefined) {
+        const note = `it ${drop === null ? 'was being' : 'has since'} moved to ${movedTo}; see obstandby status ${name} there`;
+        return { ...known, state: 'uncertain', note };
+      }
       if (owner?.tenant === record) return { ...known, state: 'living', note: '' };
       if (owner?.rivals.includes(record))
         return { ...known, state: 'rival', note: 'a tenant of another site took its name later' };

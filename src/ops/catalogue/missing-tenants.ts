@@ -40,6 +40,9 @@ export async function recoverMissing(
   const here = root().rootState.named(name);
   const isTaken = here?.status === 'NORMAL' && here.incarnation !== record.incarnation;
   if (kind !== 'failover' || archive === undefined) return missingOutcome(missing);
+  // A failover here could not ask the other pair whether that has opened the tenant (W47).
+  if (record.movedTo !== undefined)
+    return { state: 'incomplete', detail: `left out: ${movingAdvice(missing, archive)}` };
   if (hasRival && !isTaken) {
     const uri = archiveSource(archive, record.incarnation).replace('LOCATION=', '');
     const choose = `obstandby standby create ${name} --location ${shellWord(uri)}`;
@@ -67,6 +70,12 @@ export async function recoverMissing(
   const detail = `primary here, epoch ${certificate?.newEpoch}; taken from ${archive}`;
   if (unfencedArchive === undefined) return { state: 'done', detail, certificate };
   return { state: 'incomplete', detail: `${detail}, which is not fenced`, certificate };
+}
+
+function movingAdvice({ name, record }: Missing, archive: string): string {
+  const uri = archiveSource(archive, record.incarnation).replace('LOCATION=', '');
+  const take = `obstandby standby create ${name} --location ${shellWord(uri)}, and obstandby failover ${name} --force`;
+  return `it was being moved to ${record.movedTo}; only if that pair does not serve it, run ${take}`;
 }
 
 /** For a missing tenant whose site does not respond. */

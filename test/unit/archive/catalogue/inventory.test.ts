@@ -44,3 +44,10 @@ test.each([
   expect(catalogue.tokens.map(({ hash }) => hash)).toEqual(hashes);
   expect(notes.join()).toContain('site c: stray');
 });
+
+test('a tenant that another pair may serve is uncertain, also at a time before its move', () => {
+  expect(statesOf([shopAt('a', 10, { movedTo: 'paris' })])).toEqual(['uncertain']);
+  const drop = { isArchived: true, withStandbys: true, data: 'retained' };
+  const moved = [shopAt('a', 10, { movedTo: 'paris', drop, periods: [{ from: 10, to: 20 }] })];
+  expect([statesOf(moved, { time: 15 }), statesOf(moved)]).toEqual([['uncertain'], ['dropped']]);
+});
