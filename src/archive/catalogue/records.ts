@@ -71,6 +71,8 @@ export const tenantRecord = z.object({
    * With a drop, it has: the tenant lives on there, and the drop ends only its time with this pair.
    */
   movedTo: text.optional(),
+  /** The id of that site. It stays after a rollback, until the epoch ends. */
+  moveTarget: text.optional(),
   /** The locations that it has archived to, without credentials. The last is the latest. */
   archives: z.array(text),
   /** A stored record may lack this field and the next. */

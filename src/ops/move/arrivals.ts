@@ -17,7 +17,13 @@ import { issuedPairing, type Pairing } from '../site/site-store.ts';
 import { withoutThirdSites } from '../site/pairing/third-site-core.ts';
 import { copyAttemptsMax } from './limits.ts';
 import type { MoveOffer } from './messages.ts';
-import { type Arrival, type ArrivalStep, type ArrivalView, nextOfArrival } from './move-core.ts';
+import {
+  type Arrival,
+  type ArrivalStep,
+  type ArrivalView,
+  nextOfArrival,
+  type Safeguards,
+} from './move-core.ts';
 import {
   amendMove,
   type Course,
@@ -75,7 +81,22 @@ export class Arrivals {
       throw refused(`its archive is encrypted, and that of ${here} is not`, `${setDefault}, with a key`);
     const secret = newCredential(random, { id, pins: [this.#ports.pin(), pin] });
     const terms = { id, name, incarnation, epoch, site, siteId, from, secret };
-    return { kind: 'arrival', ...terms, stage: 'invited', order: 'copy', why: null };
+    return {
+      kind: 'arrival',
+      ...terms,
+      stage: 'invited',
+      order: 'copy',
+      why: null,
+      needs: this.#safeguards(name),
+    };
+  }
+
+  #safeguards(name: string): Safeguards {
+    const [partner] = this.#partners(name);
+    return {
+      standby: partner !== undefined,
+      archive: defaultAfter(this.#ports.site(), partner?.site) !== null,
+    };
   }
 
   /** The paired sites that will keep a standby of the tenant. If any has a policy, only those count. */
@@ -182,6 +203,7 @@ export class Arrivals {
       isOwned,
       isRefused:
         isHeld && (await operations.tenant(move.name)).standby?.syncStatus === 'CHECK USER OR PASSWORD',
+      has: this.#safeguards(move.name),
       lacks: isSecuring ? await this.#secure(move, record, copy) : null,
       isFollowed: await isFollowed(this.#ports, move),
     };
@@ -193,11 +215,11 @@ export class Arrivals {
    */
   async #secure(move: Arrival, record: TenantRecord, copy: Copy | undefined): Promise<string | null> {
     const { operations, site: state, catalogue, withArchive } = this.#ports;
-    const { name, incarnation } = move;
+    const { name, incarnation, needs } = move;
     if (copy === undefined || copy.isChangingRole || copy.isFenced) return 'its role change to end';
     const info = await awakeStatus(operations, name);
     const partners = this.#partners(name);
-    if (defaultAfter(state(), partners[0]?.site) !== null) {
+    if (needs.archive || this.#safeguards(name).archive) {
       const location = record.archives.at(-1);
       // A tenant that has returned also has backups from before it left.
       const since = record.periods.at(-1)?.from ?? 0;
@@ -213,7 +235,7 @@ export class Arrivals {
     }
     // The paired site has taken over since, so the copy here is its standby.
     if (!copy.isPrimary) return info.standby?.syncStatus === 'NORMAL' ? null : 'its standby';
-    if (partners.length === 0) return null;
+    if (partners.length === 0 && !needs.standby) return null;
     const partner = partners.find(({ id }) => isCloseBehind(info, id));
     if (partner?.id === undefined) return 'its standby';
     const { mode = 'maximum-performance', level = mode, standby, pending, origin } = info.protection ?? {};

@@ -2,10 +2,11 @@
 import { awakeStatus } from '../../api/status/awake-status.ts';
 import type { TenantRecord } from '../../archive/catalogue/records.ts';
 import { failureOf, isSurvivable, ObError } from '../../base/errors.ts';
+import { within } from '../../platform/clock.ts';
 import { currentPin } from '../../platform/pinned-tls.ts';
 import { withoutExpiry } from '../../base/token-expiry.ts';
 import { planDestination, settingOf } from '../catalogue/destination-core.ts';
-import { droppedRecord, type Entry, tenantOf, withoutMove } from '../catalogue/entries.ts';
+import { type Copy, droppedRecord, type Entry, tenantOf, withoutMove } from '../catalogue/entries.ts';
 import { publishWaitMs } from '../catalogue/limits.ts';
 import { signUpScopeOf } from '../sign-up.ts';
 import { userOf } from '../site/pairing/credential.ts';
@@ -30,6 +31,11 @@ import {
   type Pace,
   withMove,
 } from './ports.ts';
+
+interface Obstacle {
+  readonly why: string;
+  readonly next: string;
+}
 
 export class Departures {
   readonly #ports: MovePorts;
@@ -63,7 +69,7 @@ export class Departures {
   }
 
   async #offer(name: string): Promise<MoveOffer> {
-    const { store, operations, catalogue, followers, siteId, siteName, advertise, ask } = this.#ports;
+    const { store, operations, catalogue, siteId, siteName, advertise, ask } = this.#ports;
     const refused = (why: string, next: string): ObError => moveRefused(name, why, next);
     if (name === 'sys') throw refused('it belongs to its site', 'Name another tenant');
     await this.#ports.root().tenants.wake(name, 'followed');
@@ -76,25 +82,8 @@ export class Departures {
       throw refused('it is not primary here', 'Run the command at the site of its primary');
     if (copy.isChangingRole || info.writesRefused !== null)
       throw refused('it is closed, or in a role change', `See obstandby status ${name}`);
-    if (copy.group !== null)
-      throw refused(`it is a member of the group ${copy.group}`, 'Remove it from the group first');
-    const token = store.entries.find(each => templateOf(each) === name)?.record;
-    if (token?.kind === 'token')
-      throw refused(
-        `it is the template of the sign-up token ${token.name}`,
-        'Give the other pair a template of its own, or revoke the token',
-      );
-    if (this.#hasOwnArchive(entry, record))
-      throw refused(
-        'its archive is stopped, or has a location or options of its own',
-        "Archive it to the site's default first, without options",
-      );
-    const stranger = (await followers(copy.id)).find(({ site }) => !catalogue.sites.isPaired(site));
-    if (stranger !== undefined)
-      throw refused(
-        `it has a standby at ${stranger.address}, which is not paired and would not learn of the move`,
-        `Drop that standby, and run obstandby standby forget ${name} --site ${stranger.site}`,
-      );
+    const obstacle = await this.#obstacleOf(copy, null);
+    if (obstacle !== null) throw refused(obstacle.why, obstacle.next);
     for (const { site, from, secret } of catalogue.sites.pairings) {
       const error = from === null || secret === null ? null : await failureOf(ask({ from, secret }, {}));
       // Until 0.10: a site of 0.8 refuses the request. It would not hold its standby back.
@@ -111,10 +100,38 @@ export class Departures {
     return { name, incarnation, epoch, site: siteName, siteId, from, archives, archive, isProtected };
   }
 
+  /** What ties the primary to this pair. `target` is the id of the new site, once that has its standby. */
+  async #obstacleOf({ id, name, incarnation, group }: Copy, target: string | null): Promise<Obstacle | null> {
+    const { store, catalogue, followers } = this.#ports;
+    if (group !== null)
+      return { why: `it is a member of the group ${group}`, next: 'Remove it from the group first' };
+    const token = store.entries.find(each => templateOf(each) === name)?.record;
+    if (token?.kind === 'token')
+      return {
+        why: `it is the template of the sign-up token ${token.name}`,
+        next: 'Give the other pair a template of its own, or revoke the token',
+      };
+    if (this.#hasOwnArchive(store.entry(incarnation)))
+      return {
+        why: 'its archive is stopped, or has a location or options of its own',
+        next: "Archive it to the site's default first, without options",
+      };
+    const stranger = (await followers(id)).find(
+      ({ site }) => site !== target && !catalogue.sites.isPaired(site),
+    );
+    if (stranger === undefined) return null;
+    return {
+      why: `it has a standby at ${stranger.address}, which is not paired and would not learn of the move`,
+      next: `Drop that standby, and run obstandby standby forget ${name} --site ${stranger.site}`,
+    };
+  }
+
   /** The new pair gives the tenant its default archive, which would silently replace such a setting. */
-  #hasOwnArchive({ dest, defaultLocation }: Entry, record: TenantRecord): boolean {
-    const setting = settingOf(record);
-    if (setting === null) return false;
+  #hasOwnArchive(entry: Entry | undefined): boolean {
+    const record = tenantOf(entry);
+    const setting = record === undefined ? null : settingOf(record);
+    if (entry === undefined || setting === null) return false;
+    const { dest, defaultLocation } = entry;
     const isOwn = planDestination(this.#ports.site(), setting, null, setting.location)?.isOwn === true;
     return setting.isStopped || setting.options !== '' || (isOwn && dest?.location !== defaultLocation);
   }
@@ -133,13 +150,20 @@ export class Departures {
   }
 
   async perform(move: Departure, step: Exclude<DepartureStep, { kind: 'wait' }>): Promise<void> {
-    const { operations, catalogue, clock, logger, disconnect } = this.#ports;
-    const { name, site, incarnation } = move;
+    const { store, operations, catalogue, clock, logger, disconnect } = this.#ports;
+    const { name, site, siteId, incarnation } = move;
     const amend = (change: Partial<Departure>): Promise<void> => amendMove(this.#ports, move, () => change);
     switch (step.kind) {
-      case 'mark':
-        await this.#record(move, record => ({ ...record, movedTo: site, version: record.version + 1 }));
-        return catalogue.sites.deliver([incarnation], publishWaitMs);
+      case 'mark': {
+        const mark = { movedTo: site, moveTarget: siteId };
+        await this.#record(move, record => ({ ...record, ...mark, version: record.version + 1 }));
+        const location = archiveOf(store.copiesOf(incarnation).find(each => each.name === name));
+        await Promise.all([
+          catalogue.sites.deliver([incarnation], publishWaitMs),
+          location && within(clock, publishWaitMs, catalogue.archives.sendTo(location)),
+        ]);
+        return;
+      }
       case 'order':
         return amend({ isOrdered: true });
       case 'release': {
@@ -151,7 +175,7 @@ export class Departures {
         return amend({ stage: 'withdrawing', why: step.why });
       case 'cut off':
         await disconnect(userOf(move.secret));
-        return operations.forgetFollower(name, move.siteId);
+        return operations.forgetFollower(name, siteId);
       case 'continue':
         return amend({ stage: 'moving' });
       case 'finish':
@@ -202,7 +226,21 @@ export class Departures {
     const isServing = copy?.isPrimary === true && copy.epoch === epoch && !copy.isChangingRole;
     // An operator may already have erased what the tenant has left here.
     const hasLeft = record === undefined ? report?.stage === 'secured' : isMarked && record.drop !== null;
-    const { sites } = catalogue;
+    const { sites, archives } = catalogue;
+    const uninformed = sites.pairings.flatMap(each =>
+      sites.hasApplied(each.site, incarnation) ? [] : each.site,
+    );
+    // A restore of this site knows of the move only from the archive.
+    const unwritten = archives.lacking([incarnation]).find(location => location === archiveOf(copy));
+    let obstacle: string | null = null;
+    if (isNext && isServing) {
+      // Waiting for an archive that fails would keep the paired sites from failing over.
+      const failure =
+        isMarked && unwritten !== undefined ? archives.writes.failures.get(unwritten) : undefined;
+      obstacle = failure
+        ? `its archive cannot be written: ${failure.error.message}`
+        : ((await this.#obstacleOf(copy, siteId))?.why ?? null);
+    }
     return {
       report,
       silence,
@@ -210,8 +248,9 @@ export class Departures {
       isRetaken: !hasLeft && (record?.drop !== null || record.epoch > epoch),
       isMarked,
       hasLeft,
-      uninformed: sites.pairings.flatMap(each => (sites.hasApplied(each.site, incarnation) ? [] : each.site)),
-      hasCopy: copy !== undefined && !copy.isFenced,
+      uninformed: unwritten === undefined ? uninformed : [...uninformed, 'its archive'],
+      obstacle,
+      copy: copy === undefined ? 'none' : copy.isFenced ? 'fenced' : 'present',
       isFollowed: followed,
       isCaughtUp: (info?.log.endLsn ?? 0) - (follower?.ackedLsn ?? -Infinity) <= policyMoveLagBytesMax,
     };
@@ -225,13 +264,19 @@ export class Departures {
 
   async #end(move: Departure, course: Course): Promise<Pace> {
     const error = await failureOf(this.#ask(move, { order: 'end' }));
-    // A site that refuses the credential has already forgotten the move.
-    const isTold = error === null || error.code === 'OBS_SITE_CREDENTIAL_REFUSED';
-    if (!isTold && this.#ports.clock.now() - course.heardAt < moveEndingMs) throw error;
+    // A site that has forgotten the move refuses the login, or on an older connection the request.
+    const isTold =
+      error === null || error.code === 'OBS_SITE_CREDENTIAL_REFUSED' || error.code === 'OBS_PEER_BAD_REQUEST';
+    // After a rollback, the move is this site's only record of the copy there, which an erasure must find.
+    const isNeeded = move.why !== null || this.#ports.clock.now() - course.heardAt < moveEndingMs;
+    if (!isTold && isNeeded) throw error;
     await forgetMove(this.#ports, move);
     return 'rest';
   }
 }
+
+const archiveOf = (copy: Copy | undefined): string | undefined =>
+  copy?.dest?.enabled === true ? copy.dest.location : undefined;
 
 const malformed = (address: string): ObError =>
   new ObError('OBS_PEER_PROTOCOL', { address, what: 'a malformed response about a move' });

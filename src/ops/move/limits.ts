@@ -10,5 +10,5 @@ export const copyAttemptsMax = 3;
 export const moveSilenceMs = 30_000;
 /** A move that makes no progress for this long, other than by copying, is reported. */
 export const moveStallMs = 120_000;
-/** How long the old site tries to tell the new one that a move has ended. */
+/** How long the old site tries to tell the new one that a move has succeeded. */
 export const moveEndingMs = 600_000;

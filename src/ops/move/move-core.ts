@@ -51,6 +51,13 @@ export interface Arrival extends MoveTerms {
   readonly order: (typeof moveOrders)[number];
   /** Why it was cancelled. */
   readonly why: string | null;
+  /** What this pair had for the tenant when it admitted the move. The move does not end with less. */
+  readonly needs: Safeguards;
+}
+
+export interface Safeguards {
+  readonly standby: boolean;
+  readonly archive: boolean;
 }
 
 export type Move = Departure | Arrival;
@@ -68,6 +75,10 @@ export const opensTenant = (move: Move): boolean =>
 export const allowsRoleChange = (move: Move): boolean =>
   opensTenant(move) && (move.kind === 'arrival' || move.isOrdered);
 
+/** Whether the other site may have a standby that only the end of this move removes. */
+export const mayHaveLeftCopy = (move: Move, hasMoved: boolean): boolean =>
+  move.kind === 'departure' && (move.stage === 'ending' ? move.why !== null : !hasMoved);
+
 export interface DepartureView {
   /** Null if the other site did not respond. It must be older than the rest of the view. */
   readonly report: ArrivalReport | null;
@@ -80,9 +91,11 @@ export interface DepartureView {
   /** The catalogue says that the tenant is moving, and that it has moved. */
   readonly isMarked: boolean;
   readonly hasLeft: boolean;
-  /** The paired sites that lack the tenant's latest record. */
+  /** The paired sites, and the tenant's archive, that lack its latest record. */
   readonly uninformed: readonly string[];
-  readonly hasCopy: boolean;
+  /** Why the tenant can no longer leave. It is looked for once the copy is complete. */
+  readonly obstacle: string | null;
+  readonly copy: 'none' | 'fenced' | 'present';
   /** The other site is registered as a standby here, and lacks little log. */
   readonly isFollowed: boolean;
   readonly isCaughtUp: boolean;
@@ -100,7 +113,8 @@ const wait = (detail: string) => ({ kind: 'wait', detail }) as const;
 export function nextOfDeparture(move: Departure, view: DepartureView): DepartureStep {
   const { site, isOrdered } = move;
   const { report, isServing, isRetaken } = view;
-  if (view.hasLeft) return view.hasCopy ? wait('removing the copy here') : { kind: 'finish', why: null };
+  if (view.hasLeft)
+    return view.copy === 'present' ? wait('removing the copy here') : { kind: 'finish', why: null };
   const staysHere = !isOrdered || isServing || isRetaken;
   if (move.stage === 'withdrawing') {
     if (view.isFollowed) return { kind: 'cut off' };
@@ -114,10 +128,10 @@ export function nextOfDeparture(move: Departure, view: DepartureView): Departure
   const why =
     move.why ??
     (report?.stage === 'cancelled' ? report.detail : view.silence) ??
-    (isServing ? null : 'it has changed roles or was dropped');
+    (isServing ? view.obstacle : 'it has changed roles or was dropped');
   if (why !== null && staysHere) return { kind: 'withdraw', why };
   // The new site is lost, and an operator has dropped the copy here because its pair serves the tenant.
-  if (view.silence !== null && !view.hasCopy) return { kind: 'release' };
+  if (view.silence !== null && view.copy === 'none') return { kind: 'release' };
   if (report === null) return wait(`${site} does not respond`);
   if (isOrdered) return wait(report.stage === 'cancelled' ? 'rolling back' : 'switching over');
   if (report.stage !== 'copied') return wait(`copying${report.detail && `: ${report.detail}`}`);
@@ -133,6 +147,8 @@ export interface ArrivalView {
   readonly isOwned: boolean;
   /** The old site refuses the standby's login, so it has given the move up. */
   readonly isRefused: boolean;
+  /** What this pair can give the tenant now. */
+  readonly has: Safeguards;
   /** What an owned tenant is still waiting for. */
   readonly lacks: string | null;
   /** The old site is registered as a standby here. */
@@ -144,13 +160,20 @@ export type ArrivalStep =
   | { readonly kind: 'enter'; readonly stage: Arrival['stage']; readonly why?: string }
   | { readonly kind: 'wait'; readonly detail: string };
 
-export function nextOfArrival({ stage, order, why }: Arrival, view: ArrivalView): ArrivalStep {
+function lostSafeguard(needs: Safeguards, has: Safeguards): string | null {
+  if (needs.standby && !has.standby) return 'standby site';
+  return needs.archive && !has.archive ? 'default archive' : null;
+}
+
+export function nextOfArrival({ stage, order, why, needs }: Arrival, view: ArrivalView): ArrivalStep {
   const { copy, lacks } = view;
+  const lost = lostSafeguard(needs, view.has);
   if (stage === 'secured') return { kind: view.isFollowed ? 'detach' : order === 'end' ? 'forget' : 'rest' };
   // This overrides a cancellation, because a switchover can outlive the root service that began it.
   if (view.isOwned) {
     if (stage !== 'opened') return { kind: 'enter', stage: 'opened' };
-    return lacks === null ? { kind: 'enter', stage: 'secured' } : wait(`waiting for ${lacks}`);
+    if (lacks === null) return { kind: 'enter', stage: 'secured' };
+    return wait(`waiting for ${lacks}${lost === null ? '' : `; it has no ${lost} any more`}`);
   }
   if (view.isRefused && stage !== 'cancelled')
     return { kind: 'enter', stage: 'cancelled', why: 'the old site refuses its credential' };
@@ -162,6 +185,7 @@ export function nextOfArrival({ stage, order, why }: Arrival, view: ArrivalView)
       return copy === 'none' ? { kind: 'copy' } : { kind: 'enter', stage: 'copied' };
     case 'copied':
       if (copy === 'none') return cancel('its new standby was dropped');
+      if (lost !== null) return cancel(`the new pair has no ${lost} any more`);
       return order === 'switch' ? { kind: 'switch' } : wait('waiting for the old site');
     // There is one attempt. If it is interrupted, the role manager finishes it or rolls it back (W12).
     case 'switching':

@@ -23,7 +23,7 @@ import {
   moveOrders,
   opensTenant,
 } from './move-core.ts';
-import { amendMove, type Course, type MovePorts, moveRefused, setArriving } from './ports.ts';
+import { amendMove, type Course, forgetMove, type MovePorts, moveRefused, setArriving } from './ports.ts';
 
 /** What the credential of a move allows. `tenant` is null once it opens only `sys`. */
 export interface MoveAccess {
@@ -69,10 +69,15 @@ export class Moves {
   get findings(): SiteFinding[] {
     return this.#moves.flatMap(move => {
       const { name: subject, site, kind, stage } = move;
-      const isUnheard = this.#ports.clock.now() - this.#courseOf(move).heardAt >= moveStallMs;
+      if (this.#isStranded(move))
+        return {
+          subject,
+          problem: `its move was rolled back, and ${site}, which does not respond, may still have a copy`,
+          nextStep: `Start ${site} again, which then deletes it. If that site is lost: obstandby tenant move ${subject} --cancel`,
+        };
       if (
         kind === 'arrival' &&
-        isUnheard &&
+        this.#isUnheard(move) &&
         stage !== 'opened' &&
         this.#ports.store.arriving.has(move.incarnation)
       )
@@ -126,6 +131,11 @@ export class Moves {
       (each): each is Departure => each.kind === 'departure' && each.name === name && each.stage !== 'ending',
     );
     if (move === undefined) {
+      const stranded = this.#moves.find(each => each.name === name && this.#isStranded(each));
+      if (cancel && stranded !== undefined) {
+        await forgetMove(this.#ports, stranded);
+        throw new ObError('OBS_MOVE_ROLLED_BACK', { tenant: name, site: stranded.site, why: stranded.why });
+      }
       await store.update();
       const site = store.copies.some(copy => copy.name === name)
         ? undefined
@@ -166,6 +176,15 @@ export class Moves {
 
   #detailOf(move: Move): string {
     return this.#work.failures.get(move.id)?.error.message ?? this.#courseOf(move).detail;
+  }
+
+  #isUnheard(move: Move): boolean {
+    return this.#ports.clock.now() - this.#courseOf(move).heardAt >= moveStallMs;
+  }
+
+  /** The move was rolled back, and the new site cannot be told to delete its copy. */
+  #isStranded(move: Move): boolean {
+    return move.stage === 'ending' && move.why !== null && this.#isUnheard(move);
   }
 
   #isStalled(move: Move): boolean {

@@ -6,7 +6,8 @@ const silent = {
   report: null,
   silence: 'paris does not respond',
   uninformed: [],
-  hasCopy: true,
+  obstacle: null,
+  copy: 'present',
   isMarked: true,
 };
 
@@ -31,9 +32,10 @@ test('the old pair releases nothing that it has opened again by force', () => {
 });
 
 test('either site ends a move that the other has abandoned', () => {
-  expect(nextOfDeparture(ordered, { ...silent, hasCopy: false }).kind).toBe('release');
+  expect(nextOfDeparture(ordered, { ...silent, copy: 'none' }).kind).toBe('release');
+  expect(nextOfDeparture(ordered, { ...silent, copy: 'fenced' }).kind).toBe('wait');
   const [move, view] = [
-    { stage: 'copied', order: 'copy' },
+    { stage: 'copied', order: 'copy', needs: {} },
     { copy: 'standby', isRefused: true },
   ];
   expect(nextOfArrival(move, view)).toMatchObject({ stage: 'cancelled' });
@@ -41,10 +43,21 @@ test('either site ends a move that the other has abandoned', () => {
 });
 
 test('the new site never drops a tenant that it has opened', () => {
-  const ended = { kind: 'arrival', stage: 'cancelled', order: 'end', why: 'it failed' };
+  const ended = { kind: 'arrival', stage: 'cancelled', order: 'end', why: 'it failed', needs: {} };
   expect(nextOfArrival(ended, { copy: 'standby', isOwned: false }).kind).toBe('drop');
   expect(nextOfArrival(ended, { copy: 'standby', isOwned: true })).toEqual({
     kind: 'enter',
     stage: 'opened',
   });
+});
+
+test.each([
+  ['standby', 'standby site'],
+  ['archive', 'default archive'],
+])('a new pair that has lost its %s does not switch over', (lost, text) => {
+  const needs = { standby: true, archive: true };
+  const move = { stage: 'copied', order: 'switch', why: null, needs };
+  const view = { copy: 'standby', has: { ...needs, [lost]: false } };
+  expect(nextOfArrival(move, view)).toMatchObject({ stage: 'cancelled', why: expect.stringContaining(text) });
+  expect(nextOfArrival({ ...move, needs: view.has }, view).kind).toBe('switch');
 });
