@@ -29,6 +29,7 @@ import {
   droppedRecord,
   type Entry,
   endedIn,
+  hasOvertakenMove,
   isEndedBy,
   isUnconfirmed,
   movedMark,
@@ -38,6 +39,7 @@ import {
   type Settings,
   tenantOf,
   unseenDrop,
+  withdrawnTarget,
   withFollowedArchive,
   withWindow,
 } from './entries.ts';
@@ -255,6 +257,17 @@ export class CatalogueStore {
    */
   unmark(copy: Copy, epoch: number): Promise<void> {
     return this.#changeRow(copy, null, epoch);
+  }
+
+  /** Removes the switchover notices of `site` from a standby's role row. */
+  async forgetTarget({ id }: Pick<Copy, 'id'>, site: string): Promise<void> {
+    await this.#options.session.run(
+      `UPDATE __obs_role SET revision = revision + 1, row = json_set(row, '$.revision', revision + 1, '$.heirs',
+       json((SELECT json_group_array(json(value)) FROM json_each(row, '$.heirs') WHERE value ->> 'site' != ?)))
+       WHERE tenant_id = ?`,
+      site,
+      id,
+    );
   }
 
   /** The new revision makes the role manager read the row again. */
@@ -514,7 +527,10 @@ export class CatalogueStore {
       if (this.arriving.has(key)) continue;
       const { record } = entry;
       for (const copy of this.copiesOf(key)) {
-        const moved = movedMark(entry, copy);
+        const [moved, target] = [movedMark(entry, copy), withdrawnTarget(entry, copy)];
+        // This precedes the removal of the mark, so that it is repeated after a crash.
+        if (target !== undefined) await this.forgetTarget(copy, target);
+        if (hasOvertakenMove(entry, copy)) await this.mark(copy, null);
         if (moved !== undefined || (!copy.isPrimary && copy.epoch <= record.epoch))
           await this.mark(copy, this.returning.has(key) ? null : (moved ?? endedIn(record)));
       }

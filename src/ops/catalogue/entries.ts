@@ -331,6 +331,7 @@ export function primaryEntry(
     periods: end === null ? periods : [...periods, { from: Math.max(end, createTime), to: null }],
     drop: null,
     ...(known?.movedTo !== undefined && known.epoch === epoch && { movedTo: known.movedTo }),
+    ...(known?.moveTarget !== undefined && known.epoch === epoch && { moveTarget: known.moveTarget }),
     window,
     ...destinationFields(dest, owedArchive, archives.length > 0),
     archives: dest?.enabled === true ? withLocation(archives, publicLocation(dest.location)) : archives,
@@ -406,6 +407,22 @@ export const isSettledStandby = ({ isPrimary, isFenced, isChangingRole }: Copy):
 export function movedMark({ record, origin }: Entry, copy: Copy): number | undefined {
   if (record.kind !== 'tenant' || record.movedTo === undefined || !isSettledStandby(copy)) return undefined;
   return origin === null && copy.epoch <= record.epoch ? undefined : Math.max(copy.epoch, record.epoch + 1);
+}
+
+/**
+ * The target of the rolled-back move that still holds this standby back. It may have announced a switchover,
+ * and can no longer withdraw that notice, because its credential was revoked.
+ */
+export function withdrawnTarget({ record }: Entry, copy: Copy): string | undefined {
+  if (record.kind !== 'tenant' || record.drop !== null || record.movedTo !== undefined) return undefined;
+  const isHeld = !copy.isPrimary && copy.droppedIn === record.epoch + 1 && copy.epoch <= record.epoch;
+  return isHeld ? record.moveTarget : undefined;
+}
+
+/** Whether a standby that a move held back has become primary by a switchover, and still has its mark. */
+export function hasOvertakenMove({ record, isHeld }: Entry, copy: Copy): boolean {
+  const isOwn = isHeld === true && record.kind === 'tenant' && record.epoch === copy.epoch;
+  return isOwn && copy.isPrimary && !copy.isChangingRole && copy.droppedIn === copy.epoch;
 }
 
 /**

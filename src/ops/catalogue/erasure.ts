@@ -15,6 +15,7 @@ import { publicLocation } from '../../archive/store/location.ts';
 import { failureOf, isSurvivable, ObError } from '../../base/errors.ts';
 import { placeOf } from '../../base/location.ts';
 import type { EventArchive } from '../events/event-archive.ts';
+import { mayHaveLeftCopy } from '../move/move-core.ts';
 import { isSiteUser } from '../site/pairing/credential.ts';
 import type { ArchiveExchange } from './archive-exchange.ts';
 import {
@@ -151,6 +152,7 @@ export class Erasure {
       ...own,
       ...foreign.filter(place => !isDelegated || !isPending(place)),
       ...sites,
+      ...this.#moveTargets(entry, planOnly ? 'planned' : 'pending'),
       ...(cleanup?.awaitsSites === true ? (this.#ports.site().readers ?? []).map(readerPlace) : []),
     ];
     if (record.kind === 'erased' && !planOnly)
@@ -212,7 +214,10 @@ export class Erasure {
     if (entry === undefined || record === undefined || isUnconfirmed(entry)) return undefined;
     if (record.drop !== null) return record.movedTo === undefined ? undefined : record.epoch + 1;
     const isHere = entry.isHeld === true || store.copiesOf(incarnation).length > 0;
-    if (isHere || !wasPrimaryHere(entry) || this.#isOfPair(entry)) return undefined;
+    if (isHere || this.#isOfPair(entry)) return undefined;
+    // The site that was moving it is lost, and an operator has dropped the standby here.
+    if (record.movedTo !== undefined) return record.epoch + 1;
+    if (!wasPrimaryHere(entry)) return undefined;
     if (entry.origin === null) return record.epoch + 1;
     const isShared = entry.locations?.map(placeOf).includes(placeOf(record.archives.at(-1) ?? ''));
     return isShared === true ? undefined : record.epoch;
@@ -235,6 +240,12 @@ export class Erasure {
         name,
         `it is a standby of ${known.name}`,
         `To remove only the standby, drop it. To remove both, erase ${known.name}`,
+      );
+    if (known?.movedTo !== undefined && before?.isHeld === true)
+      throw refused(
+        name,
+        `${known.movedTo} may take it over at any moment`,
+        `Run obstandby tenant move ${name} --cancel first`,
       );
     const isElsewhere =
       known === undefined
@@ -262,7 +273,8 @@ export class Erasure {
     const epoch = leftIn ?? 1 + Math.max(ended, unrecorded.epoch, ...copies.map(copy => copy.epoch));
     const names = [...new Set([name, ...copies.map(copy => copy.name)])];
     // The record of a site that has taken the tenant over also lists the archives that it uses now.
-    const isTheirs = leftIn !== undefined && known?.drop === null && before?.origin !== null;
+    const isTheirs =
+      leftIn !== undefined && known?.drop === null && known.movedTo === undefined && before?.origin !== null;
     const archives = isTheirs ? [] : (known?.archives ?? unrecorded.archives);
     const cleanup = {
       names,
@@ -297,6 +309,19 @@ export class Erasure {
         place: `standby at ${address}`,
         state: 'manual',
         detail: `its site is not paired; run obstandby tenant drop ${route.tenant} --force there`,
+      }));
+  }
+
+  /** The sites that have copied the tenant for a move. Each deletes its copy when the move ends. */
+  #moveTargets({ record, cleanup }: Entry, state: ErasedPlace['state']): ErasedPlace[] {
+    const { moves = [] } = this.#ports.site();
+    return moves
+      .filter(({ incarnation }) => record.kind === 'erased' && incarnation === record.incarnation)
+      .filter(move => mayHaveLeftCopy(move, cleanup?.hasLeft === true))
+      .map(({ site, name }) => ({
+        place: `site ${site}`,
+        state,
+        detail: `it has a copy from a move; if it stays unreachable, run obstandby tenant drop ${name} --force there`,
       }));
   }
 

@@ -47,7 +47,7 @@ export interface CataloguePorts {
   readonly siteNames: { all(): Readonly<Record<string, string>> };
   readonly site: () => Pick<
     SiteState,
-    'pairings' | 'readers' | 'defaultArchive' | 'archiving' | 'acceptedSites' | 'journal'
+    'pairings' | 'readers' | 'defaultArchive' | 'archiving' | 'acceptedSites' | 'journal' | 'moves'
   >;
   /** Throws OBS_CLUSTER_NOT_LEADER until the root service has started. */
   readonly root: () => RootService;

@@ -1,9 +1,11 @@
 /** `tenant move` between two simulated pairs: crashes at each step, refusals, and what the old pair keeps. */
 import { expect, test } from 'vitest';
+import { Departures } from '../../../src/ops/move/departures.ts';
 import { EncryptedArchive } from '../clusters/encrypted-archive.ts';
 import { filesIn } from '../clusters/footprint.ts';
 import { mover, moveSeeds, TwoPairs } from '../clusters/move-runs.ts';
-import { archivePath, findings, run, show, succeed } from '../clusters/site-commands.ts';
+import { archivePath, findings, namesAt, run, show, succeed } from '../clusters/site-commands.ts';
+import { applyPatches, wrap } from '../patch.ts';
 import { runSeeds } from '../simulators.ts';
 import { testMutants } from '../swarm-tests.ts';
 
@@ -120,6 +122,41 @@ test('what cannot move safely is refused, and a cancelled move leaves nothing be
     expect(await world.untilSettled()).toBe(a);
     expect(await refusalOf(move())).toContain('already been used');
     await succeed(b, `switchover ${mover}`);
+  }).run());
+
+const rowAt = ({ servers }) => servers[0].serving.parts.registry.find(mover).role.view().row;
+
+test('a new site that dies after its notice holds no standby back, and an erasure waits for its copy', () =>
+  new TwoPairs({}, async world => {
+    const { a, b, c } = world;
+    world.onStep = step => step === 'T1' && world.kill(c);
+    const moving = refusalOf(world.move(a, c));
+    await world.eventually('b has the notice', async () => c.isDown && rowAt(b).heirs?.length === 1);
+    expect(await moving).toContain('was rolled back');
+    await world.eventually('b is free', async () => !rowAt(b).droppedIn && rowAt(b).heirs.length === 0);
+    expect((await run(a, `tenant erase ${mover} --yes`)).output).toContain('it has a copy from a move');
+    await world.start(c);
+    await world.eventually('c has no copy', async () => !(await namesAt(world, c)).includes(mover));
+    await world.eventually('the erasure has ended', async () => (await findings(world, a)).length === 0);
+  }).run());
+
+test('a switchover within the old pair overtakes a move that has held its standby back', () =>
+  new TwoPairs({}, async world => {
+    const { a, b, c } = world;
+    await world.protect(a, c);
+    world.keepWriting();
+    const overtake = wrap(
+      Departures.prototype,
+      it => it.perform,
+      async (real, move, step) => {
+        await real(move, step);
+        if (step.kind === 'mark') await succeed(b, `switchover ${mover}`);
+      },
+    );
+    const undo = applyPatches([overtake]);
+    expect(await refusalOf(world.move(a, c)).finally(undo)).toContain('it has changed roles');
+    expect(await world.untilSettled()).toBe(b);
+    await world.eventually('no copy is marked', async () => !rowAt(a).droppedIn && !rowAt(b).droppedIn);
   }).run());
 
 test.for(moveSeeds)('a crash of either pair leaves one primary, with every commit: seed %i', async seed =>
