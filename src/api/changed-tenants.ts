@@ -9,7 +9,7 @@ export const cursorChangesMax = 32;
 
 /** `ops/changed-tenants.ts` describes the fields. */
 const cursorForm = new RegExp(
-  `^(${firstCursor}|c1(-[0-9a-f]{12}){2}(-[0-9a-z]{1,11}){5}(-[0-9a-f]{12}[0-9a-z]{1,11}){0,${cursorChangesMax}})$`,
+  `^(${firstCursor}|c1(-[0-9a-f]{12}){4}(-[0-9a-z]{1,11}){9}(-[0-9a-f]{12}[0-9a-z]{1,11}){0,${cursorChangesMax}})$`,
 );
 
 export interface ChangedTenants {

@@ -3,8 +3,11 @@
  * out; where that cannot be told, the tenant is listed, or the cursor stays.
  *
  * A tenant's SCNs are the same at all its sites, and only commits advance its `changeScn`. At the site that
- * issued the cursor, comparing the two is enough, because a copy never loses what it has shown. The other
- * site may lack commits that the cursor covers, and may have made its own with lower SCNs after a failover.
+ * issued the cursor, comparing the two is usually enough. The other site may lack commits that the cursor
+ * covers, and may have made its own with lower SCNs after a failover.
+ *
+ * A restart may have been from an older disk, and a role change may have brought commits that another primary
+ * made before the cursor. An old SCN proves nothing then, so only an exact match with the cursor counts.
  */
 import { createHash } from 'node:crypto';
 import { type ChangedTenants, cursorChangesMax, firstCursor } from '../api/changed-tenants.ts';
@@ -30,12 +33,23 @@ interface Cursor {
   readonly latest: ReadonlyMap<string, number>;
   /** No other tenant showed a later change. */
   readonly others: number;
+  /** A key of the other tenants and their changes. */
+  readonly rest: string;
+  /** The key of the server that issued it, and `SiteTenants.startTime` there. */
+  readonly server: string;
+  readonly startTime: number;
+  /** Of the tenants' role epochs. */
+  readonly epochs: { readonly sum: number; readonly min: number; readonly max: number };
 }
 
 export interface SiteTenants {
   readonly id: string;
   /** From before the tenants were read. */
   readonly time: number;
+  /** The id of the server that has read them. */
+  readonly server: string;
+  /** When a server of the site last started. */
+  readonly startTime: number;
   readonly tenants: readonly TenantInfo[];
 }
 
@@ -44,26 +58,42 @@ const keyOf = (text: string): string => createHash('sha256').update(text).digest
 const tenantKey = ({ name, incarnation }: TenantInfo): string => keyOf(`${name} ${incarnation}`);
 const changeOf = ({ changeScn, log }: TenantInfo): number => changeScn ?? log.endScn;
 const membersKey = (tenants: readonly TenantInfo[]): string => keyOf(tenants.map(tenantKey).sort().join());
+const restKey = (tenants: readonly TenantInfo[]): string =>
+  keyOf(
+    tenants
+      .map(info => `${tenantKey(info)} ${changeOf(info)}`)
+      .sort()
+      .join(),
+  );
 
-const cursorText = ({ site, members, count, lastId, time, upTo, others, latest }: Cursor): string =>
-  [
-    'c1',
-    site,
-    members,
-    ...[count, lastId, time, upTo, others].map(each => each.toString(36)),
-    ...latest.entries().map(([key, scn]) => key + scn.toString(36)),
-  ].join('-');
+const epochsOf = (tenants: readonly TenantInfo[]): Cursor['epochs'] =>
+  tenants.reduce(
+    ({ sum, min, max }, { roleEpoch }) => ({
+      sum: sum + roleEpoch,
+      min: Math.min(min, roleEpoch),
+      max: Math.max(max, roleEpoch),
+    }),
+    { sum: 0, min: Number(tenants[0]?.roleEpoch ?? 0), max: 0 },
+  );
+
+function cursorText(cursor: Cursor): string {
+  const { site, members, rest, server, count, lastId, time, upTo, others, startTime, epochs } = cursor;
+  const numbers = [count, lastId, time, upTo, others, startTime, epochs.sum, epochs.min, epochs.max];
+  const latest = cursor.latest.entries().map(([key, scn]) => key + scn.toString(36));
+  return ['c1', site, members, rest, server, ...numbers.map(each => each.toString(36)), ...latest].join('-');
+}
 
 /** The operation's schema has checked the form. */
 function parseCursor(text: string): Cursor {
-  const [, site = '', members = '', ...fields] = text.split('-');
-  const [count = 0, lastId = 0, time = 0, upTo = 0, others = 0] = fields
-    .slice(0, 5)
-    .map(each => Number.parseInt(each, 36));
+  const [, site = '', members = '', rest = '', server = '', ...fields] = text.split('-');
+  const numbers = fields.slice(0, 9).map(each => Number.parseInt(each, 36));
+  const [count = 0, lastId = 0, time = 0, upTo = 0, others = 0, startTime = 0, sum = 0, min = 0, max = 0] =
+    numbers;
   const latest = fields
-    .slice(5)
+    .slice(numbers.length)
     .map(each => [each.slice(0, keyLength), Number.parseInt(each.slice(keyLength), 36)] as const);
-  return { site, members, count, lastId, time, upTo, others, latest: new Map(latest) };
+  const keys = { site, members, rest, server, latest: new Map(latest) };
+  return { ...keys, count, lastId, time, upTo, others, startTime, epochs: { sum, min, max } };
 }
 
 /**
@@ -74,6 +104,28 @@ function coveredBy(cursor: Cursor, site: string, tenants: readonly TenantInfo[])
   if (cursor.site === site) return tenants.filter(({ tenantId }) => tenantId <= cursor.lastId);
   const oldest = tenants.toSorted((one, other) => one.createTime - other.createTime).slice(0, cursor.count);
   return membersKey(oldest) === cursor.members ? oldest : [];
+}
+
+/** The covered tenants that may differ although their last change is old. */
+function doubtfulAmong(covered: readonly TenantInfo[], cursor: Cursor, now: SiteTenants): TenantInfo[] {
+  const seenOf = (info: TenantInfo): number | undefined => cursor.latest.get(tenantKey(info));
+  const rest = covered.filter(info => seenOf(info) === undefined);
+  if (restKey(rest) === cursor.rest) return [];
+  const isSameSite = cursor.site === keyOf(now.id);
+  const hasRestarted =
+    cursor.server === keyOf(now.server) ? now.startTime !== cursor.startTime : now.startTime > cursor.time;
+  // A machine can return to a snapshot of its memory too, without a restart.
+  const hasGoneBack = isSameSite && covered.some(info => changeOf(info) < (seenOf(info) ?? 0));
+  if (hasRestarted || hasGoneBack) return rest;
+  // Each tenant that is gone has lowered the sum by at most the highest epoch.
+  const { sum, min, max } = cursor.epochs;
+  if (epochsOf(covered).sum <= sum - (cursor.count - covered.length) * max) return [];
+  // A primary that has opened the very next epoch has its own record of a failover.
+  return rest.filter(({ role, roleEpoch, roleChange }) =>
+    role === 'PRIMARY'
+      ? roleEpoch > min + 1 && (!isSameSite || (roleChange?.time ?? 0) > cursor.time)
+      : roleEpoch > min,
+  );
 }
 
 function hasChanged(info: TenantInfo, cursor: Cursor, isSameSite: boolean): boolean {
@@ -91,12 +143,16 @@ function hasChanged(info: TenantInfo, cursor: Cursor, isSameSite: boolean): bool
   return (mayHaveLost && failover.keptScn < shown) || (change > failover.keptScn && change !== seen);
 }
 
-function cursorOf(site: string, time: number, tenants: readonly TenantInfo[]): Cursor {
+function cursorOf({ id, server, startTime, time, tenants }: SiteTenants): Cursor {
   const changes = tenants
     .map(info => ({ info, scn: Math.min(changeOf(info), info.readableScn) }))
     .sort((one, other) => other.scn - one.scn);
   return {
-    site,
+    site: keyOf(id),
+    server: keyOf(server),
+    startTime,
+    epochs: epochsOf(tenants),
+    rest: restKey(changes.slice(cursorChangesMax).map(({ info }) => info)),
     members: membersKey(tenants),
     count: tenants.length,
     lastId: tenants.reduce((last, { tenantId }) => Math.max(last, tenantId), 0),
@@ -110,19 +166,20 @@ function cursorOf(site: string, time: number, tenants: readonly TenantInfo[]): C
 /** A fenced copy may show commits that the tenant no longer has. */
 const isKnown = (info: TenantInfo): boolean => info.status === 'NORMAL' && isLed(info) && !info.fenced;
 
-export function changedSince(since: string, { id, time, tenants }: SiteTenants): ChangedTenants {
-  const site = keyOf(id);
+export function changedSince(since: string, now: SiteTenants): ChangedTenants {
+  const site = keyOf(now.id);
   const cursor = since === firstCursor ? null : parseCursor(since);
-  const living = tenants.filter(({ status }) => status !== 'DROPPING');
+  const living = now.tenants.filter(({ status }) => status !== 'DROPPING');
   const { known = [], others = [] } = Object.groupBy(living, info => (isKnown(info) ? 'known' : 'others'));
-  const covered = new Set(cursor === null ? [] : coveredBy(cursor, site, living));
+  const copies = cursor === null ? [] : coveredBy(cursor, site, living);
+  const covered = new Set(copies).difference(new Set(cursor && doubtfulAmong(copies, cursor, now)));
   const unknown = others.map(({ name }) => name).sort();
   const changed = known.filter(
     info => cursor === null || !covered.has(info) || hasChanged(info, cursor, cursor.site === site),
   );
   return {
     tenants: changed.map(({ name }) => name).sort(),
-    cursor: unknown.length > 0 ? since : cursorText(cursorOf(site, time, known)),
+    cursor: unknown.length > 0 ? since : cursorText(cursorOf({ ...now, tenants: known })),
     unknown,
   };
 }

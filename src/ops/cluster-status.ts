@@ -95,9 +95,9 @@ export class ClusterStatus {
     return this.#infos(ids);
   }
 
-  /** `time` is the present. Throws OBS_CLUSTER_NO_LEADER. */
-  async changedTenants(since: string, time: number): Promise<ChangedTenants> {
-    const { node, clusterId } = this.#options;
+  /** `time` is the present, and `ownStart` when this server started. Throws OBS_CLUSTER_NO_LEADER. */
+  async changedTenants(since: string, time: number, ownStart: number): Promise<ChangedTenants> {
+    const { node, clusterId, self } = this.#options;
     const topology = await node.freshTopology();
     if (topology === null || node.problem !== null)
       throw new ObError('OBS_CLUSTER_NO_LEADER', { what: 'the root service', why: node.problem ?? '' });
@@ -107,7 +107,9 @@ export class ClusterStatus {
       const { info = tenantJson(unreachableState(entry)) } = reports.get(entry.tenantId) ?? {};
       return entry.status === 'NORMAL' ? info : { ...info, status: entry.status };
     });
-    return changedSince(since, { id: clusterId, time, tenants });
+    // The topology may still have the start times that were stored before a restart.
+    const startTime = Math.max(ownStart, ...topology.servers.map(server => server.startTime ?? 0));
+    return changedSince(since, { id: clusterId, server: self, startTime, time, tenants });
   }
 
   /** The status of all tenants but the exceptions, or of those with these ids. */

@@ -204,11 +204,13 @@ const Forwarder = class {
 export class Router extends Forwarder implements ServerOperations {
   readonly #options: RouterOptions;
   readonly #status: ClusterStatus;
+  readonly #startTime: number;
 
   constructor(options: RouterOptions) {
     super(options);
     this.#options = options;
     this.#status = new ClusterStatus(options);
+    this.#startTime = options.clock.wall();
     const results = new LargeResults(options.calls, options.self);
     opsCalls.serve(options.calls, {
       'node.operate': async (call, progress) =>
@@ -234,7 +236,7 @@ export class Router extends Forwarder implements ServerOperations {
   }
 
   changedTenants(since: string): Promise<ChangedTenants> {
-    return this.#status.changedTenants(since, this.#options.clock.wall());
+    return this.#status.changedTenants(since, this.#options.clock.wall(), this.#startTime);
   }
 
   lags(): Promise<readonly TenantLags[]> {

@@ -7,8 +7,8 @@ import { tenantInfo } from '../../support/tenant-info.ts';
 const at = (seconds: number): number => 1_700_000_000_000_000 + seconds * 1_000_000;
 const tenant = (name: string, change: number, readable: number, differences: object = {}) =>
   tenantInfo({ name, changeScn: at(change), readableScn: at(readable), ...differences });
-const ask = (id: string, since: string, time: number, tenants) =>
-  changedSince(since, { id, time: at(time), tenants });
+const ask = (id: string, since: string, time: number, tenants, differences: object = {}) =>
+  changedSince(since, { id, server: id, startTime: at(0), time: at(time), tenants, ...differences });
 const failover = (time: number, kept: number, differences: object = {}) => ({
   roleEpoch: 2,
   failover: { epoch: 2, time: at(time), keptScn: at(kept), lostTransactions: null, ...differences },
@@ -78,6 +78,56 @@ test.for([
 ] as const)('%s, asked at %s', ([, site, info, isListed]) => {
   const tenants = [...all.filter(({ name }) => name !== info.name), info];
   expect(ask(site, first.cursor, 200, tenants).tenants).toEqual(isListed ? [info.name] : []);
+});
+
+/** `old` and `idle` are not among the latest changes, and their SCNs are below those of the crowd. */
+const large = [...all, tenant('old', 20, 98)];
+const largeCursor = ask('a', 'start', 100, large).cursor;
+const askWith = (site: string, infos, differences: object = {}) =>
+  ask(
+    site,
+    largeCursor,
+    200,
+    [...large.filter(one => !infos.some(each => each.name === one.name)), ...infos],
+    differences,
+  ).tenants;
+
+test.for([
+  ['a restart', 'a', { startTime: at(150) }],
+  ['a restart with a clock that is behind', 'a', { startTime: at(50) }],
+  ['a recovery', 'a', { server: 'new', startTime: at(150) }],
+  ['a restart of the other site', 'b', { startTime: at(150) }],
+] as const)('%s lists a tenant that has gone back, and nothing if none has', ([, site, start]) => {
+  expect(askWith(site, [tenant('old', 15, 200)], start)).toContain('old');
+  expect(askWith(site, [tenant('busy', 150, 200)], start)).toEqual(['busy']);
+});
+
+test('a dropped tenant that an older disk brings back is listed', () => {
+  expect(askWith('a', [tenant('back', 5, 200)], { startTime: at(150) })).toContain('back');
+});
+
+test('a tenant that has visibly gone back casts doubt on the others', () => {
+  expect(askWith('a', [tenant('old', 15, 200), tenant('busy', 15, 200)])).toContain('old');
+});
+
+test.for([
+  ['a', { role: 'STANDBY', roleEpoch: 2 }],
+  ['a', { roleEpoch: 3, roleChange: { time: at(150) } }],
+  ['b', { role: 'STANDBY', roleEpoch: 3, failover: failover(30, 25).failover }],
+  ['b', { roleEpoch: 3, roleChange: { time: at(50) } }],
+] as const)("a cut-off primary's cursor hides no commit of its successor, at %s with %j", ([site, role]) => {
+  expect(askWith(site, [tenant('old', 40, 200, role)])).toContain('old');
+  expect(askWith(site, [tenant('old', 20, 200, role)])).toEqual([]);
+});
+
+test('commits and drops list no other tenant, also at another server and at a standby site', () => {
+  const standbys = large.map(info => ({ ...info, role: 'STANDBY', roleEpoch: 2 }));
+  const { cursor } = ask('a', 'start', 100, standbys);
+  const next = standbys
+    .filter(({ name }) => name !== 'idle')
+    .map(info => (info.name === 'old' ? { ...info, changeScn: at(150), readableScn: at(200) } : info));
+  expect(ask('a', cursor, 200, next, { server: 'other', startTime: at(1) }).tenants).toEqual(['old']);
+  expect(askWith('b', [tenant('old', 150, 200, { roleEpoch: 2 })])).toEqual(['old']);
 });
 
 test('a cursor of another pair lists all, also a tenant of the same name', () => {

@@ -192,6 +192,7 @@ test('a server with more tenants than one answer holds tells of them all', async
     root: () => {
       throw new Error('nobody asks it');
     },
+    clock: new ManualClock(),
     clusterId: 'c',
     clusterName: 'c',
   });
