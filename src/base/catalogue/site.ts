@@ -78,6 +78,12 @@ export const siteErrors = {
     message: "{at} already knows another site named '{site}'",
     hint: 'If that site is gone, run obstandby standby unfollow {site} at {at}.',
   },
+  OBS_SITE_PARTNER_SILENT: {
+    kind: 'unavailable',
+    retry: ['slowly'],
+    message: "this site does not know '{site}', and cannot ask {partner} whether it is a third site: {why}",
+    hint: 'Check the name with obstandby status. If it is right, run the command at {partner} first, or repeat it when {partner} responds.',
+  },
   OBS_SITE_NOT_PAIRED: {
     retry: ['slowly'],
     message: "this site is not paired with '{site}'",

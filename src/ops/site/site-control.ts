@@ -19,7 +19,7 @@ import type {
 import { selectTenants } from '../../api/tenant-batch.ts';
 import type { Progress } from '../../api/tenant-types.ts';
 import { must } from '../../base/assert.ts';
-import { ObError } from '../../base/errors.ts';
+import { isObError, ObError } from '../../base/errors.ts';
 import { placeOf } from '../../base/location.ts';
 import type { NodeId } from '../../base/scalars.ts';
 import { currentPin } from '../../platform/pinned-tls.ts';
@@ -397,7 +397,7 @@ export class SiteControl extends Invitations implements Omit<SiteOperations, 'si
       await store.update(state => ({ readers: others(state), ...withEnded(state, reader) }));
       return ports.disconnect(userOf(reader.secret));
     }
-    if (pairing === undefined) return this.#reports.forget(site);
+    if (pairing === undefined) return this.#forgetUnpaired(site);
     const user = pairing.secret === null ? null : userOf(pairing.secret);
     if (user !== null) ports.autoFailover?.().mustNotUse(user);
     if (user !== null) await mustProtectNothing(this.#options, pairing, user);
@@ -405,6 +405,20 @@ export class SiteControl extends Invitations implements Omit<SiteOperations, 'si
     await store.update(state => ({ ...unpaired(state, pairing), ...withEnded(state, pairing), ...kept }));
     this.#reconciler.restart();
     if (user !== null) await ports.disconnect(user);
+  }
+
+  /** Ends a standby that only reads the archive, or a third site that has not been introduced here yet. */
+  async #forgetUnpaired(site: string): Promise<void> {
+    try {
+      await this.#reports.forget(site);
+    } catch (error) {
+      if (!isObError(error, 'OBS_SITE_NOT_PAIRED')) throw error;
+      const isBarred = await this.thirdSites.bar(site);
+      const { pairings, readers = [] } = this.#options.store.state;
+      // It may have been introduced meanwhile.
+      if ([...pairings, ...readers].some(each => each.site === site)) return this.unpair({ site });
+      if (!isBarred) throw error;
+    }
   }
 
   /** A site that has taken over the archive of a pairing goes on using it when that pairing ends. */

@@ -10,13 +10,13 @@
 import { z } from 'zod';
 import type { Caller } from '../../../api/cluster/event-types.ts';
 import type { SiteFinding } from '../../../api/site/site-types.ts';
-import { ObError } from '../../../base/errors.ts';
+import { isObError, isSurvivable, messageOf, ObError } from '../../../base/errors.ts';
 import { BackgroundWork } from '../../../platform/background-work.ts';
 import { auditedCall } from '../../events/audit.ts';
 import { stuckFindings } from '../../stuck-findings.ts';
 import { idOf, isCredential, isPinned, isReaderCredential, newCredential, userOf } from './credential.ts';
 import { hexDigits } from './invitation-text.ts';
-import { reconcileMs, reconcileRetryMsMax, replacedSitesMax } from '../limits.ts';
+import { endedPairingsMax, reconcileMs, reconcileRetryMsMax, replacedSitesMax } from '../limits.ts';
 import type { SiteReplacement } from './replacement.ts';
 import type { SiteControlOptions } from '../site-control.ts';
 import { addresses } from '../reconcile/site-listing.ts';
@@ -37,6 +37,8 @@ const request = z.discriminatedUnion('kind', [
     isReader: z.boolean(),
     replaced,
   }),
+  /** From a partner, which wants the id of the credential of the third site with this name. */
+  z.object({ kind: z.literal('identify'), site: name }),
 ]);
 type Request = z.output<typeof request>;
 type Admission = Extract<Request, { kind: 'admit' }>;
@@ -45,6 +47,7 @@ type Admission = Extract<Request, { kind: 'admit' }>;
 const access = z.object({ site: name, from: addresses, secret: z.string().refine(isCredential) }).nullable();
 type Access = z.output<typeof access>;
 const introduction = z.object({ access, replaced });
+const identity = z.object({ id: hexDigits(16).nullable() });
 
 interface ThirdSitesOptions extends SiteControlOptions {
   readonly replacement: SiteReplacement;
@@ -96,11 +99,43 @@ export class ThirdSites {
       const { site, secret, replaced: lost = [] } = third;
       const who = { id: idOf(secret), site, isReader: isReaderCredential(secret), replaced: lost };
       const given = await this.#ask(partner, { kind: 'admit', pin: asked.pin, ...who }, access);
+      // An operator may have removed it meanwhile, and found no credential at the partner yet.
+      if (thirdSiteOf(store.state, user) === undefined) throw badRequest();
       return { access: given, replaced: partner.replaced ?? [] };
     }
     const partner = partners.find(({ secret }) => userOf(secret ?? '') === user);
     if (asked === undefined || partner === undefined) throw badRequest();
-    return this.#admit(asked, { via: 'peer', name: partner.site, from });
+    if (asked.kind === 'admit') return this.#admit(asked, { via: 'peer', name: partner.site, from });
+    const secret = thirdSitesOf(store.state).find(({ site }) => site === asked.site)?.secret ?? null;
+    return { id: secret && idOf(secret) };
+  }
+
+  /**
+   * Prevents the introduction of a partner's third site. False if no partner has one of that name. Throws
+   * OBS_SITE_PARTNER_SILENT.
+   */
+  async bar(site: string): Promise<boolean> {
+    const { store } = this.#options;
+    const ids: string[] = [];
+    for (const partner of partnersToMeet(store.state.pairings).filter(({ from }) => from !== null))
+      try {
+        const { id } = await this.#ask(partner, { kind: 'identify', site }, identity);
+        if (id !== null) ids.push(id);
+      } catch (error) {
+        if (!isSurvivable(error)) throw error;
+        // A site that refuses the request introduces none to this one either.
+        if (!isObError(error, 'OBS_PEER_BAD_REQUEST'))
+          throw new ObError('OBS_SITE_PARTNER_SILENT', {
+            site,
+            partner: partner.site,
+            why: messageOf(error),
+          });
+      }
+    if (ids.length === 0) return false;
+    await store.update(({ endedPairings = [] }) => ({
+      endedPairings: [...new Set([...endedPairings, ...ids])].slice(-endedPairingsMax),
+    }));
+    return true;
   }
 
   #lacks(via: Pairing, id: string): boolean {
@@ -190,8 +225,13 @@ export class ThirdSites {
   }
 }
 
-const issuedFor = ({ pairings, readers = [] }: SiteState, { id, isReader }: Admission): string | undefined =>
-  [...pairings.filter(({ isThird }) => isThird), ...readers]
+const thirdSitesOf = ({ pairings, readers = [] }: SiteState): Pick<Pairing, 'site' | 'secret'>[] => [
+  ...pairings.filter(({ isThird }) => isThird),
+  ...readers,
+];
+
+const issuedFor = (state: SiteState, { id, isReader }: Admission): string | undefined =>
+  thirdSitesOf(state)
     .flatMap(({ secret }) => secret ?? [])
     .find(secret => idOf(secret) === id && isReaderCredential(secret) === isReader);
 
