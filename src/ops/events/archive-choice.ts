@@ -40,6 +40,19 @@ export function eventLocations(
 }
 
 /**
+ * The locations that may have been the site's default, and so may have its events. A tenant's locations are
+ * in the order of their last use, so those after its last default are its own.
+ */
+export const formerDefaults = (entries: readonly Entry[]): Set<string> =>
+  new Set(
+    entries.flatMap(({ locations = [], defaultLocation }) =>
+      defaultLocation === undefined
+        ? []
+        : locations.slice(0, locations.findLastIndex(each => isSameArchive(each, defaultLocation)) + 1),
+    ),
+  );
+
+/**
  * How long an archive keeps the events of all its sites: the longest of `ownMs` and the retention windows in
  * its catalogue. Null if for ever.
  */

@@ -10,6 +10,10 @@ const removedName = '(removed)';
 const textKeys: ReadonlySet<string> = new Set(['arguments', 'changed', 'firstFailure', 'why']);
 const pathKeys: ReadonlySet<string> = new Set(['database', 'report']);
 
+/** The values of the arguments that name tenants. A list ends at the next key. */
+const namedArguments =
+  /(?<=(?:^| )(?:template|tenant|pattern)=)\S+|(?<=(?:^| )(?:members|except)=)\S+(?: [^\s=]+(?= |$))*/g;
+
 /** Returns the same object if it has none of the names. */
 export const withoutNames = <Event extends Named>(event: Event, names: readonly string[]): Event =>
   names.reduce(withoutName, event);
@@ -38,9 +42,11 @@ function withoutName<Event extends Named>(event: Event, name: string): Event {
 /** The words of an event that are certainly names of tenants. */
 export function namesIn({ tenant, detail }: Named): string[] {
   const changed = String(detail['changed'] ?? '').split(' ');
-  const template = /(?:^| )template=(\S+)/.exec(String(detail['arguments']))?.[1];
+  const listed = String(detail['arguments'])
+    .matchAll(namedArguments)
+    .flatMap(([names]) => names.split(' '));
   const login = detail['via'] === 'sql' ? /@([^@]+)$/.exec(String(detail['caller']))?.[1] : undefined;
-  return [tenant ?? '', template ?? '', login ?? '', ...changed.map(word => word.replace(/^-/, ''))].filter(
-    word => /^[\w-]+$/.test(word),
+  return [tenant ?? '', ...listed, login ?? '', ...changed.map(word => word.replace(/^-/, ''))].filter(word =>
+    /^[\w-]+$/.test(word),
   );
 }

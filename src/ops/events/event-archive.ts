@@ -31,9 +31,9 @@ import { auditMs, expiryGraceMs, refreshWaitMs, retryPause } from '../catalogue/
 import type { CataloguePorts } from '../catalogue/ports.ts';
 import { ownKeepMs } from '../catalogue/window-core.ts';
 import { stuckFindings } from '../stuck-findings.ts';
-import { type EventLocation, eventLocations, eventsKeptMs } from './archive-choice.ts';
+import { type EventLocation, eventLocations, eventsKeptMs, formerDefaults } from './archive-choice.ts';
 import { namesIn, withoutNames } from './erased-names.ts';
-import { eventArchiveDelayMs } from './limits.ts';
+import { erasedNamesMax, eventArchiveDelayMs } from './limits.ts';
 
 export class EventArchive {
   readonly #ports: CataloguePorts;
@@ -44,6 +44,10 @@ export class EventArchive {
   readonly #startedAt: number;
   /** The records whose names have been removed once, while other places were pending. */
   readonly #erased = new WeakSet<object>();
+  /** An event of an operation that overlaps an erasure, or follows it, may have one of these. */
+  #erasedNames: readonly string[] = [];
+  /** How far the history has been searched for them: its `additions`, and the last id. */
+  readonly #searched = { additions: 0, id: 0 };
   #chosen = { state: '', locations: [] as readonly EventLocation[] };
   /** The `#state` as of which the archive is complete, or has refused this standby site. */
   #written = '';
@@ -72,7 +76,9 @@ export class EventArchive {
 
   /** Writes the new events once they have waited for others, or `now`. Rejects only with a fatal error. */
   async send(when: 'due' | 'now'): Promise<void> {
-    const { clock, history } = this.#ports;
+    const { clock, history, failures } = this.#ports;
+    if (this.#erasedNames.length > 0 && this.#searched.additions !== history.additions)
+      await failures.attempt('remove erased names from new events', this.#cleanHistory());
     const { location, isOwn } = this.#locations[0] ?? {};
     this.#work.retain(each => each === location);
     if (this.#written === this.#state) return;
@@ -146,6 +152,7 @@ export class EventArchive {
     const { record, cleanup, locations: used = [] } = entry;
     const pending = new Set(others.flatMap(({ place, state }) => (state === 'pending' ? place : [])));
     const names = cleanup?.names ?? [];
+    this.#erasedNames = [...new Set([...this.#erasedNames, ...names])].slice(-erasedNamesMax);
     if (names.length === 0 || (!isLast && pending.size > 0 && this.#erased.has(record))) return [];
     const namesakes = store.entries
       .flatMap(each => tenantOf(each) ?? [])
@@ -161,10 +168,15 @@ export class EventArchive {
         names.filter(name => !isTaken(name, event.time)),
       );
     // A location of the tenant may be an earlier default of the site.
-    const former = used.filter(
-      each => !this.#locations.some(({ location }) => isSameArchive(location, each)),
-    );
-    const locations = [...this.#locations, ...former.map(location => ({ location, isOwn: true }))];
+    const locations = [...this.#locations];
+    const include = (location: string): boolean => {
+      const isNew = !locations.some(each => isSameArchive(each.location, location));
+      if (isNew) locations.push({ location, isOwn: true });
+      return isNew;
+    };
+    for (const location of used) include(location);
+    // An archive that only other tenants have used may be gone for good, so the erasure does not wait for it.
+    const retired = new Set(formerDefaults(store.entries).values().filter(include));
     return this.#turns.run(async () => {
       for (const name of names) await history.rewrite(name, change);
       const places: ErasedPlace[] = [];
@@ -181,7 +193,8 @@ export class EventArchive {
         });
         // The site that archives its tenants there removes the name from the events of all sites.
         const error = isOwn ? await failureOf(erasing) : await failures.attempt('erase events', erasing);
-        if (error) places.push({ place, state: 'pending', detail: `its events: ${error.message}` });
+        if (error && retired.has(location)) onDamaged(error);
+        else if (error) places.push({ place, state: 'pending', detail: `its events: ${error.message}` });
       }
       // A retry lists only what it visits, so it may be left out only if there is nothing to list.
       if (!isSkipped && places.length === 0) this.#erased.add(record);
@@ -263,14 +276,44 @@ export class EventArchive {
 
   /** An event may be recorded after its tenant was erased, as that of the erasure itself is. */
   #recordsOf(rows: readonly HistoryRow[]): EventRecord[] {
-    const { store, root, siteId: site } = this.#ports;
+    const { store, siteId: site } = this.#ports;
     const siteName = store.site(site)?.name ?? site;
-    const recorded = new Set(store.entries.map(nameOf));
-    const isGone = (name: string): boolean =>
-      name !== 'sys' && !recorded.has(name) && root().rootState.named(name) === undefined;
+    const isGone = this.#goneTest();
+    const erased = this.#erasedNames.filter(isGone);
     return rows.map(({ id: number, uuid: id, ...event }) =>
-      withoutNames({ id, number, site, siteName, ...event }, namesIn(event).filter(isGone)),
+      withoutNames({ id, number, site, siteName, ...event }, [...namesIn(event).filter(isGone), ...erased]),
     );
+  }
+
+  #goneTest(): (name: string) => boolean {
+    const { store, root } = this.#ports;
+    const recorded = new Set(store.entries.map(nameOf));
+    return name => name !== 'sys' && !recorded.has(name) && root().rootState.named(name) === undefined;
+  }
+
+  /** Removes the erased names from the events that the history has got since the last call. */
+  async #cleanHistory(): Promise<void> {
+    const { history } = this.#ports;
+    const searched = this.#searched;
+    searched.additions = history.additions;
+    const clean = async (): Promise<void> => {
+      for (;;) {
+        const rows = await history.evidenceAfter(searched.id, 0);
+        const last = rows.at(-1);
+        if (last === undefined) return;
+        for (const name of this.#erasedNames.filter(this.#goneTest())) {
+          const change = (row: HistoryRow): HistoryRow => withoutNames(row, [name]);
+          if (rows.some(row => change(row) !== row)) await history.rewrite(name, change);
+        }
+        searched.id = last.id;
+      }
+    };
+    try {
+      await this.#turns.run(clean);
+    } catch (error) {
+      searched.additions = 0;
+      throw error;
+    }
   }
 
   /** At most once a day. `since` is the start of this site's own window, which is the shortest possible. */

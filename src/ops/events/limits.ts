@@ -18,3 +18,5 @@ export const leaderQuietMs = 1_000;
 export const leaderBatchMs = 10_000;
 /** More leader changes than this at once become one event, which names this many tenants. */
 export const leaderEventsMax = 5;
+/** The latest erased names, which the root service's leader remembers for events that arrive late. */
+export const erasedNamesMax = 1_000;

@@ -38,3 +38,12 @@ test("a sign-up's template and the tenant of an SQL login are names, and a token
     ['new', 'base'],
   ]);
 });
+
+test.for([
+  ['books members=one two', ['one', 'two']],
+  ['pattern=t* except=one two parallel=4', ['one', 'two']],
+  ['tenant=one daily', ['one']],
+  ['kind=site invitee=oslo', []],
+] as const)('the arguments "%s" name %j', ([words, names]) => {
+  expect(namesIn({ tenant: null, detail: { arguments: words } })).toEqual(names);
+});

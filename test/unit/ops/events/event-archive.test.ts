@@ -22,10 +22,11 @@ const erased = { record: { kind: 'erased', incarnation: 'x', epoch: 2 }, cleanup
 const lostSite = { place: 'site b', state: 'pending', detail: '' } as const;
 
 /** A site whose history has one event. */
-function setUp(role: 'primary' | 'standby') {
+function setUp(role: 'primary' | 'standby', notes: object = {}) {
   const [clock, { store: archive, text }] = [new ManualClock(), memoryStore()];
   const record = tenantRecordOf('x', { name: 'shop', archives: [location] });
-  const entry = role === 'primary' ? { record, origin: null, locations: [location] } : { record, origin: 'b' };
+  const entry =
+    role === 'primary' ? { record, origin: null, locations: [location] } : { record, origin: 'b' };
   const event = { module: 'ROLE', event: 'COLD_PROMOTION', tenant: null, detail: { changed: 'shop' } };
   const row = { id: 1, uuid: 'u', time: clock.wall(), address: 'a:1', tenantId: 1, ...event };
   const history = {
@@ -43,12 +44,19 @@ function setUp(role: 'primary' | 'standby') {
     history,
     withArchive,
     siteId: 'a',
+    root: () => ({ rootState: { named: () => undefined } }),
     failures: new FailureLog({ clock, logger }, 'test'),
     site: () => ({ pairings: [{ site: 'b', secret: 'secret' }] }),
-    store: { number: 1, entries: [entry], site: () => ({ name: 'a' }) },
+    store: { number: 1, entries: [{ ...entry, ...notes }], site: () => ({ name: 'a' }) },
     stores: { whileAnswered: (_location, _ms, result) => result },
   } as unknown as CataloguePorts;
-  return { events: new EventArchive(ports, { siteLocations: [location] }), clock, history, withArchive, text };
+  return {
+    events: new EventArchive(ports, { siteLocations: [location] }),
+    clock,
+    history,
+    withArchive,
+    text,
+  };
 }
 
 test('an erase repeats an archive that failed or was left out, and its last attempt visits all', async () => {
@@ -64,6 +72,33 @@ test('an erase repeats an archive that failed or was left out, and its last atte
   expect(visits).toEqual([2, 2, 3]);
 });
 
+test("an erase visits a former default, lists it if that fails, and leaves another tenant's own", async () => {
+  const locations = ['file:///former', location, 'file:///own'];
+  const { events, withArchive } = setUp('primary', { locations, defaultLocation: location });
+  const real = withArchive.getMockImplementation();
+  withArchive.mockImplementation((at, use) => (at === location ? real(at, use) : Promise.reject(denied)));
+  expect(await events.erase(erased, [], false)).toMatchObject([
+    { place: 'archive file:///former', state: 'manual' },
+  ]);
+  expect(withArchive.mock.calls.map(([at]) => at)).toEqual([location, 'file:///former']);
+});
+
+test('an event that arrives after an erasure loses the name, in the history and in the archive', async () => {
+  const { events, clock, history, text } = setUp('primary');
+  await events.erase({ ...erased, cleanup: { names: ['acme'] } }, [], false);
+  const detail = { arguments: 'shop from=file:///backup/acme' };
+  const late = { id: 1, uuid: 'u', time: clock.wall(), address: 'a:1', tenantId: 1, tenant: 'shop', detail };
+  const row = { ...late, module: 'AUDIT', event: 'restore' };
+  const rewritten: object[] = [];
+  history.evidenceAfter = async id => (id === 0 ? [row] : []);
+  history.rewrite = async (_name, change) => void rewritten.push(change(row).detail);
+  await events.send('now');
+  await events.send('now');
+  expect(rewritten).toEqual([{ arguments: 'shop from=file:///backup/(removed)' }]);
+  expect(text()).toContain('backup/(removed)');
+  expect(text()).not.toContain('acme');
+});
+
 test('a standby site writes only to a location that already is an archive', async () => {
   const { events, withArchive, text } = setUp('standby');
   await events.send('now');
@@ -74,19 +109,22 @@ test('a standby site writes only to a location that already is an archive', asyn
 test.for([
   ['standby', 1],
   ['primary', 2],
-] as const)('a %s site that may not write makes %i of 2 attempts without a new event', async ([role, count]) => {
-  const { events, clock, history, withArchive } = setUp(role);
-  withArchive.mockRejectedValue(denied);
-  await events.send('now');
-  clock.advance(40_000);
-  await events.send('due');
-  expect(withArchive).toHaveBeenCalledTimes(count);
-  expect((await events.read(all)).writeProblem).toBe(denied.message);
-  withArchive.mockReset();
-  history.additions += 1;
-  await events.send('now');
-  expect((await events.read(all)).writeProblem).toBeNull();
-});
+] as const)(
+  'a %s site that may not write makes %i of 2 attempts without a new event',
+  async ([role, count]) => {
+    const { events, clock, history, withArchive } = setUp(role);
+    withArchive.mockRejectedValue(denied);
+    await events.send('now');
+    clock.advance(40_000);
+    await events.send('due');
+    expect(withArchive).toHaveBeenCalledTimes(count);
+    expect((await events.read(all)).writeProblem).toBe(denied.message);
+    withArchive.mockReset();
+    history.additions += 1;
+    await events.send('now');
+    expect((await events.read(all)).writeProblem).toBeNull();
+  },
+);
 
 test("a read finds a tenant's cold promotion, and says where the retention window starts", async () => {
   const { events, clock } = setUp('primary');
