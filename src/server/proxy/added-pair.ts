@@ -45,19 +45,18 @@ export async function mustHaveNewNames(
   const watcher = new RouteWatcher({ sites, ...options });
   await watcher.start();
   await watcher.stop();
+  const live = watcher.table().sites;
   // The second is the cache of the systemd service.
   const files = [cacheFile, join(dirname(path), 'routes.json')];
   const cached = (await Promise.all(files.map(file => readRouteCache(file).catch(() => []))))
     .flat()
     .flatMap(({ routes }) => routes.catalog?.site ?? [])
-    .filter(({ id }) => sites.some(each => each.id === id));
-  const taken = [...watcher.table().sites, ...cached].find(
-    site => !isAdded(site) && names.includes(site.clusterName),
-  );
+    .filter(({ id }) => sites.some(each => each.id === id) && !live.some(each => each.id === id));
+  const taken = [...live, ...cached].find(site => !isAdded(site) && names.includes(site.clusterName));
   if (taken !== undefined)
     throw refusedError(
       `this proxy already serves another site named ${taken.clusterName}`,
-      'give one of the two sites another clusterName and repeat the command, or give that pair its own proxy',
+      'set another clusterName at every server of the new site, restart them and repeat the command, or give that pair its own proxy',
     );
 }
 

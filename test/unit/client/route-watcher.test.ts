@@ -324,4 +324,11 @@ test("a proxy gets no pair with one of its sites' names, also while that site is
   await (await watch([[server.url]])).stop();
   server.reply = 'down';
   await expect(add('b', clusterName)).rejects.toThrow(`another site named ${clusterName}`);
+  // The site has been renamed, and the cache still has its old name.
+  server.reply = null;
+  server.feed.merge({
+    catalog: { tenantIds: [], site: site('a', { clusterName: 'renamed', revision: [2, 1] }) },
+  });
+  await expect(add('b', 'renamed')).rejects.toThrow('another site named renamed');
+  await expect(add('b', clusterName)).resolves.toBeUndefined();
 });
