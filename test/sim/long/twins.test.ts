@@ -36,6 +36,7 @@ const alwaysRefused: readonly string[] = [
   'group-role-change',
   'tenant-undrop',
   'invitation-revoke',
+  'tenant-move',
   // They need a cluster, an arbiter, an observer or a proxy.
   'proxy-requests',
   'proxy-forget',

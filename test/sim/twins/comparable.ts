@@ -7,7 +7,7 @@
 const coldFields = /^(cold|isCold|lacksFamilies|changeScn|usage|leaders|roleChange)$/;
 /** Times and log positions. A wake takes time, and its election appends an entry. */
 const varyingFields =
-  /(^|[a-z])([tT]ime|[wW]all|[sS]cn|[lL]sn|Ms|[sS]econds|[bB]ytes|[cC]hecksum)$|^(ms|proposalId|restorableFrom|revision|lastContact|lostScnEnd)$/;
+  /(^|[a-z])([tT]ime|[wW]all|[sS]cn|[lL]sn|Ms|[sS]econds|[bB]ytes|[cC]hecksum)$|^(ms|proposalId|restorableFrom|revision|lastContact|lostScnEnd|keptSince|cursor)$/;
 const randomFields = /^(secret|token|key|invitation|isLeader)$/;
 
 const maskedText = (text: string): string =>
