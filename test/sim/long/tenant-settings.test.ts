@@ -102,7 +102,7 @@ const others = {
     'tenant-alter cluster-set standby-source standby-recover standby-forget __obs_ls __obs_parameter __obs_restore_source __obs_follower',
   "a pause that concerns one primary's archiver": 'archive-state',
   'creates or removes a tenant':
-    'tenant-create tenant-adopt tenant-sign-up standby-create restore group-restore tenant-drop tenant-undrop tenant-erase __obs_tenant',
+    'tenant-create tenant-adopt tenant-sign-up standby-create restore group-restore tenant-drop tenant-undrop tenant-erase tenant-move __obs_tenant',
   'changes roles':
     'switchover switchover-to-standby switchover-to-primary failover resume rollback reinstate group-role-change',
   'happens once':

@@ -19,6 +19,12 @@ import {
   twoCopiesOnOneSeal,
 } from './switchover-runs.ts';
 
+const sharesSeal = wrap(
+  World.prototype,
+  it => it.refuseTakenSeal,
+  () => {},
+);
+
 export const lostSwitchoverMutants: readonly Mutant[] = [
   {
     mistake: 'a primary waives its promise when it is sealed for the paired site',
@@ -104,6 +110,8 @@ export const lostSwitchoverMutants: readonly Mutant[] = [
   {
     mistake: "a second copy opens on the seal that was made for the promise's holder",
     patches: [
+      // The store would refuse too, unless the holder had been dropped.
+      sharesSeal,
       wrap(
         RoleCore.prototype,
         it => it.step,
@@ -123,13 +131,7 @@ export const lostSwitchoverMutants: readonly Mutant[] = [
   },
   {
     mistake: 'two copies at one site may begin on the same seal',
-    patches: [
-      wrap(
-        World.prototype,
-        it => it.refuseTakenSeal,
-        () => {},
-      ),
-    ],
+    patches: [sharesSeal],
     caughtBy: /^(W1|X1)/,
     script: twoCopiesOnOneSeal,
     seed: 1,
