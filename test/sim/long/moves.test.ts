@@ -124,16 +124,23 @@ test('what cannot move safely is refused, and a cancelled move leaves nothing be
     await succeed(b, `switchover ${mover}`);
   }).run());
 
-const rowAt = ({ servers }) => servers[0].serving.parts.registry.find(mover).role.view().row;
+/** The stored row, which a role manager reads again before each command. */
+function rowAt({ servers }) {
+  const { host, registry } = servers[0].serving.parts;
+  return host.store.roleStore(registry.find(mover).record.id, () => {}).load();
+}
 
 test('a new site that dies after its notice holds no standby back, and an erasure waits for its copy', () =>
   new TwoPairs({}, async world => {
     const { a, b, c } = world;
     world.onStep = step => step === 'T1' && world.kill(c);
     const moving = refusalOf(world.move(a, c));
-    await world.eventually('b has the notice', async () => c.isDown && rowAt(b).heirs?.length === 1);
+    await world.eventually('b has the notice', async () => c.isDown && (await rowAt(b)).heirs?.length === 1);
     expect(await moving).toContain('was rolled back');
-    await world.eventually('b is free', async () => !rowAt(b).droppedIn && rowAt(b).heirs.length === 0);
+    await world.eventually('b is free', async () => {
+      const { droppedIn, heirs } = await rowAt(b);
+      return !droppedIn && heirs.length === 0;
+    });
     expect((await run(a, `tenant erase ${mover} --yes`)).output).toContain('it has a copy from a move');
     await world.start(c);
     await world.eventually('c has no copy', async () => !(await namesAt(world, c)).includes(mover));
@@ -156,7 +163,10 @@ test('a switchover within the old pair overtakes a move that has held its standb
     const undo = applyPatches([overtake]);
     expect(await refusalOf(world.move(a, c)).finally(undo)).toContain('it has changed roles');
     expect(await world.untilSettled()).toBe(b);
-    await world.eventually('no copy is marked', async () => !rowAt(a).droppedIn && !rowAt(b).droppedIn);
+    await world.eventually(
+      'no copy is marked',
+      async () => !(await rowAt(a)).droppedIn && !(await rowAt(b)).droppedIn,
+    );
   }).run());
 
 test.for(moveSeeds)('a crash of either pair leaves one primary, with every commit: seed %i', async seed =>

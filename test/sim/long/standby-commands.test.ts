@@ -74,7 +74,7 @@ test('a failover is planned, and a finished switchover leaves nothing to resume 
     await untilFollowing(world, b);
     const forced = 'failover t0 --force --plan';
     expect((await run(b.site, forced)).output).toMatch(
-      /done +b: F1 .* — at most \d+ ms of the primary's log is missing\n +planned +b: F2 /,
+      /done +b: F1 .* — the primary at site \S+ is alive: .*; at most \d+ ms of the primary's log is missing\n +planned +b: F2 /,
     );
     expect(await succeedJson(b, forced)).toMatchObject({
       certificate: null,
