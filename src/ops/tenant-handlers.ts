@@ -243,6 +243,7 @@ export class TenantHandlers implements LocalOperations {
     if (!(await this.#host.store.forgetFollower(userTenant.record.id, site))) {
       throw new ObError('OBS_SERVER_NO_SUCH_FOLLOWER', { tenant: name, site });
     }
+    this.#host.forgetFollowersAt(userTenant.record.incarnation, site);
   }
 
   async inheritProtection(name: string, plan: Inheritance | null): Promise<ProtectionInfo> {

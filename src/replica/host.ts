@@ -194,6 +194,8 @@ export interface TenantHost extends ReplicaHost {
   dismissReader(user: string): void;
   /** Disconnects a tenant's standbys and releases their log, when it is closed, dropped or led elsewhere. */
   forgetFollowers(incarnation: string): void;
+  /** Takes a site's disconnected standbys out of `followers`, and releases their log. */
+  forgetFollowersAt(incarnation: string, site: string): void;
   /** Called when the tenant's route may be out of date, after a change of its leader or role. */
   routeChanged(tenant: TenantId): void;
   /** Called after a step of a role change has durably begun. Tests stop the process here. */

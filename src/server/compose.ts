@@ -399,6 +399,7 @@ function createTenants(context: Context, cluster: Cluster | null): Tenants {
       readers: incarnation => listeners.peer?.readers.of(incarnation) ?? [],
       dismissReader: user => listeners.peer?.readers.dismiss(user),
       forgetFollowers: incarnation => listeners.peer?.forget(incarnation),
+      forgetFollowersAt: (incarnation, site) => listeners.peer?.forgetSite(incarnation, site),
       mayChangeRoles: async (engine, user) => {
         if (await parts.site.mayChangeRoles(user)) return true;
         const found = await readUser(engine, user);

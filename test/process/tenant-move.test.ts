@@ -78,6 +78,11 @@ test('two commands move a tenant, and its client sees no error', async ({ annota
   await writing;
   await annotate(`longest pause: ${Math.round(pauseMs)} ms in ${rows} commits`);
 
+  await until(
+    'the new site has forgotten the old one',
+    () => paris.api.call('tenant-show', { name: 'acme' }),
+    ({ followers }) => followers.length === 1,
+  );
   await untilReady(paris.api, 1);
   await paris.kill();
   const [[found]] = await client.query('SELECT count(*) AS count, max(n) AS last FROM written');

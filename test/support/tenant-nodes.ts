@@ -563,6 +563,7 @@ export class TenantNodes {
       followers: incarnation => node.server.followers(incarnation),
       readers: incarnation => node.server.readers.of(incarnation),
       forgetFollowers: incarnation => node.server.forget(incarnation),
+      forgetFollowersAt: (incarnation, site) => node.server.forgetSite(incarnation, site),
       engineClosed: name => node.engineClosed(name),
       reached: point => this.reached(point),
       mayChangeRoles: () => Promise.resolve(true),

@@ -137,6 +137,15 @@ export class FollowerRegistry {
     follower.release = this.#clock.after(followerHoldMs, () => this.#drop(follower));
   }
 
+  /** Removes a site's disconnected standbys, and releases their log. */
+  forget(site: string): void {
+    for (const [key, follower] of this.#followers) {
+      if (follower.peer.site !== site || follower.session !== null) continue;
+      this.#drop(follower);
+      this.#followers.delete(key);
+    }
+  }
+
   /** Applies a lowered retention limit at once, because a full log does not grow to trigger the check. */
   holdLess(): void {
     if (this.#watch !== null) this.#dropFarBehind(this.#watch.log.state().end.lsn);

@@ -146,6 +146,10 @@ export class LogServer {
     this.readers.forget(incarnation);
   }
 
+  forgetSite(incarnation: string, site: string): void {
+    this.#followers.get(incarnation)?.forget(site);
+  }
+
   /** Releases the log beyond `followerHoldBytesMax`. Call when that limit may have fallen. */
   holdLess(): void {
     for (const followers of this.#registries) followers.holdLess();

@@ -280,6 +280,7 @@ export class Server {
         readers: incarnation => logServer.readers.of(incarnation),
         dismissReader: user => logServer.readers.dismiss(user),
         forgetFollowers: incarnation => logServer.forget(incarnation),
+        forgetFollowersAt: (incarnation, site) => logServer.forgetSite(incarnation, site),
         mayChangeRoles: async (_engine, user) => user === 'root' || parts.site.mayChangeRoles(user),
         engineClosed: () => {},
         routeChanged: id => routes?.publisher.changed(id),

@@ -96,6 +96,7 @@ test('a site is forgotten only if it is known and does not follow', () =>
       (await show(world, a.site, 't0')).followers.every(({ connected }) => !connected),
     );
     expect(await forget('b')).toMatchObject({ exitCode: 0, body: { ok: true, site: b.site.id } });
+    expect((await show(world, a.site, 't0')).followers).toEqual([]);
     expect(await forget(b.site.id)).toMatchObject(refusal(1, 'OBS_SERVER_NO_SUCH_FOLLOWER'));
     await succeedJson(b, `standby source t0 ${from(a)}`);
     await untilFollowing(world, b);
