@@ -80,7 +80,6 @@ export const siteErrors = {
   },
   OBS_SITE_PARTNER_SILENT: {
     kind: 'unavailable',
-    retry: ['slowly'],
     message: "this site does not know '{site}', and cannot ask {partner} whether it is a third site: {why}",
     hint: 'Check the name with obstandby status. If it is right, run the command at {partner} first, or repeat it when {partner} responds.',
   },
