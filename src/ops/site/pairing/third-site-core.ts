@@ -19,11 +19,13 @@ export function partnersToMeet(pairings: readonly Pairing[]): Pairing[] {
 
 /** The pairings after one has ended. If that was the last partner, a sole third site takes its place. */
 export function withHeir(remaining: readonly Pairing[], ended: Pairing): readonly Pairing[] {
-  const [heir, ...others] = remaining.filter(({ isThird, pattern }) => isThird === true && pattern === '*');
+  const [successor, ...others] = remaining.filter(
+    ({ isThird, pattern }) => isThird === true && pattern === '*',
+  );
   const isVacant = partnersOf([ended]).length > 0 && partnersOf(remaining).length === 0;
-  if (!isVacant || heir === undefined || others.length > 0) return remaining;
-  const { isThird: _, ...partner } = heir;
-  return remaining.map(each => (each === heir ? partner : each));
+  if (!isVacant || successor === undefined || others.length > 0) return remaining;
+  const { isThird: _, ...partner } = successor;
+  return remaining.map(each => (each === successor ? partner : each));
 }
 
 export const readerOf = ({ readers = [] }: Pick<SiteState, 'readers'>, user: string): Reader | undefined =>
