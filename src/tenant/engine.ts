@@ -422,6 +422,8 @@ export interface TenantEngine {
   deferCheckpoints(): () => void;
   /** `from`: the file offset of the first chunk, a page boundary; default 0. */
   snapshot(from?: number): Promise<EngineSnapshot>;
+  /** Waits for the page check of a database that has just opened. `damage` is known only after it. */
+  whenVerified?(): Promise<void> | undefined;
   /** Verifies every page against its checksum while the tenant runs. Throws OBS_TENANT_PAGE_DAMAGED. */
   checkPages(options: PageCheckOptions): Promise<{ readonly pages: number }>;
   close(): Promise<void>;

@@ -23,6 +23,11 @@ export const writeLockWaitMsMax = 5_000;
 // --- page checksums ---
 /** The checksum file is compacted when it exceeds twice its minimal size by this much. */
 export const checksumFileSlackBytes = 4_194_304;
+/** Bytes of a database that has just opened that a worker verifies for one request. */
+export const openingCheckRunBytes = 33_554_432;
+/** A follower's check yields to awaited ones for at most this long, and looks this often whether it must. */
+export const openingCheckYieldMsMax = 30_000;
+export const openingCheckLookMs = 50;
 /** Rate of the pass that verifies a database before it leads, or after SQLite reported corruption. */
 export const urgentCheckBytesPerSecond = 268_435_456;
 /** Bytes searched for a damaged page, blocking the worker, when SQLite cannot open a database. */

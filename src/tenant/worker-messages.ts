@@ -275,8 +275,8 @@ export interface WorkerOperations {
   };
   readSnapshot: { request: { snapshot: number }; answer: SnapshotPiece | SnapshotEnd };
   closeSnapshot: { request: { snapshot: number }; answer: null };
-  /** Verifies one slice of the pages from `first` on. */
-  verifyPages: { request: { first: number }; answer: VerifiedPages };
+  /** Verifies the pages from `first` on: one slice, or a run of `runBytes` (`worker/page-runs.ts`). */
+  verifyPages: { request: { first: number; runBytes?: number }; answer: VerifiedPages };
   /** Steps that rewind to the file at `path`, on a leader with its writer held (`worker/past-state.ts`). */
   preparePast: {
     request: { path: string; record: RewindRecord };

@@ -2,7 +2,7 @@
  * A replica with a damaged database page: repaired from its peers, or refusing to serve where it has none.
  */
 import { rmSync } from 'node:fs';
-import { afterEach, expect, test } from 'vitest';
+import { afterEach, expect, test, vi } from 'vitest';
 import { must } from '../../src/base/assert.ts';
 import { createMetrics } from '../../src/ops/metrics.ts';
 import { TenantHandlers } from '../../src/ops/tenant-handlers.ts';
@@ -10,13 +10,17 @@ import type { TenantRegistry } from '../../src/replica/lifecycle/tenant-registry
 import { tenantInfo } from '../../src/replica/status/replica-state.ts';
 import { tenantPaths } from '../../src/replica/storage/tenant-paths.ts';
 import { checksumsPath } from '../../src/tenant/database-path.ts';
+import { WorkerPool } from '../../src/tenant/main/worker-pool.ts';
 import { flipIn } from '../support/checked-replica.ts';
 import { type NodesOptions, run, type TenantNode, TenantNodes, weakly } from '../support/tenant-nodes.ts';
 import { outcomeOf } from '../support/tenant-site.ts';
 
 let cluster: TenantNodes;
 
-afterEach(() => cluster.close());
+afterEach(() => {
+  vi.restoreAllMocks();
+  return cluster.close();
+});
 
 const pathsOf = (node: TenantNode) => tenantPaths(node.directory, cluster.record.id);
 const flip = (node: TenantNode) => flipIn(pathsOf(node).databaseFile, 'first-owner');
@@ -49,6 +53,69 @@ test('a replica damaged while it follows is checked when it gets the lead, is re
   await leader.userTenant.log.transfer(damaged.id);
   await expectRepaired([damaged]);
   await cluster.leadAt(damaged);
+});
+
+/** Puts the damaged page beyond the first slice, and makes the rest of the check slower than a role change. */
+async function enlarge(leader: TenantNode): Promise<void> {
+  await run(leader, 'DROP TABLE account');
+  await run(leader, 'CREATE TABLE filler AS SELECT zeroblob(1100000)');
+  await run(leader, "CREATE TABLE account AS SELECT 'first-owner' AS owner");
+  await run(leader, 'CREATE TABLE last (a)');
+  const { attach } = WorkerPool.prototype;
+  vi.spyOn(WorkerPool.prototype, 'attach').mockImplementation(function (this: WorkerPool, ...listeners) {
+    const channel = attach.apply(this, listeners);
+    const send: typeof channel.send = (kind, request, settler) => {
+      if ('runBytes' in request) setTimeout(() => channel.send(kind, request, settler), 500);
+      else channel.send(kind, request, settler);
+    };
+    return { ...channel, send };
+  });
+}
+
+test('a follower that is elected before its pages are verified gives no damaged value', async () => {
+  const leader = await start();
+  await enlarge(leader);
+  await cluster.digests();
+  const stopped = must(cluster.followersOf(leader)[0], 'a follower');
+  await stopped.close();
+  flip(stopped);
+  const damaged = await cluster.startNode(stopped.id);
+  await cluster.until('a follower with a leader', () => damaged.userTenant.log.state().leader === leader.id);
+  await leader.userTenant.log.transfer(damaged.id);
+  await expectRepaired([damaged]);
+});
+
+test.for([
+  ['failover', 'OBS_ROLE_APPLY_STOPPED'],
+  ['switchover', 'OBS_ROLE_NOT_FOLLOWING'],
+])('a %s refuses a standby that has yet to find its damage', async ([change, refusal]) => {
+  const primary = await start({ site: 'here', count: 1 });
+  const there = await TenantNodes.start({ site: 'there', standbyOf: cluster, count: 1 });
+  try {
+    await enlarge(primary);
+    await there.digests(cluster);
+    const stopped = await there.led();
+    await stopped.close();
+    flipIn(tenantPaths(stopped.directory, there.record.id).databaseFile, 'first-owner');
+    if (change === 'failover') await primary.close();
+    await there.startNode(stopped.id);
+    const { host, userTenant } = await there.led();
+    const registry = { get: () => userTenant } as unknown as TenantRegistry;
+    const handlers = new TenantHandlers({ host, registry });
+    const options = { maxLagMs: null, force: false, verify: false, overrides: ['primary'] as const };
+    const changing =
+      change === 'failover'
+        ? handlers.activateStandby('shop', options)
+        : handlers.switchover('shop', { planOnly: false });
+    await expect(changing).rejects.toMatchObject({
+      code: refusal,
+      message: expect.stringMatching(/damaged/),
+    });
+    expect(userTenant.leadership?.role.view().row.role).toBe('STANDBY');
+    if (change === 'switchover') expect(primary.isWritable).toBe(true);
+  } finally {
+    await there.close();
+  }
 });
 
 test('a damaged leader is no source for a damaged follower: both are rebuilt from the third replica', async () => {

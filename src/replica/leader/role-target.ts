@@ -91,7 +91,7 @@ export class RoleTarget implements LocalTenant {
   }
 
   observe(measuresRoom = false): Promise<LocalObservation> {
-    if (measuresRoom) return this.#lackOfRoom().then(async noRoom => ({ ...(await this.observe()), noRoom }));
+    if (measuresRoom) return this.#observeReadiness();
     const { end, accessMode, modeVersion } = this.#replica.log.state();
     const { appliedLsn, wholeScn } = this.#replica.engine.state();
     return Promise.resolve({
@@ -110,6 +110,20 @@ export class RoleTarget implements LocalTenant {
       isDelayed: this.#pull.delayMs > 0,
       lease: this.#lease?.() ?? null,
     });
+  }
+
+  async #observeReadiness(): Promise<LocalObservation> {
+    const [noRoom] = await Promise.all([this.#lackOfRoom(), this.#verified()]);
+    return { ...(await this.observe()), noRoom };
+  }
+
+  /**
+   * A role change can refuse a damaged database only once its pages are verified. A plain `observe` does not
+   * wait for that, so the restart checks of both sites run beside the verification.
+   */
+  async #verified(): Promise<void> {
+    const verification = this.#replica.hasEngine ? this.#replica.engine.whenVerified?.() : undefined;
+    if (verification !== undefined) await this.#term.race(verification);
   }
 
   applyProblem(): string | null {
@@ -207,6 +221,7 @@ export class RoleTarget implements LocalTenant {
 
   async stopPulling(): Promise<void> {
     await this.#pull.stop();
+    await this.#verified();
     // Apply all received log that no delay holds back, because a failover truncates after the applied log.
     const { apply } = this.#replica;
     await this.#term.race(apply.idle());
@@ -276,6 +291,7 @@ export class RoleTarget implements LocalTenant {
 
   async caughtUpTo(end: Lsn, waitMs: number): Promise<void> {
     // A switchover must not make a damaged database the primary.
+    await this.#verified();
     if (this.#replica.damage !== null) throw this.#replica.damage;
     if (this.#replica.log.state().end.lsn >= end && this.#replica.engine.state().appliedLsn >= end) return;
     try {

@@ -23,7 +23,10 @@ export interface PageWatch {
   readonly hasChanges: boolean;
   /** The engine is closing, recovering or about to lead. */
   readonly isEnded: boolean;
-  /** Pauses replay for `snapshot`, and takes the changes up to it. Null if it was too slow to be valid. */
+  /**
+   * Pauses replay for `snapshot`, and takes the changes up to it. Null if it was too slow to be valid, or if
+   * the database is damaged.
+   */
   take(snapshot: () => Promise<unknown>): Promise<PageChanges | null>;
   close(): void;
 }
@@ -103,12 +106,15 @@ export class ReplayTap {
   async #take(watcher: Watcher, snapshot: () => Promise<unknown>): Promise<PageChanges | null> {
     // This reopens a database that was closed for being idle, and keeps it open. The other process must not
     // be the first to open it.
-    const session = this.#replica.engine.openSession({ internal: true, weak: true });
+    const { engine } = this.#replica;
+    const session = engine.openSession({ internal: true, weak: true });
     try {
       await session.describe('SELECT 1');
     } finally {
       await session.close();
     }
+    // The statement has waited for the pages to be verified.
+    if (engine.damage !== null) return null;
     const resume = this.#gate.shut();
     try {
       await this.#lastApply?.catch(() => undefined);

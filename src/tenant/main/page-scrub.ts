@@ -162,8 +162,9 @@ export class PageScrub {
    * again, for a bounded time. A suspended one is verified as it reopens.
    */
   async beforeLeading(databaseBytes: number): Promise<void> {
-    const { isSuspended, verification } = this.#options.channel;
-    if (isSuspended || verification !== undefined) return verification;
+    const { channel } = this.#options;
+    const verification = channel.whenVerified();
+    if (channel.isSuspended || verification !== undefined) return verification;
     const pass = databaseBytes <= leadCheckBytesMax ? this.checkSoon() : this.#urgent;
     if (pass !== undefined) await this.#wait(leadCheckWaitMs, pass);
   }

@@ -114,6 +114,7 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
   modeChanges = 0;
   damage: ObError | null = null;
   readonly busy = new BusyTime();
+  readonly whenVerified = (): Promise<void> | undefined => this.channel.whenVerified();
   readonly #options: TenantEngineOptions;
   readonly #log: LogAppender & LogReader;
   readonly #sessions = new Set<TenantSession>();
@@ -173,6 +174,8 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
         else this.#ticker.busy();
         this.#scrub.waitAnew();
       },
+      // A replica is elected before its role is known, and long before its engine is promoted.
+      isAwaited: () => this.#sessions.size > 0 || this.isVital || log.state().role === 'leader',
       onUnverified: error => this.#backgroundFailure(error, 'page check'),
       onLost: () => this.#lost(),
       recover: async attach => {

@@ -8,7 +8,7 @@
  * the log. `lost-requests.ts` decides about the requests that the worker had.
  *
  * SQLite's own reads cannot be checked, so requests also wait until the pages of an opened database have been
- * verified.
+ * verified. `opening-checks.ts` decides when that happens.
  */
 import { must } from '../../base/assert.ts';
 import { isObError, ObError } from '../../base/errors.ts';
@@ -16,7 +16,7 @@ import type { Clock } from '../../platform/clock.ts';
 import type { ResourceBudget } from '../../platform/resource-budget.ts';
 import type { RunningWork } from '../engine.ts';
 import type { Movable } from '../isolation/placement.ts';
-import { workerLossesMax } from '../limits.ts';
+import { openingCheckRunBytes, workerLossesMax } from '../limits.ts';
 import {
   type Asker,
   type ChannelRequest,
@@ -26,6 +26,7 @@ import {
   PinnedAnswer,
   replyAfterLoss,
 } from './lost-requests.ts';
+import { openingChecksOf } from './opening-checks.ts';
 import type {
   OperationName,
   StorageState,
@@ -46,6 +47,8 @@ export interface SuspendableChannelOptions {
   readonly onEvent: OnCommitEvent;
   readonly movable: Movable;
   readonly onReopened: () => void;
+  /** True if a leader or a session needs the database, even though no request of theirs waits yet. */
+  readonly isAwaited: () => boolean;
   /** The pages could not be verified, or one is damaged. */
   readonly onUnverified: (error: unknown) => void;
   /** The worker has ended, and with it all transactions and a staged commit. */
@@ -58,6 +61,9 @@ export interface SuspendableChannelOptions {
   readonly lastStorage: () => StorageState;
 }
 
+/** No caller is in a hurry for these requests. */
+const backgroundWork: ReadonlySet<OperationName> = new Set(['apply', 'rest', 'verifyPages']);
+
 export class SuspendableChannel implements WorkerChannel {
   readonly #options: SuspendableChannelOptions;
   /** Exactly one of these two is set, except during a reopen and after a loss. */
@@ -69,7 +75,8 @@ export class SuspendableChannel implements WorkerChannel {
   #isClosed = false;
   /** Set while the requests that waited in vain for the database are being answered. */
   #refusal: ObError | undefined;
-  #verification: Promise<void> | undefined;
+  /** Requests wait for the pages to be verified. */
+  #isVerifying = false;
   /** All pages were verified since the database was opened, and no damage was seen. */
   #isVerified = false;
   #isLost = false;
@@ -95,11 +102,6 @@ export class SuspendableChannel implements WorkerChannel {
   /** False only while the database is suspended, and known to have no column families. */
   get mayHaveFamilies(): boolean {
     return !this.isSuspended || this.#suspended?.mayHaveFamilies !== false;
-  }
-
-  /** Set while requests wait for the pages to be verified. Never rejects. */
-  get verification(): Promise<void> | undefined {
-    return this.#verification;
   }
 
   /** The databases that are open in this process. */
@@ -168,23 +170,43 @@ export class SuspendableChannel implements WorkerChannel {
     const losses = this.#losses;
     this.#waiting ??= [];
     this.#isVerified = false;
-    const verify = async (): Promise<void> => {
-      // No request is served after a close.
-      for (let first = 1; !this.#isVerified && this.#waiting?.[0]?.kind !== 'close';) {
-        const slice = await worker.ask('verifyPages', { first });
-        first += slice.pages;
-        this.#isVerified = slice.isLast;
-      }
-    };
-    this.#verification = verify()
+    this.#isVerifying = true;
+    void this.#verify(worker)
       .catch((error: unknown) => {
         if (losses === this.#losses) this.#options.onUnverified(error);
       })
       .then(() => {
         if (losses !== this.#losses) return;
-        this.#verification = undefined;
+        this.#isVerifying = false;
         this.#serve();
       });
+  }
+
+  /** Undefined if no verification is outstanding. Never rejects. */
+  whenVerified(): Promise<void> | undefined {
+    if (this.#isVerified || !(this.#isVerifying || this.#isLost)) return undefined;
+    // A request also outlasts the loss of a worker. Its refusal means that the database cannot serve either.
+    return new Promise(resolve => this.send('barrier', { opens: true }, { settle: () => resolve() }));
+  }
+
+  async #verify(worker: Asker): Promise<void> {
+    const { clock, pool, isAwaited } = this.#options;
+    let first = 1;
+    const step = async (size: { readonly runBytes?: number }): Promise<boolean> => {
+      // No request is served after a close.
+      if (this.#waiting?.[0]?.kind === 'close') return true;
+      const { pages, isLast } = await worker.ask('verifyPages', { first, ...size });
+      first += pages;
+      this.#isVerified = isLast;
+      return isLast;
+    };
+    // A database of one slice waits for no turn.
+    if (await step({})) return;
+    await openingChecksOf(pool).run({
+      clock,
+      isAwaited: () => isAwaited() || this.#waiting?.some(({ kind }) => !backgroundWork.has(kind)) === true,
+      step: () => step({ runBytes: openingCheckRunBytes }),
+    });
   }
 
   /** Closes the database, unless it is in use or has changes that no checkpoint holds. */
@@ -241,7 +263,8 @@ export class SuspendableChannel implements WorkerChannel {
   /** The worker has ended, and the database waits for a request that needs it. */
   #lost(unanswered: readonly ChannelRequest[]): void {
     const { tenant, onLost } = this.#options;
-    this.#worker = this.#suspended = this.#verification = undefined;
+    this.#worker = this.#suspended = undefined;
+    this.#isVerifying = false;
     this.#isLost = true;
     this.#losses += 1;
     this.#lossesInARow += 1;

@@ -21,6 +21,7 @@ import { isSqliteError, statementError } from '../sqlite-errors.ts';
 import { resultBytes } from './cells.ts';
 import { beginsWrite, HeldRequests } from './held-requests.ts';
 import { HeldResults } from './held-results.ts';
+import { verifyRun } from './page-runs.ts';
 import { asStatement, markFault } from './statement-faults.ts';
 import { type NumberedCommit, TenantCore } from './tenant-core.ts';
 import {
@@ -356,7 +357,9 @@ export class TenantRequestHandler {
         core.closeSnapshot(request.snapshot);
         return null;
       case 'verifyPages':
-        return core.verifyPages(request.first);
+        return request.runBytes === undefined
+          ? core.verifyPages(request.first)
+          : verifyRun(core, request.first, request.runBytes);
       case 'preparePast':
         return core.preparePast(request.path, request.record);
       case 'writePast':
