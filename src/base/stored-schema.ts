@@ -43,7 +43,7 @@ export interface Declaration {
   readonly fillsKey?: boolean | undefined;
   /**
    * The column takes only the characters of its set. Without this it takes any: 0.8.0 recorded the table's
-   * set for a column that named only `utf8mb4`, and wrote that set into its dumps.
+   * set for a column that named only `utf8mb4`.
    */
   readonly keepsSet?: boolean | undefined;
   /** The index stands for a FULLTEXT key. */

@@ -21,7 +21,7 @@ export interface ColumnType {
   readonly length: number;
   /** The scale of a DECIMAL, 31 for floating point, and otherwise 0. */
   readonly decimals: number;
-  /** True for a computed DECIMAL, whose values are rounded to `decimals` as they are sent. */
+  /** True for a computed DECIMAL or DOUBLE(M,D), whose text is rounded to `decimals`. */
   readonly rounds?: boolean;
   /** As in `Column`. */
   readonly isSingle?: boolean;
@@ -140,7 +140,11 @@ function parseDeclaredType(
     const isShorter = isUnsigned && known !== longlong;
     return { ...flagged, length: given ?? (isBoolean ? 1 : known.length - Number(isShorter)) };
   }
-  if (known === double) return { ...flagged, length: given ?? known.length, isSingle: isSingle === true };
+  if (known === double) {
+    const rounds = table === null && keepsDigits !== true && declaration.includes(',');
+    const scaled = rounds && { rounds, decimals: Number(scale) };
+    return { ...flagged, length: given ?? known.length, isSingle: isSingle === true, ...scaled };
+  }
   if (known.type === type.json)
     return given === undefined ? flagged : { ...flagged, length: inBytes(given), decimals: notFixed };
   const characters = given ?? (size === undefined || known.type === type.blob ? undefined : Number(size));

@@ -91,7 +91,7 @@ function encodeRows(
 ): void {
   const formats =
     localTime !== undefined || types.some(each => each.type === type.newDecimal || each.isSingle === true);
-  const pads = types.some(isPadded);
+  const pads = types.some(each => isPadded(each) || isFixedDouble(each));
   for (const stored of rows) {
     const shown = formats ? formatted(stored, types, localTime) : stored;
     const row = characterSet === undefined ? shown : converted(shown, types, characterSet);
@@ -127,9 +127,13 @@ const formatted = (
 
 const isPadded = ({ flags }: ColumnType): boolean => (flags & columnFlag.zerofill) !== 0;
 
+const isFixedDouble = (column: ColumnType): boolean => column.type === type.double && column.rounds === true;
+
+/** The binary protocol sends these numbers as they are. */
 const padded = (row: readonly Cell[], types: readonly ColumnType[]): readonly Cell[] =>
   types.map((column, position) => {
     const value = row[position] ?? null;
+    if (typeof value === 'number' && isFixedDouble(column)) return value.toFixed(column.decimals);
     return value !== null && isPadded(column) ? String(value).padStart(column.length, '0') : value;
   });
 

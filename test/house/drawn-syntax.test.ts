@@ -18,7 +18,7 @@ const exempt: Readonly<Record<string, string>> = {
     stats_sample_pages, tablespace, storage, analyze, optimize, no_write_to_binlog`,
   'MySQL 8.4 lacks it': `aria, autoincrement, rowid, without, conflict, content, default values, deferrable initially deferred, deferred,
     create virtual table, do nothing, do update set, exclusive, filter, glob, immediate, indexed, indexed by,
-    materialized, no_collation, not indexed, not materialized, nulls, nvl, on conflict, persistent,
+    any_character, materialized, no_collation, not indexed, not materialized, nulls, nvl, on conflict, persistent,
     returning, scn_to_timestamp, sql_cache, sqlite_definition, sqlite_type, strict, temp, timestamp_to_scn,
     unindexed, vacuum, exclude, groups, last, others, ties, string, read_consistency,
     tx_isolation, tx_read_only`,

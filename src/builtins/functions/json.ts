@@ -90,11 +90,25 @@ const editing = (name: string, edit: Edit): ClientFunction =>
   strict((text, first, value, ...others) => {
     if (others.length % 2 === 1) throw new ObError('OBS_SQL_FUNCTION_ARGUMENTS', { name });
     const pairs = [first, value, ...others];
-    let document = parse(name, text);
+    let document = parse(name, text, true);
     for (let at = 0; at < pairs.length; at += 2)
-      document = edited(document, pathOf(name, pairs[at] ?? ''), parse(name, pairs[at + 1] ?? ''), edit);
+      document = edited(
+        document,
+        pathOf(name, pairs[at] ?? ''),
+        parse(name, pairs[at + 1] ?? '', true),
+        edit,
+      );
     return formatJson(document);
   }, any);
+
+const unquoting = (keepsZeros: boolean): ClientFunction =>
+  strict(text => {
+    if (typeof text === 'string' && plainString.test(text)) return text.slice(1, -1);
+    const value = parse('json_unquote', text, keepsZeros);
+    return typeof value === 'string' && value.startsWith('"')
+      ? (JSON.parse(value) as string)
+      : formatJson(value);
+  });
 
 export const jsonFunctions: ClientFunctions = {
   json_depth: strict(text => BigInt(depthOf(parse('json_depth', text)))),
@@ -126,19 +140,14 @@ export const jsonVersions: ClientFunctions = {
   json: strict(text => formatJson(parse('cast_as_json', text))),
   json_with_decimals: strict(text => formatJson(parse('cast_as_json', text, true))),
   json_extract: strict((text, first, ...others) => {
-    const document = parse('json_extract', text);
+    const document = parse('json_extract', text, true);
     const paths = [first, ...others].map(path => pathOf('json_extract', path, true));
     const values = paths.flatMap(path => valuesAt(document, path));
     if (values[0] === undefined) return null;
     return formatJson(paths.length > 1 || paths.flat().some(isWildcard) ? values : values[0]);
   }, any),
-  json_unquote: strict(text => {
-    if (typeof text === 'string' && plainString.test(text)) return text.slice(1, -1);
-    const value = parse('json_unquote', text);
-    return typeof value === 'string' && value.startsWith('"')
-      ? (JSON.parse(value) as string)
-      : formatJson(value);
-  }),
+  json_unquote: unquoting(false),
+  json_unquote_with_decimals: unquoting(true),
   json_key: strict(text => jsonKey(parse('json comparison', text))),
   json_sort_key: strict(text => jsonSortKey(parse('json comparison', text))),
   // For MIN and MAX: bytes that sort as the document does and end with it, and the document again.

@@ -1,4 +1,5 @@
 /** Parses JSON without losing digits, writes it in MySQL's normal form, and searches it by path. Pure. */
+import { doubleText } from '../../base/decimal.ts';
 import { jsonDepthMax } from '../limits.ts';
 
 /** A scalar is its JSON text. */
@@ -12,7 +13,7 @@ const stringOf = (token: string): string =>
 function scalarOf(token: string): string {
   if (token.startsWith('"')) return token.includes('\\') ? JSON.stringify(stringOf(token)) : token;
   if (!/^-?\d+[.e]/i.test(token) || !Number.isFinite(Number(token))) return token;
-  const text = String(Number(token)).replace('e+', 'e');
+  const text = doubleText(Number(token));
   return /[.e]/.test(text) ? text : `${text}.0`;
 }
 
@@ -27,7 +28,7 @@ export function parseJson(text: string, keepsZeros = false): Json {
   const read = (depth: number): Json => {
     if (depth > jsonDepthMax) throw new RangeError('it is too deep');
     const token = tokens[at++] ?? '';
-    if (keepsZeros && /^-?\d+\.\d+0$/.test(token)) return token;
+    if (keepsZeros && /^-?\d+\.\d*0$/.test(token)) return token;
     if (token !== '[' && token !== '{') return scalarOf(token);
     const value = token === '[' ? ([] as Json[]) : new Map<string, Json>();
     while (tokens[at] !== ']' && tokens[at] !== '}') {

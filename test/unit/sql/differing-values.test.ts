@@ -53,6 +53,12 @@ test.each<[string, string, ...unknown[]]>([
   expect((await rowsOf(client, 'SHOW WARNINGS')).join()).toMatch(/Unlike in MySQL|no effect/);
 });
 
+test('a FLOAT(M,D) equals a parameter only as a column in a condition, as in MySQL', async () => {
+  const sql = 'SELECT MAX(g) = ?, MAX(g) > ? FROM t WHERE g = ?';
+  expect(await executed(sql, 0.1, 0.1, 0.1)).toEqual([[0, 1]]);
+  expect(await executed(sql, '0.1', '0.1', '0.1')).toEqual([[0, 1]]);
+});
+
 test("a language's collation of the connection is refused only where it would compare", async () => {
   await client.query('SET NAMES utf8mb4 COLLATE utf8mb4_czech_ci');
   expect(await rowsOf(client, "SELECT id, 'a' FROM t WHERE s <> 'a'")).toEqual([[1, 'a']]);
@@ -87,9 +93,9 @@ test.each<[string, unknown, ...unknown[]]>([
 
 test.each([
   ['a FLOAT is written with all digits of its precision', 'SELECT f FROM t', '1.2345679'],
-  ['a FLOAT(M,D) is shown without digits beyond its scale', 'SELECT g, CAST(g AS DOUBLE) FROM t', '0.1,0.1'],
+  ['a FLOAT(M,D) is written without trailing zeros', 'SELECT g FROM t', '0.1'],
   ['a DECIMAL has the scale of its type', 'SELECT CASE WHEN id THEN 1 ELSE p END FROM t', '1.00'],
-  ['a DECIMAL in a document loses its zeros', 'SELECT JSON_ARRAY(p) FROM t', '[2.5]'],
+  ['a document has no type DECIMAL', 'SELECT JSON_TYPE(CAST(p AS JSON)) FROM t', 'DOUBLE'],
   ['a subquery is searched exactly', 'SELECT COUNT(*) FROM t WHERE b IN (SELECT s FROM t)', '0'],
   [
     'a column without a collation ignores case only in patterns',

@@ -47,7 +47,13 @@ test.each([
   ['SELECT RAND(7)', "a query's sort key"],
   ['SELECT * FROM (SELECT id FROM t ORDER BY RAND(7) LIMIT 1) AS o', "a query's sort key"],
   ['SET @a = 1 / 3', 'ROUND'],
-  ['UPDATE t SET a = IFNULL(0.5, 0.25)', 'ROUND'],
+  ['UPDATE t SET a = GREATEST(0.5, 0.25)', 'ROUND'],
+  ['UPDATE t SET j = JSON_ARRAY(IF(id, 0.5, 0.25))', 'ROUND'],
+  ['INSERT INTO t (a) SELECT id * 0.5 FROM t', 'ROUND'],
+  [
+    "SELECT 1 FROM (SELECT MATCH (w) AGAINST ('word') AS n FROM t UNION SELECT 0) AS o WHERE ABS(n) > 1",
+    'sort by it',
+  ],
   ['UPDATE t SET a = CONCAT(IF(id, 1, 0.25))', 'ROUND'],
   ["SELECT id FROM t WHERE CONCAT(CASE WHEN id THEN 1 ELSE 0.25 END) = '1'", 'ROUND'],
   ['CREATE TRIGGER b BEFORE INSERT ON t FOR EACH ROW SET NEW.a = NEW.p / 3', 'ROUND'],
@@ -124,13 +130,27 @@ const asDump = (sql: string) =>
     `SET unique_checks = 0, foreign_key_checks = 0; ${sql}; SET unique_checks = 1, foreign_key_checks = 1`,
   );
 
-test.each(['utf8mb3', 'ascii'])('a column in %s from a dump or from 0.8.0 takes any character', async set => {
-  await asDump(
-    `CREATE TABLE t (n INT, s VARCHAR(9) DEFAULT '男😀') CHARSET ${set}; INSERT INTO t (n) VALUES (1)`,
-  );
-  await rows("UPDATE t SET s = s; UPDATE t SET s = '😀'; ALTER TABLE t MODIFY n BIGINT, MODIFY s TEXT");
-  await rows("INSERT INTO t VALUES (2, '😀')");
-  expect(await rows("SELECT n FROM t WHERE s = '😀'")).toEqual([[1], [2]]);
+test.each(['utf8mb3', 'ascii'])(
+  'a column in %s keeps the characters of a dump, and takes no more',
+  async set => {
+    await asDump(`CREATE TABLE t (n INT, s VARCHAR(9)) CHARSET ${set}; INSERT INTO t VALUES (1, '😀')`);
+    await rows('ALTER TABLE t MODIFY n BIGINT; UPDATE t SET n = 2');
+    await expect(rows("INSERT INTO t VALUES (3, '😀')")).rejects.toMatchObject({ errno: 1366 });
+    await rows("ALTER TABLE t CONVERT TO CHARACTER SET utf8mb4; INSERT INTO t VALUES (3, '😀')");
+    expect(await rows("SELECT n FROM t WHERE s = '😀'")).toEqual([[2], [3]]);
+  },
+);
+
+test('a column from 0.8.0 takes any character, also after a dump, until it is declared again', async () => {
+  await rows('CREATE TABLE t (n INT, s VARCHAR(9) /*!99917 ANY_CHARACTER */) CHARSET utf8mb3');
+  await rows('ALTER TABLE t MODIFY n BIGINT');
+  const [[, definition]] = await rows('SHOW CREATE TABLE t');
+  await asDump(`DROP TABLE t; ${definition}`);
+  await rows("INSERT INTO t VALUES (1, '😀')");
+  expect(await rows("SELECT n FROM t WHERE s = '😀'")).toEqual([[1]]);
+  await expect(rows('ALTER TABLE t MODIFY s VARCHAR(9)')).rejects.toMatchObject({ errno: 1366 });
+  await rows('DELETE FROM t; ALTER TABLE t MODIFY s VARCHAR(9)');
+  await expect(rows("INSERT INTO t VALUES (1, '😀')")).rejects.toMatchObject({ errno: 1366 });
 });
 
 test("MediaWiki's search index is accepted in MyISAM", async () => {
@@ -162,7 +182,7 @@ test('IF NOT EXISTS refuses no difference of a table that exists', async () => {
 
 test('a write is refused if a trigger from a dump converts a value as a new one may not', async () => {
   await rows('CREATE TABLE t (p DECIMAL(5, 2)); CREATE TABLE l (s TEXT)');
-  await asDump('CREATE TRIGGER a AFTER INSERT ON t FOR EACH ROW INSERT INTO l VALUES (IFNULL(NEW.p, 0))');
+  await asDump('CREATE TRIGGER a AFTER INSERT ON t FOR EACH ROW INSERT INTO l VALUES (GREATEST(NEW.p, 0))');
   await expect(rows('INSERT INTO t VALUES (1.5)')).rejects.toThrow(/see 't'.*ROUND/);
   await rows('SET ob_refuse_differences = OFF; INSERT INTO t VALUES (1.5)');
   expect(await rows('SELECT s FROM l')).toEqual([['1.50']]);

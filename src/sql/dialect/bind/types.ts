@@ -67,6 +67,8 @@ export interface SqlType {
   readonly ofColumn?: ValueType | undefined;
   /** Set for a DOUBLE that is computed from a FLOAT(M,D) or a DOUBLE(M,D). Infinity without a scale. */
   readonly comparedScale?: number;
+  /** True for the relevance of MATCH, and what is computed from it. */
+  readonly isRelevance?: true;
   /** True for the result of a condition, which JSON treats as `true` or `false`. */
   readonly isBoolean?: boolean;
   /** A hint for an `unknown` value: the kind of a bound string, or that it is a date in any format. */
@@ -201,6 +203,14 @@ export const stringOf = (types: readonly SqlType[], length: number): SqlType =>
 const largest = (types: readonly SqlType[], measure: (type: SqlType) => number): number =>
   types.reduce((most, type) => Math.max(most, measure(type)), 0);
 
+/** Infinity for a value without a scale, such as a text, a parameter or a plain DOUBLE. */
+export function fixedScaleOf(type: SqlType): number {
+  if (isExact(type) || type.kind === 'null') return type.scale;
+  return (
+    type.comparedScale ?? (type.ofColumn?.kind === 'float' ? type.ofColumn.scale : undefined) ?? Infinity
+  );
+}
+
 const integerNames = ['tinyint', 'smallint', 'mediumint', 'int', undefined];
 
 function commonNumber(types: readonly SqlType[]): SqlType {
@@ -208,6 +218,8 @@ function commonNumber(types: readonly SqlType[]): SqlType {
   const scaled = types.find(({ ofColumn }) => ofColumn?.kind === 'float');
   if (scaled && types.every(({ kind, ofColumn }) => kind === 'integer' || ofColumn === scaled.ofColumn))
     return scaled;
+  if (scaled ?? types.some(type => type.comparedScale !== undefined))
+    return { ...double, comparedScale: largest(types, fixedScaleOf) };
   if (types.some(({ kind }) => kind === 'double'))
     return types.every(({ kind, name }) => name === 'float' || kind === 'integer')
       ? { ...double, name: 'float' }
@@ -277,6 +289,7 @@ function commonOf(types: readonly SqlType[]): SqlType {
 export function commonType(types: readonly SqlType[]): SqlType {
   const given = types.filter(({ kind }) => kind !== 'null');
   const common = { ...commonOf(given), nullable: types.some(({ nullable }) => nullable) };
+  if (given.some(type => type.isRelevance)) return { ...common, isRelevance: true };
   const declared = given.find(type => type.sentAs !== undefined);
   if (declared === undefined) return common;
   const { sentAs } = declared;
@@ -377,6 +390,8 @@ export function columnType(
 
 /** The longest VARCHAR, in characters. */
 const varcharMax = 16_383;
+/** The whole digits of a computed DOUBLE that has a scale. */
+const doubleDigits = 17;
 
 /** The declaration of a column that holds every value of the type; undefined if there is none. */
 export function declarationOfType(type: SqlType): string | undefined {
@@ -387,8 +402,10 @@ export function declarationOfType(type: SqlType): string | undefined {
       return name === 'year' ? name : `${name ?? 'bigint'}${sign}`;
     case 'decimal':
       return `decimal(${Math.max(precisionOf(type), scale)},${scale})${sign}`;
-    case 'double':
-      return name === 'float' ? name : kind;
+    case 'double': {
+      const fixed = fixedScaleOf(type);
+      return name === 'float' ? name : fixed > scaleMax ? kind : `double(${doubleDigits + fixed},${fixed})`;
+    }
     case 'json':
     case 'date':
       return kind;

@@ -6,7 +6,7 @@ import type { Binder } from '../bind/binder.ts';
 import { resultValues, roundsItems } from '../bind/queries.ts';
 import { isFromScaled, largestScale } from '../bind/scaled-floats.ts';
 import { constantOf, isPlaceholder, type Value, wordOf } from '../bind/typed-tree.ts';
-import { commonCollation, isExact, type SqlType } from '../bind/types.ts';
+import { commonCollation, isExact, isNumeric, type SqlType } from '../bind/types.ts';
 import { type Arguments, typesOf } from '../operations/operation.ts';
 import { operationOf } from '../operations/table.ts';
 import { call } from '../parse/expressions.ts';
@@ -21,11 +21,7 @@ function hasUncertainDigits(value: Value, isMembership: boolean): boolean {
   return resultValues(body.items).some(item => item.value.type.unrounded === true);
 }
 
-function isRelevance(value: Value): boolean {
-  if (value.kind !== 'call') return value.kind === 'item' && isRelevance(value.value);
-  const { name } = value.syntax;
-  return name === 'match against' || (/^([-+*/]|round|max|sum)$/.test(name) && value.args.some(isRelevance));
-}
+const isRelevance = ({ type }: Value): boolean => type.isRelevance === true;
 
 export function refuseInexactOperands({ statement }: Binder, name: string, args: readonly Value[]): void {
   const { declared = '', origin, keepsSet } = commonCollation(typesOf(args)) ?? {};
@@ -67,6 +63,8 @@ export function checkingDigits(binder: Binder, name: string, args: readonly Valu
       'a quotient or an average has fewer digits in a JSON document than in MySQL',
       'ROUND it to the digits that you want',
     );
+  if (isNumeric(type) && !readsNumber.test(name) && type.isBoolean !== true && args.some(isRelevance))
+    return { ...type, isRelevance: true };
   const isComputed = args.some(isFromScaled);
   if (type.kind !== 'double') {
     const isNumber = readsNumber.test(name) || (name === 'cast' && isExact(type));

@@ -13,7 +13,7 @@ import { differenceOf } from '../schema/collation-warnings.ts';
 import { childrenOf, isCall, type Value } from '../bind/typed-tree.ts';
 import { server } from '../operations/operation.ts';
 import { isDeclaredTable, typedColumns } from '../print/column-values.ts';
-import { asTruth, settled } from '../print/conversions.ts';
+import { asTruth, normalJson, settled } from '../print/conversions.ts';
 import { called, type Fragment, joined, quoteName, quoteText, sql } from '../print/fragment.ts';
 import type { Printer } from '../print/printer.ts';
 import { collatedColumns, indexName } from '../schema/indexes.ts';
@@ -129,7 +129,7 @@ const equalsColumn =
     const [column, kind] = [quoteName(name), destination.typed?.type.kind];
     const exact = convertedValue(printer, value, destination);
     // The spacing of a document and the order of its keys are only its spelling.
-    return sql`${kind === 'json' ? server('json', column) : column} COLLATE BINARY IS ${exact}`;
+    return sql`${kind === 'json' ? normalJson([column]) : column} COLLATE BINARY IS ${exact}`;
   };
 
 const hasIndex = ({ attached }: TableShape, index: string): boolean =>

@@ -24,11 +24,11 @@ import {
 } from '../bind/types.ts';
 import {
   asDate,
-  asDocument,
   asExact,
   asInteger,
   asJsonValue,
   asNumber,
+  asParsedDocument,
   asText,
   isBoolean,
   unquoted,
@@ -162,7 +162,7 @@ const targetRows: readonly (readonly [names: string, target: Target])[] = [
       type: () => json,
       print(printer, value) {
         const isScalar = isBoolean(value) || isNumeric(value.type) || isTemporal(value.type);
-        if (!isScalar || printer.isPortable) return called('json', asDocument(printer, value));
+        if (!isScalar || printer.isPortable) return called('json', asParsedDocument(printer, value));
         return sql`iif(${printer.value(value)} IS NULL, NULL, json_quote(${asJsonValue(printer, value)}))`;
       },
     },

@@ -1,7 +1,7 @@
 /** JSON functions and operators. A value of the type is the text of its document. */
 import { type Call, isCall, type Value, wordOf } from '../bind/typed-tree.ts';
 import { bigint, boolean, json, orNull, type SqlType, text, unquotedCollation } from '../bind/types.ts';
-import { asDocument, asJsonValue, asText } from '../print/conversions.ts';
+import { asDocument, asJsonValue, asParsedDocument, asText, withReadNumbers } from '../print/conversions.ts';
 import { called, type Fragment, infix, rank, sql } from '../print/fragment.ts';
 import type { Printer } from '../print/printer.ts';
 import {
@@ -29,13 +29,21 @@ const unquotedType: SqlType = { ...orNull(text(json.length + 1, unquotedCollatio
 const isSqlitePath = (path: Value): boolean =>
   path.kind === 'string' && !/\*|\[\s*(last|0\s*\])|\sto\s/.test(path.text);
 
-const extracted: Exclude<Form, string> = ([document, ...paths], { args }) =>
+type Extraction = Exclude<Form, string>;
+
+const extracted: Extraction = ([document, ...paths], { args }) =>
   args.length === 2 && isSqlitePath(args[1])
     ? infix(document, '->', paths[0], rank.concatenation)
     : server('json_extract', document, ...paths);
 
+/** To read the numbers of the part costs less than to read those of the whole text. */
+const parsedPart =
+  (extract: Extraction): Extraction =>
+  (args, call, printer) =>
+    withReadNumbers(printer, extract(args, call, printer), call.args[0]);
+
 /** SQLite's operators also take a key or a position for a path. */
-const arrow: Exclude<Form, string> = (args, call, printer) =>
+const arrow: Extraction = (args, call, printer) =>
   wordOf(call.args[1]).startsWith('$')
     ? extracted(args, call, printer)
     : infix(args[0], '->', args[1], rank.concatenation);
@@ -64,11 +72,13 @@ const portableText: Form = (args, call, printer) =>
     ? storedText(args[0], args[1])
     : infix(args[0], '->>', args[1], rank.concatenation);
 
-const unquoted = (document: Fragment): Fragment => server('json_unquote', document);
+/** Only a value of the type JSON can hold a DECIMAL. */
+const unquoted = (document: Fragment, { type }: Value): Fragment =>
+  server(type.kind === 'json' ? 'json_unquote_with_decimals' : 'json_unquote', document);
 
 /** A text that is not in quotes stays as it is. */
 function unquote({ args: [value] }: Call, printer: Printer): Fragment {
-  if (value.type.kind === 'json' && !printer.isPortable) return unquoted(printer.value(value));
+  if (value.type.kind === 'json' && !printer.isPortable) return unquoted(printer.value(value), value);
   if (
     printer.binder.options.definesTable === true &&
     isCall(value, 'json_extract', '->') &&
@@ -99,7 +109,7 @@ const editing = (isInSqlite: boolean): Operation =>
       const rest = pairs.map((arg, at) =>
         at % 2 === 0 ? printer.value(arg) : (isPlain ? asJsonValue : quoted)(printer, arg),
       );
-      return (isPlain ? called : server)(name, asDocument(printer, document), ...rest);
+      return (isPlain ? called : server)(name, asParsedDocument(printer, document), ...rest);
     },
   );
 
@@ -123,10 +133,10 @@ const jsonType =
   "CASE json_type({0}) WHEN 'text' THEN 'STRING' WHEN 'real' THEN 'DOUBLE' WHEN 'true' THEN 'BOOLEAN' WHEN 'false' THEN 'BOOLEAN' ELSE upper(json_type({0})) END";
 
 export const jsonOperations: Operations = {
-  json_extract: define('document any...', json, 'json_extract({*})', extracted),
-  '->': define('document any', json, sqliteArrow, arrow),
+  json_extract: define('document any...', json, 'json_extract({*})', parsedPart(extracted)),
+  '->': define('document any', json, sqliteArrow, parsedPart(arrow)),
   '->>': define('document any', unquotedType, portableText, (args, call, printer) =>
-    unquoted(arrow(args, call, printer)),
+    unquoted(arrow(args, call, printer), call.args[0]),
   ),
   json_unquote: custom(1, 1, () => unquotedType, unquote),
   json_quote: define(
@@ -139,9 +149,9 @@ export const jsonOperations: Operations = {
   json_object: custom(0, many, () => json, object),
   ...named('json_set json_insert json_replace', editing(true)),
   json_array_append: editing(false),
-  json_remove: define('document any...', json, 'json_remove({*})'),
+  json_remove: define('parsed any...', json, 'json_remove({*})'),
   json_merge_patch: define(
-    'document document...',
+    'parsed parsed...',
     json,
     merged('json_patch({0}, {1})'),
     // A patch that is no object replaces the document, even if that is NULL.

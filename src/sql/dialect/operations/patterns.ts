@@ -206,7 +206,7 @@ export const patterns: Operations = {
     maybe(([{ type }]) => text(2 ** 24, type.collation)),
     withCase,
   ),
-  'match against': custom(3, many, () => double, search),
+  'match against': custom(3, many, () => ({ ...double, isRelevance: true }), search),
   'sqlite glob': define('any any', boolean, ([value, pattern]) =>
     infix(value, 'GLOB', pattern, rank.equality),
   ),

@@ -26,6 +26,7 @@ import {
   zonedFunction,
 } from '../../../builtins/values/value-functions.ts';
 import { refusing } from '../differences/row-checks.ts';
+import { isFromScaled, largestScale } from '../bind/scaled-floats.ts';
 import {
   contains,
   isCall,
@@ -51,7 +52,7 @@ import {
   time,
 } from '../bind/types.ts';
 import { checkOrder, comparableTexts } from './collations.ts';
-import { asJsonValue, asNumber, asSingle, asText, isBoolean, withoutAffinity } from './conversions.ts';
+import { asJsonValue, asNumber, asText, isBoolean, withoutAffinity } from './conversions.ts';
 import {
   called,
   type Fragment,
@@ -397,13 +398,7 @@ function asNumbers(comparison: Comparison): readonly Fragment[] {
   const [column, ...others] = values.filter(value => !isLiteral(value) && !isPlaceholder(value));
   const only = column !== undefined && others.length === 0 && isStored(column) ? column.type : undefined;
   if (isEquality && only?.kind === 'enum' && !values.some(isPlaceholder)) return asTexts(comparison);
-  // MySQL compares a FLOAT(M,D) at a scale only with one other number that has a scale too.
-  const hasNoScale = ({ type }: Value): boolean =>
-    type.kind === 'text' || (type.kind === 'double' && type.ofColumn === undefined);
-  const usesAllDigits = operands.length > 2 || values.some(hasNoScale);
-  const numbers = withExactnessCheck(comparison, numbersOf(comparison)).map((number, at) =>
-    usesAllDigits && operands[at]?.type.name === 'scaled float' ? asSingle(printer, number) : number,
-  );
+  const numbers = withExactnessCheck(comparison, numbersOf(comparison));
   const isYear = (value: Value): boolean => isStored(value) && value.type.name === 'year';
   if (!values.some(isYear) || (isEquality && operands.length > 2)) return numbers;
   // A literal of one or two digits means a year from 1970 to 2069. Whether another constant does varies.
@@ -449,12 +444,26 @@ function withExactnessCheck(
   });
 }
 
-function numbersOf({ printer, operands, values }: Comparison): readonly Fragment[] {
+/**
+ * Whether a FLOAT(M,D) is compared without the digits beyond its scale: with one number that has a scale too,
+ * or in a condition with a constant, which MySQL converts to the column's type.
+ */
+function isAtScale({ printer, operands }: Comparison): boolean {
+  if (operands.length > 2 || operands.some(isFromScaled)) return false;
+  const isColumn = (value: Value): boolean => (value.kind === 'item' ? value.value : value).kind === 'column';
+  const isConstant = (value: Value): boolean => isLiteral(value) || value.kind === 'parameter';
+  if (printer.isInCondition && operands.some(isColumn) && operands.some(isConstant)) return true;
+  return !operands.some(isPlaceholder) && largestScale(operands) < Infinity;
+}
+
+function numbersOf(comparison: Comparison): readonly Fragment[] {
+  const { printer, operands, values } = comparison;
   const areNumbers = !values.some(({ type }) => isTextual(type) || isTemporal(type));
   // SQLite converts a value to the type of a column, but not to that of the columns in an IN list.
   const hasAffinity = (at: number): boolean => at > 0 && isStored(operands[0]);
   return operands.map((value, at) => {
-    const { kind, holds } = value.type;
+    const { kind, holds, name } = value.type;
+    if (name === 'scaled float' && isAtScale(comparison)) return printer.value(value);
     if (kind === 'text' && !mayBeNumber(value)) printer.approximates();
     if (kind === 'text' && printer.isPortable && value.kind === 'string')
       return withoutAffinity(sql`CAST(${printer.value(value)} AS NUMERIC)`);

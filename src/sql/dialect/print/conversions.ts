@@ -30,7 +30,7 @@ import {
   type SqlType,
   text as textType,
 } from '../bind/types.ts';
-import { decimalCall, decimalText, exactChain, storedAverage, yearText } from './decimals.ts';
+import { decimalCall, decimalText, exactChain, storedAverage, storedDigits, yearText } from './decimals.ts';
 import {
   called,
   type Fragment,
@@ -63,12 +63,6 @@ export const settled: Convert = (printer, value) => {
 const leadingNumberText = (text: string): string =>
   /^\s*\+?(-?(?:\d+\.?\d*|\.\d+)(?:e[-+]?\d+)?)/i.exec(text)?.[1] ?? '0';
 
-/** A FLOAT(M,D) with the digits that single precision has beyond its scale. */
-export function asSingle(printer: Printer, number: Fragment): Fragment {
-  printer.approximates();
-  return printer.isPortable ? number : called(`${functionPrefix}single`, number);
-}
-
 /** In arithmetic SQLite reads a text's leading number, so a value of unknown type needs no conversion. */
 export const asNumber: Convert = (printer, value) => {
   const { type } = value;
@@ -92,10 +86,10 @@ export const asNumber: Convert = (printer, value) => {
     const undashed = type.kind === 'time' ? given : sql`replace(${given}, '-', '')`;
     return sql`CAST(replace(replace(${undashed}, ':', ''), ' ', '') AS NUMERIC)`;
   }
-  // MySQL compares a FLOAT(M,D) at its scale, but what it stores elsewhere has the digits beyond that.
-  if (type.name === 'scaled float' && (printer.isStoring || printer.usesSingles || printer.isPortable))
-    return asSingle(printer, given);
+  if (type.name === 'scaled float') printer.approximates();
   if (printer.isPortable) return given;
+  // A FLOAT(M,D) is stored without the digits that single precision has beyond its scale.
+  if (type.name === 'scaled float') return called(`${functionPrefix}single`, given);
   if (type.kind === 'json') {
     const scalar = sql`ifnull(${given} ->> '$', ${given})`;
     return printer.checks() ? called(numberFunction, scalar) : sql`CAST(${scalar} AS NUMERIC)`;
@@ -157,7 +151,6 @@ export const asInteger: Convert = (printer, value) => {
 /** With all its digits, for a function that also takes a number as text. */
 export const asExact: Convert = (printer, value) => {
   if (printer.isPortable) return asNumber(printer, value);
-  if (value.type.name === 'scaled float') return asSingle(printer, printer.value(value));
   if (
     value.kind === 'number' &&
     (losesDigits(value.text) || (value.type.kind === 'decimal' && value.type.scale === 0))
@@ -245,18 +238,23 @@ export const asNative: Convert = (printer, value) =>
     ? called('json_extract', printer.value(value), "'$'")
     : printer.value(value);
 
-/** Whether a write gives the value to a document with the trailing zeros of its scale. */
-const keepsZeros = ({ binder }: Printer, { type }: Value): boolean =>
-  binder.options.isWrite === true && type.kind === 'decimal' && type.scale > 0;
+/** A document that the value may hold as text, with its numbers as MySQL reads them: `1.50` is 1.5. */
+export const withReadNumbers = (printer: Printer, document: Fragment, { type }: Value): Fragment =>
+  printer.isPortable || type.kind === 'json' ? document : called(`${functionPrefix}json`, document);
 
-/** With MySQL's spacing and order of keys, which a column has already. */
+/** For a function whose result has the numbers of the document. */
+export const asParsedDocument: Convert = (printer, value) =>
+  withReadNumbers(printer, asDocument(printer, value), value);
+
+/** With MySQL's spacing and order of keys. A DECIMAL keeps its trailing zeros. */
+export const normalJson = (document: Fragment): Fragment =>
+  called(`${functionPrefix}json_with_decimals`, document);
+
+/** A column has that form already. */
 export const asNormalJson: Convert = (printer, value) =>
   printer.isPortable || value.kind === 'column'
     ? asDocument(printer, value)
-    : called(
-        functionPrefix + (contains(value, each => keepsZeros(printer, each)) ? 'json_with_decimals' : 'json'),
-        printer.value(value),
-      );
+    : normalJson(printer.value(value));
 
 /** Whether JSON takes the value for `true` or `false`. */
 export const isBoolean = ({ type }: Value): boolean => type.isBoolean === true;
@@ -266,15 +264,12 @@ export const asJsonValue: Convert = (printer, value) => {
   const { type } = value;
   if (value.kind === 'true' || value.kind === 'false') return [`json('${value.kind}')`];
   if (type.kind === 'json') return called('json', asDocument(printer, value));
-  if (keepsZeros(printer, value)) printer.approximates();
+  if (type.kind === 'decimal' && type.scale > 0) return called('json', storedDigits(printer, value));
   if (printer.isPortable) return printer.value(value);
-  if (keepsZeros(printer, value))
-    return called('json', called(textFunction, settled(printer, value), String(type.scale)));
   if (isBoolean(value) || isCall(value, 'strcmp'))
     return sql`json(CASE abs(${printer.value(value)}) WHEN 1 THEN 'true' WHEN 0 THEN 'false' END)`;
-  if (type.kind === 'decimal' && type.scale === 0) return called('json', asText(printer, value));
-  if (type.name === 'scaled float') return asSingle(printer, printer.value(value));
-  if (type.kind === 'double') return sql`CAST(${printer.value(value)} AS REAL)`;
+  if (type.kind === 'decimal') return called('json', asText(printer, value));
+  if (type.kind === 'double') return sql`CAST(${asNumber(printer, value)} AS REAL)`;
   return isTemporal(type) && type.kind !== 'date'
     ? widened(printer.value(value), type, 6)
     : settled(printer, value);
@@ -296,6 +291,8 @@ export function asType(printer: Printer, value: Value, type: SqlType): Fragment 
   )
     return printer.value(value);
   if (type.kind === 'json') return asDocument(printer, value);
+  if (from.name === 'scaled float' && isNumeric(type) && type.name !== from.name)
+    return asNumber(printer, value);
   if (type.kind === 'text')
     return isTextual(from) || isTemporal(from)
       ? printer.value(value)
@@ -319,6 +316,7 @@ export const conversions = {
   text: asText,
   date: asDate,
   document: asDocument,
+  parsed: asParsedDocument,
   jsonValue: asJsonValue,
   /** Prints a keyword as a string. */
   word: (_, value) => [quoteText(value.kind === 'word' ? value.text : '')],

@@ -1,8 +1,9 @@
 /** Prints exact DECIMAL arithmetic. One call to the server's function evaluates a whole operator chain. */
 import { decimalFunction, decimalSumFunction } from '../../../builtins/values/decimal-arithmetic.ts';
+import { textFunction } from '../../../builtins/values/value-functions.ts';
 import { type Call, isCall, type Value, wordOf } from '../bind/typed-tree.ts';
 import { asNumeric, isExact } from '../bind/types.ts';
-import { asExact } from './conversions.ts';
+import { asExact, settled } from './conversions.ts';
 import { called, type Fragment, sql } from './fragment.ts';
 import type { Printer } from './printer.ts';
 
@@ -87,6 +88,39 @@ export function storedAverage(printer: Printer, value: Value): Fragment | null {
 
 export const decimalText = (value: Fragment, scale: number): Fragment =>
   sql`iif(${value} IS NULL, NULL, printf('%.${scale}f', ${value}))`;
+
+/** The scale of the value, not of its type: a choice has that of the chosen, and a computed zero has none. */
+function ownScale(printer: Printer, value: Value): Fragment {
+  const { type } = value;
+  if (type.scale === 0 || type.unrounded === true) return [String(type.scale)];
+  if (isCall(value, 'ifnull', 'coalesce')) {
+    const choices = value.args.map(
+      arg => sql`iif((${printer.value(arg)}) IS NULL, NULL, ${ownScale(printer, arg)})`,
+    );
+    return called('coalesce', ...choices, '0');
+  }
+  if (isCall(value, '+', '-', '*', '%')) {
+    const [left = [], right = []] = value.args.map(arg => ownScale(printer, arg));
+    const cancels = isCall(value, '+') ? sql` AND (${printer.value(value.args[0])}) <> 0` : [];
+    const scale = isCall(value, '*')
+      ? sql`min(${left} + ${right}, ${type.scale})`
+      : called('max', left, right);
+    return sql`iif(${printer.value(value)} = 0${cancels}, 0, ${scale})`;
+  }
+  if (type.hasMixedScales === true && printer.binder.options.isWrite === true)
+    printer.binder.statement.differs(
+      'a choice among decimals is stored with the digits of the longest',
+      'ROUND it to the digits that you want',
+    );
+  return [String(type.scale)];
+}
+
+/** A DECIMAL with a fraction, as MySQL puts it into a document or a text column. */
+export function storedDigits(printer: Printer, value: Value): Fragment {
+  const [number, scale] = [settled(printer, value), ownScale(printer, value)];
+  if (value.kind === 'call') printer.approximates();
+  return printer.isPortable ? decimalText(number, value.type.scale) : called(textFunction, number, scale);
+}
 
 export const yearText = (year: Fragment): Fragment => sql`iif(${year} = 0, '0000', ${year})`;
 

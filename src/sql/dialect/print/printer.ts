@@ -4,7 +4,6 @@ import type { ObError } from '../../../base/errors.ts';
 import { localFunction } from '../../../builtins/values/value-functions.ts';
 import { shortcutsMax, translationStepsMax } from '../../limits.ts';
 import type { Binder } from '../bind/binder.ts';
-import { isFromScaled } from '../bind/scaled-floats.ts';
 import type { Value } from '../bind/typed-tree.ts';
 import type { CallClauses, Window } from '../parse/tree.ts';
 import { zoned } from './column-values.ts';
@@ -36,8 +35,6 @@ export class Printer {
   checkable = 0;
   /** The value decides which rows are read or written. */
   isInCondition = false;
-  /** The value is compared or converted, so a FLOAT(M,D) in it has the digits of single precision. */
-  usesSingles = false;
   isStrictWrite = false;
   /** The comparisons that may still get a shortcut (`shortcuts.ts`). */
   shortcutsLeft: number = shortcutsMax;
@@ -67,15 +64,15 @@ export class Printer {
 
   /** Prints with other settings. */
   with<Result>(
-    settings: Partial<Pick<Printer, 'isPortable' | 'checksOperands' | 'isInCondition' | 'usesSingles'>>,
+    settings: Partial<Pick<Printer, 'isPortable' | 'checksOperands' | 'isInCondition'>>,
     print: () => Result,
   ): Result {
-    const { isPortable, checksOperands, isInCondition, usesSingles } = this;
+    const { isPortable, checksOperands, isInCondition } = this;
     Object.assign(this, settings);
     try {
       return print();
     } finally {
-      Object.assign(this, { isPortable, checksOperands, isInCondition, usesSingles });
+      Object.assign(this, { isPortable, checksOperands, isInCondition });
     }
   }
 
@@ -136,12 +133,8 @@ export class Printer {
         return sql`(${listed(value.values.map(each => this.value(each)))})`;
       case 'query':
         return printScalarQuery(this, value.query);
-      case 'call': {
-        const usesSingles = value.type.kind === 'double' ? this.usesSingles : value.args.some(isFromScaled);
-        return usesSingles === this.usesSingles
-          ? value.operation.print(value, this)
-          : this.with({ usesSingles }, () => value.operation.print(value, this));
-      }
+      case 'call':
+        return value.operation.print(value, this);
     }
   }
 

@@ -18,6 +18,7 @@ import {
 import { isNumeric } from '../bind/types.ts';
 import type { Limit, SortKey } from '../parse/tree.ts';
 import { withCollation } from './collations.ts';
+import { storingAs } from './column-values.ts';
 import { asNormalJson, asType, settled } from './conversions.ts';
 import {
   bare,
@@ -204,9 +205,12 @@ function printCompound(
     // A recursive member must name its table directly.
     const values = columnsOf(member.outputs).map((column, at) => {
       const type = outputs.list[at]?.type ?? column.type;
-      return isRecursive || (type.kind === 'timestamp' && column.type.scale === type.scale)
-        ? [column.sql]
-        : asType(printer, column, type);
+      if (isRecursive || (type.kind === 'timestamp' && column.type.scale === type.scale)) return [column.sql];
+      const value = asType(printer, column, type);
+      // MySQL collects the rows in a table, which rounds a DOUBLE to its scale.
+      if (!Number.isFinite(type.comparedScale)) return value;
+      printer.approximates();
+      return printer.isPortable ? value : storingAs(value, `double(255,${type.comparedScale})`, column.sql);
     });
     const typed = converted(rows, member.outputs, values);
     return typed === rows && member.kind !== 'compound' ? rows : sql`SELECT * FROM (${typed})`;

@@ -327,7 +327,10 @@ export function columnDefinition(cursor: TokenCursor): ColumnDefinition {
   let primaryKey = false;
   let notNull = type.serial;
   let defaultSql: string | null = null;
-  const declared: { -readonly [Key in keyof Declaration]: Declaration[Key] } = { type: type.reported };
+  const declared: { -readonly [Key in keyof Declaration]: Declaration[Key] } = {
+    type: type.reported,
+    keepsSet: true,
+  };
   // An example is VARCHAR(9) BINARY.
   const binaryAt = cursor.statement.find(typeAt + 1, cursor.at, 'binary');
   if (binaryAt < cursor.at && !/^(set|charset)$/.test(cursor.statement.word(binaryAt - 1)))
@@ -354,6 +357,8 @@ export function columnDefinition(cursor: TokenCursor): ColumnDefinition {
       type = { ...type, text: cursor.string() };
       if (!/^[\w ]*(\([\d\s,+-]*\))?$/.test(type.text)) throw cursor.statement.errorAt(cursor.at - 1);
       declared.type = undefined;
+    } else if (cursor.take('any_character')) {
+      declared.keepsSet = undefined;
     } else if (cursor.word() === 'constraint' || cursor.word() === 'check') {
       const given = cursor.take('constraint') && cursor.word() !== 'check' ? cursor.name() : null;
       cursor.expect('check');
@@ -365,8 +370,6 @@ export function columnDefinition(cursor: TokenCursor): ColumnDefinition {
   if (set?.toLowerCase() === 'binary' && type.text.startsWith('CHAR'))
     cursor.statement.declaresDifference('a binary CHAR is not padded with zeros', 'use BINARY');
   declared.collation ??= collationOfCharacterSet(cursor.statement, set);
-  if (cursor.statement.isNewDefinition && /^(\w*char|\w*text|enum|set)\b/.test(declared.type ?? ''))
-    declared.keepsSet = true;
   // Outside strict mode, MySQL drops an empty default of a type that takes none.
   if (
     defaultSql === "''" &&

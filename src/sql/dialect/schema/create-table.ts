@@ -234,9 +234,9 @@ export const isText = (type: string): boolean => /^(?!JSON).*(CHAR|TEXT)/i.test(
 /** Completes a column that is being declared, with the table's collation unless it names its own. */
 export function withCollation(column: ColumnDefinition, inherited: string | undefined): ColumnDefinition {
   const collation = column.collation === null ? inherited : column.declared.collation;
-  const keepsSet = (column.declared.keepsSet === true && isNarrow(collation)) || undefined;
   if (!isText(column.type) || collation === undefined)
-    return { ...column, declared: { ...column.declared, keepsSet } };
+    return { ...column, declared: { ...column.declared, keepsSet: undefined } };
+  const keepsSet = (column.declared.keepsSet === true && isNarrow(collation)) || undefined;
   const { weights, padsBytes } = describeCollation(collation);
   const hasWeights = /^\w*(char|text)\b/.test(column.declared.type ?? '');
   const declared = { ...column.declared, collation, weights: hasWeights ? weights : undefined, keepsSet };

@@ -2,7 +2,6 @@
 import { ObError } from '../../../base/errors.ts';
 import { namesIn } from '../../../base/sqlite-script.ts';
 import { type ColumnDefinition, defaultClause } from './column-definition.ts';
-import { isNarrow } from '../../../base/repertoires.ts';
 import { isText, keysOf, typesOf, type TableDefinition, withCollation } from './create-table.ts';
 import { beginsWith, checkKeys, type KeyDefinition } from './indexes.ts';
 import { sameName } from './table-rebuild.ts';
@@ -38,15 +37,10 @@ export function placeColumn(
   );
 }
 
-/** Such a column may hold characters that its set lacks, so it goes on taking them when it is changed. */
-const mayHoldOthers = ({ declared }: ColumnDefinition): boolean =>
-  isNarrow(declared.collation) && declared.keepsSet !== true;
-
 export function modifyColumn(draft: TableDefinition, column: ColumnDefinition, cursor: TokenCursor): void {
   const at = positionOf(draft, column.name);
   const [old = column] = draft.columns.splice(at, 1);
-  const keepsSet = mayHoldOthers(old) ? undefined : column.declared.keepsSet;
-  placeColumn(draft, { ...column, name: old.name, declared: { ...column.declared, keepsSet } }, cursor, at);
+  placeColumn(draft, { ...column, name: old.name }, cursor, at);
 }
 
 /** `column SET DEFAULT value` or `column DROP DEFAULT`. */
@@ -134,7 +128,7 @@ export function convertTexts(draft: TableDefinition, collation: string): void {
   draft.columns = draft.columns.map(column =>
     isText(column.type)
       ? withCollation(
-          { ...column, collation: null, declared: { ...column.declared, keepsSet: !mayHoldOthers(column) } },
+          { ...column, collation: null, declared: { ...column.declared, keepsSet: true } },
           collation,
         )
       : column,

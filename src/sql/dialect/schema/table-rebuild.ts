@@ -51,7 +51,7 @@ export function draftOf(shape: TableShape, withForeignKeys = true): TableDefinit
   const cursor = new TokenCursor(new StatementText(declaredTable(shape, withForeignKeys), defaultMode), 3);
   const draft = tableDefinition(cursor);
   draft.columns = draft.columns.map((column, at) => {
-    const { fillsKey, weights, keepsSet } = shape.columns[at] ?? {};
+    const { fillsKey, weights } = shape.columns[at] ?? {};
     const lacksDefault =
       !column.notNull && typedColumns(shape).get(column.name.toLowerCase())?.lacksDefault === true;
     return {
@@ -59,7 +59,6 @@ export function draftOf(shape: TableShape, withForeignKeys = true): TableDefinit
       declared: {
         ...column.declared,
         weights,
-        keepsSet,
         ...(fillsKey === true && { fillsKey }),
         ...(lacksDefault && { noDefault: true }),
       },

@@ -1,4 +1,5 @@
 /** SHOW CREATE TABLE: generates DDL, with the declared types, that recreates the table here or in MySQL. */
+import { isNarrow } from '../../../base/repertoires.ts';
 import { replaceTokens, sqliteTokens } from '../../../base/sqlite-script.ts';
 import {
   partsOf,
@@ -62,6 +63,7 @@ function columnLine(
   // Such a column may hold values that its MySQL type would reject or round, and its copy must take them too.
   if (column.mysqlType === undefined)
     parts.push(`/*!${ownVersion} SQLITE_TYPE ${mysqlString(column.declaredType)} */`);
+  else if (isNarrow(collation) && column.keepsSet !== true) parts.push(`/*!${ownVersion} ANY_CHARACTER */`);
   return parts.join(' ');
 }
 

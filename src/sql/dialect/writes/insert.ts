@@ -230,7 +230,12 @@ function queriedRows(
   const items = query.body.kind === 'select' && !query.body.distinct ? resultValues(query.body.items) : [];
   const columns = columnsOf(query.body.outputs).map((column, at) => {
     const value = items[at]?.value;
-    return value !== undefined && isCall(value, 'avg') ? { ...column, type: value.type } : column;
+    if (value === undefined) return column;
+    if (isCall(value, 'avg')) return { ...column, type: value.type };
+    // The scale of a zero depends on how it was computed.
+    return isCall(value, '+', '-', '*', '%')
+      ? { ...column, type: { ...column.type, hasMixedScales: true } }
+      : column;
   });
   const values = destinations.map((destination, at) => {
     const value = convertedValue(

@@ -42,9 +42,11 @@ import {
   asNative,
   asNumber,
   asText,
+  normalJson,
   roundedBound,
   unquoted,
 } from '../print/conversions.ts';
+import { storedDigits } from '../print/decimals.ts';
 import { called, type Fragment, quoteBytes, quoteCell, quoteText } from '../print/fragment.ts';
 import { lenientValue } from '../print/lenient-columns.ts';
 import type { Printer } from '../print/printer.ts';
@@ -212,8 +214,12 @@ export function convertedValue(printer: Printer, value: Value, { typed, column }
     return lenientValue(holdsText ? printer.value(given) : asNative(printer, given), value, column);
   }
   if (typed.portable && !isStoredExactly(value.type, typed.type)) printer.binder.isApproximate = true;
+  const given = printer.with({ checksOperands: !printer.isPortable }, () =>
+    forType(printer, value, typed.type),
+  );
+  if (typed.type.kind === 'json' && value.type.kind === 'json' && !typed.portable) return normalJson(given);
   const stored = storing(
-    printer.with({ checksOperands: !printer.isPortable }, () => forType(printer, value, typed.type)),
+    given,
     typed,
     // A bound DECIMAL arrives as text.
     value.kind === 'parameter' || value.type.kind === 'json' || isDouble(value),
@@ -233,11 +239,6 @@ function checkConversion({ binder }: Printer, value: Value, to: ValueType): void
   if (isText && type.unrounded === true)
     binder.statement.differs(
       'a quotient or an average is stored in a text column with fewer digits than in MySQL',
-      'ROUND it to the digits that you want',
-    );
-  if (isText && type.hasMixedScales === true)
-    binder.statement.differs(
-      'a choice among decimals is stored in a text column with the digits of the longest',
       'ROUND it to the digits that you want',
     );
   if (isText && type.comparedScale !== undefined) refuseScaledResult(binder);
@@ -266,6 +267,8 @@ function forType(printer: Printer, value: Value, to: ValueType): Fragment {
         'a FLOAT is stored in a TEXT or a binary column with the digits of a DOUBLE',
         'use CONCAT',
       );
+    if (type.kind === 'decimal' && type.scale > 0 && (value.kind === 'call' || type.hasMixedScales === true))
+      return storedDigits(printer, value);
     const given = isFloat ? printed(asNumber(printer, value), double) : value;
     return asText(printer, kind === 'blob' ? withCheckedBytes(printer.binder, given) : given);
   }
