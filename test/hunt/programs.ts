@@ -19,7 +19,7 @@ const { values } = parseArgs({
   options: { seed: text, from: text, seconds: text, file: text },
 });
 
-/** Shrinking takes seconds, so only the first difference is shown of those that begin alike. */
+/** Shrinking takes seconds, so only the first difference is shrunk of those that begin alike. */
 const likeness = ({ kind, sql, mysql }: Finding): string =>
   `${kind} ${
     kind === 'accepted'
@@ -44,9 +44,9 @@ do {
   totals.refused += refusals.length;
   totals.differences += findings.length;
   for (const finding of findings) {
-    if (shown.has(likeness(finding))) continue;
+    const isNew = !shown.has(likeness(finding));
     shown.add(likeness(finding));
-    console.log(caseText(await shrunk(sides, finding)));
+    console.log(caseText(isNew ? await shrunk(sides, finding) : { ...finding, steps: [finding.sql] }));
     console.log(
       `replay: node test/hunt/programs.ts ${values.file ? `--file ${values.file}` : `--seed ${seed}`}\n`,
     );

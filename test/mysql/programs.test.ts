@@ -1,6 +1,7 @@
 /** Generated programs give MySQL's results and tables, or an error that changes nothing. */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { programOf } from '../support/programs/generator.ts';
+import { sortingGroups } from '../support/programs/known.ts';
 import { runProgram } from '../support/programs/runner.ts';
 import { startSides } from '../support/programs/servers.ts';
 import { caseText, shrunk } from '../support/programs/shrinker.ts';
@@ -59,6 +60,18 @@ describe.runIf(isPresent('the comparison with MySQL', ['mysqld', 'mysql', 'mysql
         'DELETE FROM t WHERE s = 7',
       ]);
       expect(report).toEqual({ findings: [], refusals: [], compared: 2 });
+    });
+
+    test("a sum of quotients that one of MySQL's plans gives is no difference", async () => {
+      const query = 'SELECT SUM(p / 3) FROM t GROUP BY k';
+      const report = await runProgram(sides, [
+        'CREATE TABLE t (k INT, p DECIMAL(8, 2))',
+        'INSERT INTO t VALUES (1, 19.99), (1, 19.99)',
+        query,
+      ]);
+      expect(report).toEqual({ findings: [], refusals: [], compared: 3 });
+      const sum = async (sql: string) => (await sides.mysql.read(sql)).results[0].rows;
+      expect([await sum(query), await sum(sortingGroups(query))]).toEqual([[['13.326666']], [['13.326667']]]);
     });
 
     test('MySQL undoes a write that only the tenant fails', async () => {

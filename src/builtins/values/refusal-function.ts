@@ -1,4 +1,5 @@
 /** Lets a write check each of its rows, and fail over one that MySQL would have stored differently. */
+import { isUtf8 } from 'node:buffer';
 import { ObError } from '../../base/errors.ts';
 import { lacksCharacter } from '../../base/repertoires.ts';
 import { differ, functionPrefix, type FunctionTable } from '../functions/definition.ts';
@@ -25,6 +26,14 @@ export const refusalFunctions: FunctionTable = {
           `a value keeps a character that ${String(set)} lacks`,
           'convert the column to utf8mb4',
         );
+      return value;
+    },
+  },
+  /** `(bytes, isAccepted)`: the same bytes, which are compared with a text column. */
+  valid_text: {
+    scalar(value = null, isAccepted = null) {
+      if (value instanceof Uint8Array && !isUtf8(value))
+        differ(isAccepted, 'a text column is compared with invalid UTF-8', 'CAST the column AS BINARY');
       return value;
     },
   },

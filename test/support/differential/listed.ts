@@ -22,6 +22,8 @@ const listed: Readonly<Record<string, (difference: Difference) => boolean>> = {
     kind === 'refused' && /significant digits/.test(String(ours)),
   'an UPDATE with a subquery cannot read a column that it has assigned': ({ kind, sql, ours }) =>
     kind === 'refused' && sql.startsWith('UPDATE t SET i = ') && /after its assignment/.test(String(ours)),
+  'a write has no condition on literals alone that may be invalid': ({ kind, ours }) =>
+    kind === 'refused' && /on literals alone/.test(String(ours)),
   'a DECIMAL is written with the scale of its type': ({ kind, sql, mysql, ours }) =>
     kind === 'values' && sql.includes('CASE ') && withoutZeros(mysql) === withoutZeros(ours),
   'a write fails only over the rows that it examines, and may read the changed table': ({

@@ -60,6 +60,7 @@ export const conversionCases: Cases = {
       'SELECT COALESCE(g, d) * 1e0, IF(id, g, 0.5) = 0.1e0, g / 3 FROM t WHERE id = 1',
       '0.10000000149011612,0,0.033333',
     ],
+    ['SELECT CONCAT(ROUND(SUM(g), 1)), CONCAT(SUM(g) * 1e0) FROM t WHERE k = 1', '0.3,0.30000000447034836'],
     ['SELECT d * 0.01 FROM t UNION SELECT g * 0.01 FROM t', '0.00'],
     ['SELECT n * 1e0 FROM (SELECT g AS n FROM t WHERE id = 1 UNION ALL SELECT 0.123) AS o', '0.1|0.123'],
     'CREATE TABLE u AS SELECT g * 0.25 AS n FROM t WHERE id = 2',

@@ -33,6 +33,15 @@ export function examiningEveryRow({ kind, sql, mysql }: Finding): string | undef
     : `${sql.slice(0, from)}IF(${sql.slice(from, to)}, 1, 0)${sql.slice(to)}`;
 }
 
+/**
+ * The same step, for which MySQL sorts the rows into their groups. If it collects the groups in a temporary
+ * table instead, as it may without an index, it rounds a sum of quotients after each row.
+ */
+export const sortingGroups = (step: string): string =>
+  /\b(SUM|AVG)\(.* \/ .* GROUP BY /.test(step)
+    ? step.replace(/\bSELECT (SQL_BIG_RESULT )?/, 'SELECT SQL_BIG_RESULT ')
+    : step;
+
 /** What the manual says of the difference; undefined if it says nothing. */
 export function documentedAs(finding: Finding): string | undefined {
   // A query of a view has the expressions of that view.

@@ -5,7 +5,7 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import { comparableRows, type Difference, hasOrder } from '../differential/comparison.ts';
-import { documentedAs, examiningEveryRow, isFaultOfMysql } from './known.ts';
+import { documentedAs, examiningEveryRow, isFaultOfMysql, sortingGroups } from './known.ts';
 import type { Sides } from './servers.ts';
 import { isWrite, type Outcome } from './side.ts';
 
@@ -211,5 +211,11 @@ export async function runProgram(sides: Sides, program: readonly string[]): Prom
   await Promise.all([sides.mysql.rewind(0), sides.ours.rewind(0)]);
   const run = new Run(sides);
   for (const step of program) if (!(await run.take(step))) break;
-  return run.report;
+  const findings: Finding[] = [];
+  for (const finding of run.report.findings) {
+    const sorted = finding.steps.map(sortingGroups);
+    const hasOtherPlan = !isDeepStrictEqual(sorted, finding.steps);
+    if (!hasOtherPlan || (await runProgram(sides, sorted)).findings.length > 0) findings.push(finding);
+  }
+  return { ...run.report, findings };
 }

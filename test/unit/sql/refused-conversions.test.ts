@@ -62,6 +62,18 @@ test.each([
   ["CREATE TABLE u AS SELECT id FROM t WHERE MATCH (w) AGAINST ('word')", 'search in a query'],
   ["WITH o AS (SELECT 1) DELETE FROM t WHERE MATCH (w) AGAINST ('word')", 'search in a query'],
   ['CREATE TABLE u (s TEXT, FULLTEXT (s)) ENGINE = MyISAM', 'InnoDB'],
+  [
+    "CREATE TABLE u (n INT); UPDATE u SET n = 1 WHERE n > 0 AND CONCAT('apple') > 0",
+    'leave the condition out',
+  ],
+  ['CREATE TABLE u (n INT); DELETE FROM u WHERE 1 / 0', 'leave the condition out'],
+  ["SELECT id FROM t WHERE w IN ('a', x'eda0bdedb880')", 'AS BINARY'],
+  ["SELECT id FROM t WHERE w LIKE x'ff'", 'AS BINARY'],
+  ["UPDATE t SET w = 'a'; SET @a = x'ff'; SELECT id FROM t WHERE w >= @a", 'AS BINARY'],
+  ...['INSERT INTO u (id) VALUES (1) ON DUPLICATE KEY UPDATE id = 1', 'UPDATE u SET id = 1'].map(write => [
+    `CREATE TABLE u (id INT PRIMARY KEY, n INT DEFAULT 7, at DATETIME ON UPDATE NOW()); CREATE TRIGGER b BEFORE UPDATE ON u FOR EACH ROW SET NEW.n = OLD.n; INSERT INTO u (id, n) VALUES (1, NULL); ${write}`,
+    'without a default',
+  ]),
   ['UPDATE t SET j = id', 'CAST'],
   ['UPDATE t SET d = tm', 'CAST'],
   ['UPDATE t SET p = d', 'CAST'],

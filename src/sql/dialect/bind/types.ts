@@ -65,7 +65,7 @@ export interface SqlType {
    * The type of a column whose text is not that of its number: a BIT, or a FLOAT or a DOUBLE with a scale.
    */
   readonly ofColumn?: ValueType | undefined;
-  /** Set for a DOUBLE that is computed from a FLOAT(M,D) or a DOUBLE(M,D). Infinity without a scale. */
+  /** Set for a DOUBLE that is computed from a FLOAT(M,D) or a DOUBLE(M,D), and has a scale. */
   readonly comparedScale?: number;
   /** True for the relevance of MATCH, and what is computed from it. */
   readonly isRelevance?: true;
@@ -218,12 +218,12 @@ function commonNumber(types: readonly SqlType[]): SqlType {
   const scaled = types.find(({ ofColumn }) => ofColumn?.kind === 'float');
   if (scaled && types.every(({ kind, ofColumn }) => kind === 'integer' || ofColumn === scaled.ofColumn))
     return scaled;
-  if (scaled ?? types.some(type => type.comparedScale !== undefined))
-    return { ...double, comparedScale: largest(types, fixedScaleOf) };
-  if (types.some(({ kind }) => kind === 'double'))
-    return types.every(({ kind, name }) => name === 'float' || kind === 'integer')
-      ? { ...double, name: 'float' }
-      : double;
+  if (types.some(({ kind }) => kind === 'double')) {
+    const comparedScale = largest(types, fixedScaleOf);
+    if (comparedScale < Infinity) return { ...double, comparedScale };
+    const isFloat = types.every(({ kind, name }) => name === 'float' || kind === 'integer');
+    return isFloat ? { ...double, name: 'float' } : double;
+  }
   if (!types.every(isExact)) return someNumber(scale);
   const unsigned = types.every(type => type.unsigned);
   const digits = largest(types, wholeDigits);

@@ -1,4 +1,5 @@
 /** Refuses the operands for which a call would give another result than in MySQL. */
+import { isUtf8 } from 'node:buffer';
 import type { Cell } from '../../../base/cell.ts';
 import { describeCollation } from '../../../base/collations.ts';
 import { lacksCharacter } from '../../../base/repertoires.ts';
@@ -34,6 +35,9 @@ export function refuseInexactOperands({ statement }: Binder, name: string, args:
       `a literal keeps a character that ${characterSet} lacks`,
       'convert the column to utf8mb4',
     );
+  const isInvalid = (arg: Value): boolean => arg.kind === 'bytes' && !isUtf8(arg.bytes);
+  if (origin === 'column' && (name === 'like' || comparisons.test(name)) && args.some(isInvalid))
+    statement.differs('a text column is compared with invalid UTF-8', 'CAST the column AS BINARY');
   if (!comparisons.test(name)) return;
   const isMembership = args[1]?.kind === 'word' && wordOf(args[1]) === (name === 'all rows' ? '<>' : '=');
   if (args.some(arg => hasUncertainDigits(arg, isMembership)))
@@ -47,9 +51,8 @@ export function refuseInexactOperands({ statement }: Binder, name: string, args:
 
 const buildsDocument = /^(cast|json_(array|object|set|insert|replace|array_append|arrayagg|objectagg))$/;
 
-/** The functions whose DOUBLE has the largest scale of their arguments. A division adds to it. */
-const keepsScale =
-  /^([-+*/%]|negate|unary \+|mod|abs|sum|avg|min|max|if|ifnull|nullif|coalesce|greatest|least|case .*)$/;
+/** The operations whose DOUBLE has the largest scale of their arguments. A division adds to it. */
+const keepsScale = /^([-+*/%]|negate|unary \+|mod|abs|sum|avg)$/;
 const readsNumber = /^([<>]=?|=|<>|between|in|format|is (not )?null|isnull|count|exists)$/;
 
 /**
@@ -65,16 +68,15 @@ export function checkingDigits(binder: Binder, name: string, args: readonly Valu
     );
   if (isNumeric(type) && !readsNumber.test(name) && type.isBoolean !== true && args.some(isRelevance))
     return { ...type, isRelevance: true };
-  const isComputed = args.some(isFromScaled);
   if (type.kind !== 'double') {
     const isNumber = readsNumber.test(name) || (name === 'cast' && isExact(type));
-    if (isComputed && !isNumber) refuseScaledResult(binder);
+    if (!isNumber && args.some(isFromScaled)) refuseScaledResult(binder);
     return type;
   }
-  const hasColumn = args.some(arg => arg.type.ofColumn?.kind === 'float');
-  if (!isComputed && (!hasColumn || type.ofColumn !== undefined)) return type;
+  const scale =
+    keepsScale.test(name) && args.some(arg => arg.type.kind === 'double') ? largestScale(args) : Infinity;
   const added = name === '/' || name === 'avg' ? divisionDigits : 0;
-  return { ...type, comparedScale: keepsScale.test(name) ? largestScale(args) + added : Infinity };
+  return scale === Infinity ? type : { ...type, comparedScale: scale + added };
 }
 
 export const refuseScaledResult = ({ statement }: Binder): void =>

@@ -138,9 +138,11 @@ function resolved(printer: Printer, operands: Operands): Operands {
     if (holds === 'date' && comparesDates)
       return printed(called(momentFunction, printer.value(value), '26'), datetime(6));
     // A column's collation prevails over the bytes of a client.
-    if ((holds === 'bytes' && areTexts) || (value.kind === 'bytes' && hasTextColumn))
-      return printed(sql`CAST(${printer.value(value)} AS TEXT)`, textType(Number.NaN));
-    return value;
+    if (!(holds === 'bytes' && areTexts) && !(value.kind === 'bytes' && hasTextColumn)) return value;
+    const isChecked = printer.isPortable || !hasTextColumn || value.kind === 'bytes';
+    const bytes = printer.value(value);
+    const checked = isChecked ? bytes : called(`${functionPrefix}valid_text`, bytes, printer.acceptance);
+    return printed(sql`CAST(${checked} AS TEXT)`, textType(Number.NaN));
   };
   return operands.map(resolve) as readonly Value[] as Operands;
 }

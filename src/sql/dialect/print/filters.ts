@@ -18,8 +18,20 @@ function printTerms(printer: Printer, condition: Value, omits?: (term: Value) =>
     return infix(printTerms(printer, left, omits), 'AND', printTerms(printer, right, omits), rank.and);
   }
   if (omits?.(condition) === true) return ['1'];
-  return asTruth(printer, condition.kind === 'call' ? { ...condition, isCondition: true } : condition);
+  const { checkable } = printer;
+  const term = asTruth(printer, condition.kind === 'call' ? { ...condition, isCondition: true } : condition);
+  if (printer.isStrictWrite && printer.checkable > checkable && isOfLiterals(condition))
+    printer.binder.statement.differs(
+      'a condition on literals alone fails over an invalid value only if the write finds a row',
+      'compare literals of one type, or leave the condition out',
+    );
+  return term;
 }
+
+const isOfLiterals = (value: Value): boolean =>
+  value.kind === 'call'
+    ? value.args.length > 0 && value.args.every(isOfLiterals)
+    : /^(number|string|bytes|null|true|false|word)$/.test(value.kind);
 
 const isUnrepeatable = (term: Value): boolean =>
   contains(term, value => isCall(value, 'rand', 'random', 'uuid', 'sqlite match'));

@@ -208,7 +208,7 @@ function printCompound(
       if (isRecursive || (type.kind === 'timestamp' && column.type.scale === type.scale)) return [column.sql];
       const value = asType(printer, column, type);
       // MySQL collects the rows in a table, which rounds a DOUBLE to its scale.
-      if (!Number.isFinite(type.comparedScale)) return value;
+      if (type.comparedScale === undefined) return value;
       printer.approximates();
       return printer.isPortable ? value : storingAs(value, `double(255,${type.comparedScale})`, column.sql);
     });

@@ -16,15 +16,17 @@ import type { Binder } from '../bind/binder.ts';
 import {
   assignmentList,
   changesRow,
+  rewritesNull,
   stampOf,
   type StoredAssignment,
   withStamps,
   writesRow,
 } from './assignments.ts';
 import { checkingParents, replacedParentCases } from '../differences/foreign-keys.ts';
+import { refusing } from '../differences/row-checks.ts';
 import { sameName } from '../schema/table-rebuild.ts';
 import { stampedOf } from '../schema/triggers.ts';
-import { assignedByTrigger, hasDeleteTrigger, uniqueKeys } from './fired-triggers.ts';
+import { assignedByTrigger, declaredTriggers, hasDeleteTrigger, uniqueKeys } from './fired-triggers.ts';
 
 /** The writes of a trigger do not count. */
 export const countsRows = ({ options }: Binder): boolean => options.triggerTable === undefined;
@@ -34,6 +36,34 @@ interface RowChange {
   readonly isWritten: Fragment;
   /** The condition that the row ends up with other values. */
   readonly differs: Fragment;
+}
+
+/**
+ * Refuses a row that MySQL writes only if its trigger assigns NULL to a NULL (`rewritesNull`). `given` are
+ * the statement's own among the `assignments`.
+ */
+export function checkingLateNulls(
+  printer: Printer,
+  shape: TableShape | null,
+  given: readonly StoredAssignment[],
+  assignments: readonly StoredAssignment[],
+  table = '',
+): readonly StoredAssignment[] {
+  const last = assignments.at(-1);
+  const names = declaredTriggers(shape)
+    .flatMap(({ event, assigns }) => (event === 'UPDATE' ? assigns : []))
+    .filter(name => rewritesNull(shape, name));
+  if (names.length === 0 || last?.columns.length !== 1 || !printer.binder.statement.refusesDifferences)
+    return assignments;
+  const { isWritten } = rowChange(printer, shape, given, table);
+  const hasNull = names.map(name => `${table}${quoteName(name)} IS NULL`).join(' OR ');
+  const refused = refusing(
+    'a row stays unchanged if its trigger assigns NULL to a NULL in a column with a default',
+    'declare the column NOT NULL, or without a default',
+    !countsRows(printer.binder),
+  );
+  const value = sql`iif((${hasNull}) AND NOT (${isWritten}), ${refused}, ${last.value})`;
+  return assignments.with(-1, { ...last, value });
 }
 
 export function rowChange(
@@ -156,7 +186,9 @@ export function updateList(
   countsSkipped: boolean,
   table = '',
 ): Fragment {
-  const assignments = withStamps(printer, shape, checkingParents(printer, shape, given, table), table);
+  const stamped = withStamps(printer, shape, checkingParents(printer, shape, given, table), table);
+  const hasStamps = shape !== null && stampedOf(shape).length > 0;
+  const assignments = hasStamps ? checkingLateNulls(printer, shape, given, stamped, table) : stamped;
   // Of two assignments to a column, SQLite evaluates only the last.
   const last = assignments.at(-1);
   if (countsSkipped && last !== undefined)

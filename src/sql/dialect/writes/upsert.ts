@@ -10,7 +10,7 @@ import { called, type Fragment, joined, quoteName, quoteText, sql } from '../pri
 import { sortKeys } from '../print/keys.ts';
 import { Printer } from '../print/printer.ts';
 import { clause } from '../print/queries.ts';
-import { countingChanged, countsRows, hasKey, rowChange } from './affected-rows.ts';
+import { checkingLateNulls, countingChanged, countsRows, hasKey, rowChange } from './affected-rows.ts';
 import { assignmentList, translateAssignments, withStamps } from './assignments.ts';
 import { checkingParents } from '../differences/foreign-keys.ts';
 import { refusing } from '../differences/row-checks.ts';
@@ -51,7 +51,8 @@ export function upsertClauses(
     tests.push([countingChanged(printer.binder, change), foundId(id, change.isWritten)]);
   }
   const conditions = clause('WHERE', joined(tests, ' AND '));
-  return sql` ON CONFLICT DO UPDATE SET ${assignmentList(withStamps(printer, target.shape, checkingParents(printer, target.shape, assignments, '')))}${conditions}`;
+  const stamped = withStamps(printer, target.shape, checkingParents(printer, target.shape, assignments, ''));
+  return sql` ON CONFLICT DO UPDATE SET ${assignmentList(checkingLateNulls(printer, target.shape, assignments, stamped))}${conditions}`;
 }
 
 /** For INSERT IGNORE: an upsert that changes no row, and warns of each duplicate. */
