@@ -181,6 +181,8 @@ jobs:
   #concurrency: 2
   # If not 0, a daily job deletes the backups and log that no restore within this window needs. Use the same value on all servers. A site that deleted nothing before an upgrade keeps everything until you set this key. (0 … 315360000000)
   #retentionMs: 1209600000
+  # How long the archive keeps this site's audit records, role changes, drills and restore tests, or 0 for ever. They are kept at least as long as the backups there. Use the same value on all servers. (0 … 315360000000)
+  #eventRetentionMs: 34560000000
   # If set, the servers share jobs through BullMQ in this Redis: redis://[[user]:password@]host[:port][/database], or rediss://… for TLS. If not, the leader of the sys tenant runs them.
   #redisUrl: null
 

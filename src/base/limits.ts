@@ -205,3 +205,5 @@ export const budgetTiming = {
 export const shownStatementsMax = 10;
 /** A start, a restart check or a role change that takes longer is no longer reported as in progress. */
 export const transitionMs = 15_000;
+/** Archived events cover a yearly audit, and the weeks that it takes. */
+export const eventRetentionMsDefault = 400 * 86_400_000;

@@ -24,7 +24,8 @@ export function eventText({ module, event, tenant, address, detail }: ClusterEve
       module === 'AUDIT' ? ['', event] : [`at ${field('site')}, `, field('operation')];
     const note = `${site}by ${callerText(field('via'), field('caller'))} from ${field('from')}`;
     const error = field('outcome') === 'OK' ? null : field('outcome');
-    return { ...text(commandText(operation, field('arguments')), note), error };
+    const sites = ['source', 'destination'].flatMap(key => (key in detail ? `${key}=${field(key)}` : []));
+    return { ...text(commandText(operation, [field('arguments'), ...sites].join(' ')), note), error };
   }
   if (module === 'DRILL')
     return text(`Drill ${event.toLowerCase()}`, `first write after ${field('firstWriteMs')} ms`);
@@ -94,7 +95,7 @@ function callerText(via: string, name: string): string {
 
 /** For these keys, `false` is the same as leaving them out. */
 const offByDefault =
-  'abandon|force|ifExists|ifNotExists|includeUncertain|observeOnly|once|planOnly|primaryDown|readOnly|reinstates|takeOver|verify';
+  'abandon|cancel|force|ifExists|ifNotExists|includeUncertain|observeOnly|once|planOnly|primaryDown|readOnly|reinstates|takeOver|verify';
 const defaultOrHash = new RegExp(
   `(?<=^| )((${offByDefault})=false|(pin|commandId)=[\\da-f-]{24,}|parallel=${batchParallelDefault})(?= |$)`,
   'g',

@@ -72,9 +72,11 @@ export class HistoryTable {
     this.additions += 1;
   }
 
-  async hasEvidence(since: number): Promise<boolean> {
-    const sql = `SELECT 1 FROM __obs_history WHERE time >= ? AND ${isEvidence} ORDER BY id DESC LIMIT 1`;
-    return (await this.#session.query(sql, since)).length > 0;
+  /** The latest time among the last page of evidence, or null if there is none. */
+  async newestEvidence(): Promise<number | null> {
+    const page = `SELECT time FROM __obs_history WHERE ${isEvidence} ORDER BY id DESC LIMIT ?`;
+    const [row] = await this.#session.query(`SELECT max(time) AS time FROM (${page})`, historyPageMax);
+    return row?.['time'] === null ? null : Number(row?.['time']);
   }
 
   /** The next page, in the order of the ids. Empty at the end. */

@@ -131,12 +131,13 @@ export class EventObjects {
     });
   }
 
-  /** Deletes the events before `time`. An object that has only such events goes even if it is damaged. */
-  async expire(time: number): Promise<void> {
-    for (const { key, newest } of await this.list()) if (newest < time) await this.#store.delete(key);
+  /** Deletes each site's events before its time. An object that has only those goes even if it is damaged. */
+  async expire(timeOf: (site: string) => number): Promise<void> {
+    for (const { key, site, newest } of await this.list())
+      if (newest < timeOf(site)) await this.#store.delete(key);
     await this.rewrite(
-      ({ oldest }) => oldest < time,
-      event => (event.time < time ? null : event),
+      ({ site, oldest }) => oldest < timeOf(site),
+      event => (event.time < timeOf(event.site) ? null : event),
     );
   }
 

@@ -109,6 +109,8 @@ export interface Entry {
   /** The last destination of the tenant that was the default of this site. */
   readonly defaultLocation?: string;
   readonly cleanup?: Cleanup | undefined;
+  /** Digests of an erased tenant's names, by which late events lose them. `until` is a wall time. */
+  readonly erasedNames?: { readonly digests: readonly string[]; readonly until: number } | undefined;
 }
 
 export const tenantOf = (entry: Entry | undefined): TenantRecord | undefined =>
@@ -127,6 +129,16 @@ export const isUnconfirmed = (entry: Entry | undefined): boolean =>
 /** The record of the tenant of this name that has moved to another pair, if there is one. */
 export const movedAway = (entries: readonly Entry[], name: string): TenantRecord | undefined =>
   entries.map(tenantOf).find(each => each?.name === name && each.drop !== null && each.movedTo !== undefined);
+
+/** The name of the other site at which the tenant is primary, if the catalogue knows it. */
+export function primaryNameOf(
+  sites: { site(id: string): { readonly name: string } | undefined },
+  entry: Entry | undefined,
+  ownId: string,
+): string | undefined {
+  const record = tenantOf(entry);
+  return record?.drop === null && record.site !== ownId ? sites.site(record.site)?.name : undefined;
+}
 
 /** An entry gets a placement when its tenant is primary here, and keeps it after a role change or a drop. */
 export const wasPrimaryHere = (entry: Entry | undefined): boolean => entry?.placement !== undefined;

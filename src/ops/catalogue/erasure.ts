@@ -26,6 +26,7 @@ import {
   isUnconfirmed,
   lostRecord,
   nameOf,
+  primaryNameOf,
   tenantOf,
   wasPrimaryHere,
   withLocation,
@@ -258,7 +259,7 @@ export class Erasure {
     if (isElsewhere && leftIn === undefined && lostRecord(before, siteId) === undefined)
       throw refused(
         name,
-        `the primary of ${incarnation} is at another site`,
+        `the primary of ${incarnation} is at ${primaryNameOf(store, before, siteId) ?? 'another site'}`,
         this.#isOfPair(before)
           ? 'Run the command there, fail over first, or select another tenant of this name with --incarnation'
           : 'To erase it everywhere, run the command there. To erase only what this site has, give that site an archive of its own, and drop the standby here first',

@@ -4,8 +4,9 @@
  * Must never choose a location that only a tenant's administrator has set, or one that the site only restores
  * from: a rehearsal may have the configuration of production.
  */
-import type { Catalogue } from '../../archive/catalogue/records.ts';
+import type { Catalogue, SiteRecord } from '../../archive/catalogue/records.ts';
 import { isSameArchive } from '../../archive/store/location.ts';
+import { eventRetentionMsDefault } from '../../base/limits.ts';
 import { type Entry, tenantOf } from '../catalogue/entries.ts';
 import { keptMs, windowOf } from '../catalogue/window-core.ts';
 import type { Pairing } from '../site/site-store.ts';
@@ -52,11 +53,18 @@ export const formerDefaults = (entries: readonly Entry[]): Set<string> =>
     ),
   );
 
-/**
- * How long an archive keeps the events of all its sites: the longest of `ownMs` and the retention windows in
- * its catalogue. Null if for ever.
- */
-export function eventsKeptMs(catalogue: Catalogue, ownMs: number | null): number | null {
+/** How long a site's events are kept: by its own setting, and at least for `windowMs`. Null if for ever. */
+export function eventsKeptMs(
+  site: Pick<SiteRecord, 'config'> | undefined,
+  windowMs: number | null,
+): number | null {
+  const configured = site?.config?.['jobs.eventRetentionMs'];
+  const ms = typeof configured === 'number' ? configured : eventRetentionMsDefault;
+  return ms === 0 || windowMs === null ? null : Math.max(ms, windowMs);
+}
+
+/** The longest of `ownMs` and the retention windows in an archive's catalogue. Null if for ever. */
+export function longestWindowMs(catalogue: Catalogue, ownMs: number | null): number | null {
   const siteOf: Catalogue['site'] = id => catalogue.site(id);
   return catalogue.tenants
     .filter(({ drop }) => drop?.data !== 'expired')

@@ -10,8 +10,9 @@ import type { Caller } from '../../api/cluster/event-types.ts';
 import { operations, type ServerOperations } from '../../api/operations.ts';
 import type { GroupOutcome } from '../../api/site/group-types.ts';
 import type { TenantOutcome } from '../../api/tenant-batch.ts';
-import { isObError } from '../../base/errors.ts';
+import { isObError, type ObError } from '../../base/errors.ts';
 import type { Logger } from '../../platform/logger.ts';
+import { parseInvitation } from '../site/pairing/invitation-text.ts';
 import type { NewEvent } from './event-log.ts';
 import { eventTextMax } from './limits.ts';
 
@@ -50,8 +51,14 @@ export function audited(target: ServerOperations, caller: Caller, options: Audit
           wordsOf(each, index === 1 && takesLocation.has(method)),
         );
         const tenant = tenantOf(operation, parameters);
-        const detailOf = (result: unknown): NewEvent['detail'] => changedBy(operation, parameters[0], result);
-        return auditedCall({ operation, tenant, words, detailOf }, caller, options, () => run(...all));
+        const detailOf = (result: unknown): NewEvent['detail'] => ({
+          ...changedBy(operation, parameters[0], result),
+          ...otherSiteOf(operation, parameters, result),
+        });
+        const ofFailure = ({ code, details }: ObError): NewEvent['detail'] =>
+          otherSiteOf(operation, parameters, code.startsWith('OBS_MOVE_') ? details : null);
+        const call = { operation, tenant, words, detailOf, ofFailure };
+        return auditedCall(call, caller, options, () => run(...all));
       };
     },
   });
@@ -69,6 +76,28 @@ function changedBy(operation: string, request: unknown, result: unknown): NewEve
   return { changed: changedText(String((request as Fields)['pattern']), outcomes, eventTextMax) };
 }
 
+/** The operations whose arguments name the other site only in a secret, and the detail that names it. */
+const otherSiteKeys: Readonly<Record<string, string>> = {
+  'tenant-move': 'destination',
+  'standby-follow': 'source',
+};
+
+function otherSiteOf(operation: string, parameters: readonly unknown[], result: unknown): NewEvent['detail'] {
+  const key = otherSiteKeys[operation];
+  if (key === undefined) return {};
+  const site = (isFields(result) ? result['site'] : undefined) ?? inviterIn(parameters.findLast(isFields));
+  return typeof site === 'string' ? { [key]: site } : {};
+}
+
+function inviterIn(options: Fields | undefined): string | undefined {
+  try {
+    return parseInvitation(String(options?.['secret'])).site;
+  } catch (error) {
+    if (!isObError(error, 'OBS_INVITATION_MALFORMED')) throw error;
+    return undefined;
+  }
+}
+
 interface AuditedCall<Result> {
   readonly operation: string;
   readonly tenant: string | null;
@@ -76,11 +105,12 @@ interface AuditedCall<Result> {
   readonly words: readonly string[];
   /** What the record says about its result. */
   readonly detailOf?: (result: Result) => NewEvent['detail'];
+  readonly ofFailure?: (error: ObError) => NewEvent['detail'];
 }
 
 /** Runs one call, and records it with its outcome. */
 export async function auditedCall<Result>(
-  { operation, tenant, words, detailOf }: AuditedCall<Result>,
+  { operation, tenant, words, detailOf, ofFailure }: AuditedCall<Result>,
   caller: Caller,
   options: AuditOptions,
   run: () => Promise<Result>,
@@ -96,6 +126,7 @@ export async function auditedCall<Result>(
     return result;
   } catch (error) {
     outcome = isObError(error) ? error.code : 'OBS_BUG';
+    if (isObError(error)) ofResult = ofFailure?.(error);
     throw error;
   } finally {
     options.record({ module: 'AUDIT', event: operation, tenant, detail: { ...call, outcome, ...ofResult } });

@@ -1,4 +1,5 @@
 /** Removes the names of erased tenants from events. What happened, when, and who did it stay. Pure. */
+import { hash } from 'node:crypto';
 import type { ClusterEvent } from '../../api/cluster/event-types.ts';
 
 type Named = Pick<ClusterEvent, 'tenant' | 'detail'>;
@@ -37,6 +38,16 @@ function withoutName<Event extends Named>(event: Event, name: string): Event {
   if (!isOwn && changes.length === 0) return event;
   const detail = { ...event.detail, ...Object.fromEntries(changes) };
   return { ...event, tenant: isOwn ? removedName : event.tenant, detail };
+}
+
+export const digestOfName = (site: string, name: string): string =>
+  hash('sha256', `${site} ${name}`).slice(0, 16);
+
+/** The words of some events that may be names of tenants. */
+export function wordsIn(events: readonly Named[]): Set<string> {
+  const texts = events.flatMap(({ tenant, detail }) => [tenant, ...Object.values(detail)]);
+  const words = texts.join(' ').match(/[\w-]+/g) ?? [];
+  return new Set([...words, ...words.map(word => word.replace(/^-/, ''))]);
 }
 
 /** The words of an event that are certainly names of tenants. */

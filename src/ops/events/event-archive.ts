@@ -3,7 +3,7 @@
  * sites there. Runs on the root service's leader. The history is the queue, and the archive's keys show how
  * far it has been copied, so this stores nothing at the site, and repairs an archive that has lost its end.
  *
- * Must never make a request while there is no new event, or delay an operation.
+ * Must never make a request while no event is new or due to be deleted, or delay an operation.
  */
 import type { EventFilter } from '../../api/cluster/event-filter.ts';
 import type { ArchivedEvents } from '../../api/cluster/event-types.ts';
@@ -31,9 +31,15 @@ import { auditMs, expiryGraceMs, refreshWaitMs, retryPause } from '../catalogue/
 import type { CataloguePorts } from '../catalogue/ports.ts';
 import { ownKeepMs } from '../catalogue/window-core.ts';
 import { stuckFindings } from '../stuck-findings.ts';
-import { type EventLocation, eventLocations, eventsKeptMs, formerDefaults } from './archive-choice.ts';
-import { namesIn, withoutNames } from './erased-names.ts';
-import { erasedNamesMax, eventArchiveDelayMs } from './limits.ts';
+import {
+  type EventLocation,
+  eventLocations,
+  eventsKeptMs,
+  formerDefaults,
+  longestWindowMs,
+} from './archive-choice.ts';
+import { digestOfName, namesIn, withoutNames, wordsIn } from './erased-names.ts';
+import { erasedNamesKeptMs, eventArchiveDelayMs } from './limits.ts';
 
 export class EventArchive {
   readonly #ports: CataloguePorts;
@@ -44,16 +50,19 @@ export class EventArchive {
   readonly #startedAt: number;
   /** The records whose names have been removed once, while other places were pending. */
   readonly #erased = new WeakSet<object>();
-  /** An event of an operation that overlaps an erasure, or follows it, may have one of these. */
-  #erasedNames: readonly string[] = [];
-  /** How far the history has been searched for them: its `additions`, and the last id. */
-  readonly #searched = { additions: 0, id: 0 };
+  /**
+   * How far the history has been searched for erased names: its `additions`, and the last id. An event of an
+   * operation that overlaps an erasure may have one. At the wall time `until`, it is searched anyway.
+   */
+  readonly #searched = { additions: 0, id: 0, until: 0 };
   #chosen = { state: '', locations: [] as readonly EventLocation[] };
   /** The `#state` as of which the archive is complete, or has refused this standby site. */
   #written = '';
   #dueAt: number | null = null;
   /** In microseconds since 1970. */
   #expiredAt = 0;
+  /** No archived event is older. Null while this site has no events, and so leaves the archive alone. */
+  #oldest: number | null = null;
   #objectsWritten = 0;
 
   constructor(ports: CataloguePorts, archives: Pick<ArchiveExchange, 'siteLocations'>) {
@@ -74,13 +83,25 @@ export class EventArchive {
     return stuckFindings(this.#work, isInUse);
   }
 
-  /** Writes the new events once they have waited for others, or `now`. Rejects only with a fatal error. */
+  /**
+   * Writes the new events once they have waited for others, or `now`, and deletes the old ones. Rejects only
+   * with a fatal error.
+   */
   async send(when: 'due' | 'now'): Promise<void> {
     const { clock, history, failures } = this.#ports;
-    if (this.#erasedNames.length > 0 && this.#searched.additions !== history.additions)
+    if (this.#searched.additions !== history.additions || this.#searched.until < earliestWall(clock))
       await failures.attempt('remove erased names from new events', this.#cleanHistory());
     const { location, isOwn } = this.#locations[0] ?? {};
     this.#work.retain(each => each === location);
+    // A paired site's directory may be an unrelated one here, or an empty mount point.
+    const access =
+      isOwn === false && publicLocation(location ?? '').startsWith('file:') ? 'existing' : 'read';
+    if (when === 'due' && location !== undefined && this.#isExpiryDue) {
+      this.#expiredAt = earliestWall(clock);
+      const expire = () =>
+        this.#using(location, (objects, archive) => this.#expire(objects, archive), access);
+      await failures.attempt('delete old events', this.#turns.run(expire));
+    }
     if (this.#written === this.#state) return;
     if (location === undefined) {
       [history.archivedId, this.#written] = [Number.MAX_SAFE_INTEGER, this.#state];
@@ -89,8 +110,6 @@ export class EventArchive {
     this.#dueAt ??= clock.now() + eventArchiveDelayMs;
     if (when === 'due' && (clock.now() < this.#dueAt || !this.#work.isDue(location))) return;
     const state = this.#state;
-    // A paired site's directory may be an unrelated one here, or an empty mount point.
-    const access = isOwn === false && publicLocation(location).startsWith('file:') ? 'existing' : 'read';
     await this.#work.run(location, () => this.#turns.run(() => this.#write(location, access)));
     // A standby site's keys may only read, so it tries again only with its next event.
     if (isOwn === false && this.#work.failures.get(location)?.error.code === 'OBS_ARCHIVE_DENIED')
@@ -148,12 +167,17 @@ export class EventArchive {
    * `isLast` says that no attempt will follow.
    */
   async erase(entry: Entry, others: readonly ErasedPlace[], isLast: boolean): Promise<ErasedPlace[]> {
-    const { store, history, failures } = this.#ports;
+    const { store, history, failures, siteId, clock } = this.#ports;
     const { record, cleanup, locations: used = [] } = entry;
     const pending = new Set(others.flatMap(({ place, state }) => (state === 'pending' ? place : [])));
     const names = cleanup?.names ?? [];
-    this.#erasedNames = [...new Set([...this.#erasedNames, ...names])].slice(-erasedNamesMax);
     if (names.length === 0 || (!isLast && pending.size > 0 && this.#erased.has(record))) return [];
+    const digests = names.map(name => digestOfName(siteId, name));
+    const erasedNames = { digests, until: clock.wall() + erasedNamesKeptMs * 1_000 };
+    // An erasure that is retried for long renews them daily.
+    if ((entry.erasedNames?.until ?? 0) < erasedNames.until - auditMs * 1_000)
+      await store.amend(keyOf(record), () => ({ erasedNames }));
+    this.#searched.until = Math.min(this.#searched.until, erasedNames.until);
     const namesakes = store.entries
       .flatMap(each => tenantOf(each) ?? [])
       .filter(({ incarnation, name }) => incarnation !== keyOf(record) && names.includes(name));
@@ -235,20 +259,21 @@ export class EventArchive {
   }
 
   get #keepMs(): number | null {
-    return ownKeepMs(this.#ports.store.site(this.#ports.siteId));
+    const site = this.#ports.store.site(this.#ports.siteId);
+    return eventsKeptMs(site, ownKeepMs(site));
   }
 
-  /** The start of this site's own retention window. */
+  /** Retention may have deleted this site's earlier events. */
   get #keptSince(): number {
     const keepMs = this.#keepMs;
     return keepMs === null ? 0 : Math.max(0, earliestWall(this.#ports.clock) - keepMs * 1_000);
   }
 
   async #write(location: string, access: StoreAccess): Promise<void> {
-    const { history, siteId, failures } = this.#ports;
+    const { history, siteId } = this.#ports;
     // Retention would delete older events again.
     const [state, since] = [this.#state, this.#keptSince];
-    const write = async (objects: EventObjects, archive: ObjectStore): Promise<void> => {
+    const write = async (objects: EventObjects): Promise<void> => {
       let listed = await objects.list(siteId);
       history.archivedId = await this.#archivedId(listed);
       for (let isFirst = true; ; isFirst = false) {
@@ -258,11 +283,12 @@ export class EventArchive {
         if (!isFirst) listed = await objects.list(siteId);
         await objects.append(siteId, listed, this.#recordsOf(rows));
         history.archivedId = last.id;
+        this.#oldest = Math.min(this.#oldest ?? 0, ...rows.map(({ time }) => time));
       }
-      await failures.attempt('delete old events', this.#expire(objects, archive, since));
     };
-    if (this.#written !== state && (await history.hasEvidence(since)))
-      await this.#using(location, write, access);
+    const newest = this.#written === state ? null : await history.newestEvidence();
+    if (newest !== null) this.#oldest ??= 0;
+    if (newest !== null && newest >= since) await this.#using(location, write, access);
     [this.#written, this.#dueAt] = [state, null];
   }
 
@@ -279,7 +305,7 @@ export class EventArchive {
     const { store, siteId: site } = this.#ports;
     const siteName = store.site(site)?.name ?? site;
     const isGone = this.#goneTest();
-    const erased = this.#erasedNames.filter(isGone);
+    const erased = this.#erasedIn(rows);
     return rows.map(({ id: number, uuid: id, ...event }) =>
       withoutNames({ id, number, site, siteName, ...event }, [...namesIn(event).filter(isGone), ...erased]),
     );
@@ -291,45 +317,74 @@ export class EventArchive {
     return name => name !== 'sys' && !recorded.has(name) && root().rootState.named(name) === undefined;
   }
 
+  /** The words of the rows that are names of recently erased tenants. */
+  #erasedIn(rows: readonly HistoryRow[]): string[] {
+    const { store, siteId } = this.#ports;
+    const digests = new Set(store.entries.flatMap(({ erasedNames }) => erasedNames?.digests ?? []));
+    if (digests.size === 0) return [];
+    return [...wordsIn(rows)]
+      .filter(word => digests.has(digestOfName(siteId, word)))
+      .filter(this.#goneTest());
+  }
+
   /** Removes the erased names from the events that the history has got since the last call. */
   async #cleanHistory(): Promise<void> {
-    const { history } = this.#ports;
+    const { history, store, clock } = this.#ports;
     const searched = this.#searched;
+    const kept = store.entries.flatMap(({ record, erasedNames }) =>
+      erasedNames === undefined ? [] : { key: keyOf(record), until: erasedNames.until },
+    );
     searched.additions = history.additions;
+    searched.until = kept.reduce((first, { until }) => Math.min(first, until), Number.POSITIVE_INFINITY);
     const clean = async (): Promise<void> => {
       for (;;) {
         const rows = await history.evidenceAfter(searched.id, 0);
         const last = rows.at(-1);
-        if (last === undefined) return;
-        for (const name of this.#erasedNames.filter(this.#goneTest())) {
+        if (last === undefined) break;
+        for (const name of this.#erasedIn(rows)) {
           const change = (row: HistoryRow): HistoryRow => withoutNames(row, [name]);
           if (rows.some(row => change(row) !== row)) await history.rewrite(name, change);
         }
         searched.id = last.id;
       }
+      for (const { key, until } of kept)
+        if (until < earliestWall(clock)) await store.amend(key, () => ({ erasedNames: undefined }));
     };
     try {
-      await this.#turns.run(clean);
+      if (kept.length > 0) await this.#turns.run(clean);
     } catch (error) {
-      searched.additions = 0;
+      searched.until = 0;
       throw error;
     }
   }
 
-  /** At most once a day. `since` is the start of this site's own window, which is the shortest possible. */
-  async #expire(objects: EventObjects, archive: ObjectStore, since: number): Promise<void> {
+  /** At most once a day, and only if an event in the archive may have passed this site's limit. */
+  get #isExpiryDue(): boolean {
     const { clock } = this.#ports;
-    const [now, ownMs] = [earliestWall(clock), this.#keepMs];
-    if (ownMs === null || clock.now() - this.#startedAt < Math.min(ownMs, expiryGraceMs)) return;
-    if (Math.abs(now - this.#expiredAt) < auditMs * 1_000) return;
-    this.#expiredAt = now;
-    if ((await objects.list()).every(({ oldest }) => oldest >= since)) return;
+    if (this.#oldest === null || Math.abs(earliestWall(clock) - this.#expiredAt) < auditMs * 1_000)
+      return false;
+    const keepMs = this.#keepMs;
+    const isSettled = keepMs !== null && clock.now() - this.#startedAt >= Math.min(keepMs, expiryGraceMs);
+    return isSettled && this.#oldest < this.#keptSince;
+  }
+
+  async #expire(objects: EventObjects, archive: ObjectStore): Promise<void> {
+    const { clock, store, siteId } = this.#ports;
+    const now = earliestWall(clock);
+    const listOldest = async (): Promise<number> =>
+      (await objects.list()).reduce<number>((time, { oldest }) => Math.min(time, oldest), now);
+    this.#oldest = await listOldest();
+    if (this.#oldest >= this.#keptSince) return;
     // A damaged part of the catalogue may have the longest window.
     const catalogue = await readCatalogue(archive, error => {
       throw error;
     });
-    const keepMs = catalogue && eventsKeptMs(catalogue, ownMs);
-    if (keepMs !== null) await objects.expire(now - keepMs * 1_000);
+    const windowMs = catalogue && longestWindowMs(catalogue, ownKeepMs(store.site(siteId)));
+    await objects.expire(site => {
+      const keepMs = eventsKeptMs(store.site(site) ?? catalogue?.site(site), windowMs);
+      return keepMs === null ? 0 : now - keepMs * 1_000;
+    });
+    this.#oldest = await listOldest();
   }
 
   #using(

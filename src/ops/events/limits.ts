@@ -18,5 +18,5 @@ export const leaderQuietMs = 1_000;
 export const leaderBatchMs = 10_000;
 /** More leader changes than this at once become one event, which names this many tenants. */
 export const leaderEventsMax = 5;
-/** The latest erased names, which the root service's leader remembers for events that arrive late. */
-export const erasedNamesMax = 1_000;
+/** How long a site keeps the digests of an erased tenant's names, for events that arrive late. */
+export const erasedNamesKeptMs = 7 * 86_400_000;

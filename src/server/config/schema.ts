@@ -8,7 +8,7 @@
  */
 import { z } from 'zod';
 import { tenantCollations } from '../../base/collations.ts';
-import { leaseMsMax } from '../../base/limits.ts';
+import { eventRetentionMsDefault, leaseMsMax } from '../../base/limits.ts';
 import {
   address,
   type ConfigKey,
@@ -336,6 +336,13 @@ export const configSchema = z.strictObject({
         retentionMsDefault,
         'If not 0, a daily job deletes the backups and log that no restore within this window needs. Use the same value on all servers. ' +
           'A site that deleted nothing before an upgrade keeps everything until you set this key.',
+      ),
+      eventRetentionMs: whole(
+        0,
+        315_360_000_000,
+        eventRetentionMsDefault,
+        "How long the archive keeps this site's audit records, role changes, drills and restore tests, or 0 for ever. " +
+          'They are kept at least as long as the backups there. Use the same value on all servers.',
       ),
       redisUrl: z
         .string()

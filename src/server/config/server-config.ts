@@ -128,8 +128,9 @@ function relations(config: ServerConfig): string[] {
   )
     problems.push(`archive.location: must be ./directory, ${locationForms}`);
   // A bare number is milliseconds, so `14` would delete all but the newest backup.
-  if (config.jobs.retentionMs > 0 && config.jobs.retentionMs < 3_600_000)
-    problems.push('jobs.retentionMs: must be 0 or at least 1h; give it a unit, as in 14d');
+  for (const key of ['retentionMs', 'eventRetentionMs'] as const)
+    if (config.jobs[key] > 0 && config.jobs[key] < 3_600_000)
+      problems.push(`jobs.${key}: must be 0 or at least 1h; give it a unit, as in 14d`);
   return problems;
 }
 

@@ -67,6 +67,7 @@ const sharedSettings = ({
   'archive.lagTargetMs': archive.lagTargetMs,
   'archive.standbyLagTargetMs': archive.standbyLagTargetMs,
   'jobs.retentionMs': jobs.retentionMs,
+  'jobs.eventRetentionMs': jobs.eventRetentionMs,
   'notify.url': presence(notify.url),
 });
 

@@ -134,7 +134,12 @@ test("an erase removes the name from both sites' events, and retention removes t
 
     await succeed(a, 'jobs schedule retention --every 1d --keep 10s');
     await scheduler.sleep(12_000);
-    audit(a, 'backup', 't1');
-    await scheduler.sleep(archivedMs);
-    expect(storedText(world).match(/"event":"[\w-]+"/g)).toEqual(['"event":"backup"']);
+    expect(await audited(b)).toHaveLength(4);
+    for (const site of [b, a]) {
+      world.kill(site);
+      Object.assign(site.servers[0].config.jobs, { eventRetentionMs: 10_000 });
+      await world.start(site);
+    }
+    await scheduler.sleep(20_000);
+    expect(storedText(world)).toBe('');
   }));

@@ -83,7 +83,7 @@ test('a damaged object is reported until it expires, and the others keep their n
   const codes: string[] = [];
   expect(await objects.newest(all, ({ code }) => codes.push(code))).toHaveLength(3);
   expect(codes).toEqual(['OBS_ARCHIVE_CORRUPT']);
-  await objects.expire(5);
+  await objects.expire(() => 5);
   expect(await times()).toEqual([5, 6]);
 });
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { Catalogue } from '../../../../src/archive/catalogue/records.ts';
-import { eventLocations, eventsKeptMs } from '../../../../src/ops/events/archive-choice.ts';
+import { eventLocations, eventsKeptMs, longestWindowMs } from '../../../../src/ops/events/archive-choice.ts';
 import { tenantRecordOf } from '../../../support/catalogue-records.ts';
 
 const [own, theirs, keyed] = ['file:///own', 'file:///theirs', 'file:///theirs?key_file=/key'];
@@ -24,8 +24,18 @@ test.for([
   expect(eventLocations(locations, entries, pairings)).toEqual([]);
 });
 
-test('events are kept for the longest window in the archive', () => {
+const keeping = (ms: number) => ({ config: { 'jobs.eventRetentionMs': ms } });
+
+test('events are kept for 400 days, unless their site says otherwise', () => {
+  const kept = [undefined, { config: {} }, keeping(7), keeping(0)].map(site => eventsKeptMs(site, 5));
+  expect(kept).toEqual([400 * 86_400_000, 400 * 86_400_000, 7, null]);
+});
+
+test('events are kept at least for the longest window in the archive', () => {
   const keptWith = (keepMs: number | null, ownMs: number | null) =>
-    eventsKeptMs(new Catalogue([tenantRecordOf('x', { window: { keepMs } })]), ownMs);
+    eventsKeptMs(
+      keeping(2),
+      longestWindowMs(new Catalogue([tenantRecordOf('x', { window: { keepMs } })]), ownMs),
+    );
   expect([keptWith(9, 5), keptWith(1, 5), keptWith(null, 5), keptWith(1, null)]).toEqual([9, 5, null, null]);
 });

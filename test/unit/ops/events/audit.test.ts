@@ -7,6 +7,7 @@ import {
   type ServerOperations,
 } from '../../../../src/api/operations.ts';
 import { ObError } from '../../../../src/base/errors.ts';
+import { eventText } from '../../../../src/client/event-text.ts';
 import { audited } from '../../../../src/ops/events/audit.ts';
 import type { NewEvent } from '../../../../src/ops/events/event-log.ts';
 import { silentLogger } from '../../../../src/platform/logger.ts';
@@ -113,4 +114,17 @@ test('a password, and a location in the wrong place, are removed', async () => {
   const input = { name: 'shop', rootPassword: 'hunter2', locality: 's3://b?access_key=hunter2' };
   const { events } = await run('tenant-create', input);
   expect(events[0]?.detail['arguments']).toBe('shop ifNotExists=false rootPassword=*** locality=s3://b');
+});
+
+test('the record of a move names its destination, also if it fails', async () => {
+  const rolledBack = new ObError('OBS_MOVE_ROLLED_BACK', { tenant: 'shop', site: 'paris', why: 'why' });
+  for (const method of [() => Promise.resolve({ site: 'paris' }), () => Promise.reject(rolledBack)]) {
+    const [event] = (await run('tenant-move', { name: 'shop', secret: 'x' }, method)).events;
+    expect(eventText(event).what).toBe('tenant-move shop secret=*** destination=paris');
+  }
+});
+
+test('the record of a pairing by invitation names the other site', async () => {
+  const { events } = await run('standby-follow', { secret: 'x' }, async () => ({ site: 'oslo' }));
+  expect(eventText(events[0]).what).toContain('source=oslo');
 });

@@ -1,4 +1,5 @@
 import { expect, test, vi } from 'vitest';
+import { writeRecords } from '../../../../src/archive/catalogue/objects.ts';
 import { ObError } from '../../../../src/base/errors.ts';
 import type { CataloguePorts } from '../../../../src/ops/catalogue/ports.ts';
 import { EventArchive } from '../../../../src/ops/events/event-archive.ts';
@@ -9,7 +10,7 @@ import { tenantRecordOf } from '../../../support/catalogue-records.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 import { memoryStore } from '../../../support/record-store.ts';
 
-const keepMs = 60_000;
+const [keepMs, dayMs] = [60_000, 86_400_000];
 vi.mock(import('../../../../src/ops/catalogue/window-core.ts'), async original => ({
   ...(await original()),
   ownKeepMs: () => keepMs,
@@ -22,7 +23,7 @@ const erased = { record: { kind: 'erased', incarnation: 'x', epoch: 2 }, cleanup
 const lostSite = { place: 'site b', state: 'pending', detail: '' } as const;
 
 /** A site whose history has one event. */
-function setUp(role: 'primary' | 'standby', notes: object = {}) {
+function setUp(role: 'primary' | 'standby', notes: object = {}, eventsMs = keepMs) {
   const [clock, { store: archive, text }] = [new ManualClock(), memoryStore()];
   const record = tenantRecordOf('x', { name: 'shop', archives: [location] });
   const entry =
@@ -31,13 +32,19 @@ function setUp(role: 'primary' | 'standby', notes: object = {}) {
   const row = { id: 1, uuid: 'u', time: clock.wall(), address: 'a:1', tenantId: 1, ...event };
   const history = {
     additions: 1,
-    hasEvidence: async () => true,
+    newestEvidence: async () => row.time,
     evidenceAfter: async id => (id === 0 ? [row] : []),
     uuidsOf: async () => new Map(),
     known: async () => new Set(),
     rewrite: async () => {},
   };
   const withArchive = vi.fn((_location, use, _access) => use(archive));
+  const site = { kind: 'site', site: 'a', name: 'a', config: { 'jobs.eventRetentionMs': eventsMs } };
+  const entries = [{ ...entry, ...notes }];
+  const amend = async (key, change) => {
+    const found = entries.find(each => each.record.incarnation === key) ?? {};
+    Object.assign(found, change(found));
+  };
   const ports = {
     clock,
     logger,
@@ -47,11 +54,14 @@ function setUp(role: 'primary' | 'standby', notes: object = {}) {
     root: () => ({ rootState: { named: () => undefined } }),
     failures: new FailureLog({ clock, logger }, 'test'),
     site: () => ({ pairings: [{ site: 'b', secret: 'secret' }] }),
-    store: { number: 1, entries: [{ ...entry, ...notes }], site: () => ({ name: 'a' }) },
+    store: { number: 1, entries, site: () => site, amend },
     stores: { whileAnswered: (_location, _ms, result) => result },
   } as unknown as CataloguePorts;
   return {
     events: new EventArchive(ports, { siteLocations: [location] }),
+    restart: () => new EventArchive(ports, { siteLocations: [location] }),
+    entries,
+    archive,
     clock,
     history,
     withArchive,
@@ -83,9 +93,14 @@ test("an erase visits a former default, lists it if that fails, and leaves anoth
   expect(withArchive.mock.calls.map(([at]) => at)).toEqual([location, 'file:///former']);
 });
 
-test('an event that arrives after an erasure loses the name, in the history and in the archive', async () => {
-  const { events, clock, history, text } = setUp('primary');
-  await events.erase({ ...erased, cleanup: { names: ['acme'] } }, [], false);
+test('an event that arrives after an erasure and a new leader loses the name everywhere', async () => {
+  const { events: first, restart, entries, clock, history, text } = setUp('primary');
+  entries.push({ record: { ...erased.record, incarnation: 'y' }, cleanup: { names: ['acme'] } });
+  await first.erase(entries[1], [], false);
+  delete entries[1].cleanup;
+  expect(JSON.stringify(entries)).not.toContain('acme');
+  const events = restart();
+  history.additions = 0;
   const detail = { arguments: 'shop from=file:///backup/acme' };
   const late = { id: 1, uuid: 'u', time: clock.wall(), address: 'a:1', tenantId: 1, tenant: 'shop', detail };
   const row = { ...late, module: 'AUDIT', event: 'restore' };
@@ -97,6 +112,31 @@ test('an event that arrives after an erasure loses the name, in the history and 
   expect(rewritten).toEqual([{ arguments: 'shop from=file:///backup/(removed)' }]);
   expect(text()).toContain('backup/(removed)');
   expect(text()).not.toContain('acme');
+  clock.advance(8 * dayMs);
+  await events.send('due');
+  expect(entries[1].erasedNames).toBeUndefined();
+});
+
+test.for([
+  ['the leader that wrote it', false],
+  ['a later leader', true],
+] as const)('%s deletes an old event without a new one, and makes no request before', async ([, isNew]) => {
+  const { events: first, restart, archive, clock, withArchive, text } = setUp('primary', {}, 3 * dayMs);
+  await writeRecords(archive, [tenantRecordOf('x', { window: { keepMs } })], () => 'unique');
+  await first.send('now');
+  const events = isNew ? restart() : first;
+  const requestsIn = async (days: number): Promise<number> => {
+    withArchive.mockClear();
+    for (let left = days * 4; left > 0; left--) {
+      clock.advance(dayMs / 4);
+      await events.send('due');
+    }
+    return withArchive.mock.calls.length;
+  };
+  await requestsIn(1);
+  expect([await requestsIn(1), text().includes('COLD_PROMOTION')]).toEqual([0, true]);
+  expect([await requestsIn(2), text().includes('COLD_PROMOTION')]).toEqual([1, false]);
+  expect(await requestsIn(2)).toBe(0);
 });
 
 test('a standby site writes only to a location that already is an archive', async () => {

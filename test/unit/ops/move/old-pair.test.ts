@@ -74,6 +74,7 @@ test('a failover of the site does not take a moving tenant from its archive', as
 function erasureOf(entry, { copies = [], pairings = [], moves = [] } = {}) {
   const ports = {
     store: {
+      site: () => ({ name: 'oslo' }),
       entries: [entry],
       copies,
       returning: new Set(),
@@ -113,5 +114,5 @@ test('the standby site can erase the old backups once it has given up the site t
     erasureOf({ record: moving, origin: 'a' }, { pairings }).erase({ name: 'shop', planOnly: true });
   expect(await plan([])).toMatchObject([{ places: [{ place: 'archive file:///archive' }] }]);
   const paired = [{ site: 'a', archive: null, reportedArchive: null }];
-  await expect(plan(paired)).rejects.toThrow('is at another site');
+  await expect(plan(paired)).rejects.toThrow('is at oslo');
 });
