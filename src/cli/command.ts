@@ -56,10 +56,20 @@ async function connect(options: CommonOptions): Promise<ApiClient> {
       if ((await api.about()).state === 'STARTING') throw new ObError('OBS_SERVER_STARTING');
       return api;
     } catch (error) {
-      if (!startingErrors.some(code => isObError(error, code)) || performance.now() > deadline) throw error;
+      if (!isObError(error) || !startingErrors.some(code => code === error.code)) throw error;
+      if (performance.now() > deadline) throw afterWait(error, options.wait);
     }
     await sleep(serverPollMs);
   }
+}
+
+/** The catalogue's hints advise the wait that has just ended. */
+function afterWait({ code, details }: ObError, wait: string): ObError {
+  const nextStep =
+    code === 'OBS_SERVER_STARTING'
+      ? `It has not finished within ${wait}. Its log says what it is doing.`
+      : `None has responded within ${wait}. Check its log and the --config or --server option, or start it with obstandby server --config FILE.`;
+  return new ObError(code, { ...details, nextStep });
 }
 
 /** A password from a file or the environment; never from an argument. Undefined when none was given. */

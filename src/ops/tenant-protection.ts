@@ -18,7 +18,7 @@ import {
   type StandbyId,
   strengthOf,
 } from '../role/protection/record.ts';
-import { holdsWrites } from '../role/row.ts';
+import { holdsWrites, primarySiteOf, primarySiteText } from '../role/row.ts';
 import { protectionEffectMs, protectionReportMs, protectionStartLagMs } from './limits.ts';
 
 export async function setProtection(
@@ -30,7 +30,10 @@ export async function setProtection(
   const { role, protection } = leader;
   const { row } = role.view();
   const { tenant } = row;
-  if (!holdsWrites(row)) throw new ObError('OBS_PROTECTION_NOT_PRIMARY', { tenant });
+  if (!holdsWrites(row)) {
+    const nextStep = `Set the protection mode at ${primarySiteText(primarySiteOf(row))}. Its standbys copy it.`;
+    throw new ObError('OBS_PROTECTION_NOT_PRIMARY', { tenant, nextStep });
+  }
   const { mode, maxLagMs } = goalOf(order, tenant);
   const before = protectionOf(row);
   // Neither lowering the mode nor changing its limits needs the standby.

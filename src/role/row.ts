@@ -485,3 +485,15 @@ export function supersedes(
   // A primary can still withdraw a seal that it has not granted.
   return (holdsWrites(row) || row.sealed?.target === null) && (theirs.winsTie ?? theirs.site > row.site);
 }
+
+/** The id of the other site at which the tenant is primary, as far as this row knows. */
+export function primarySiteOf({ site, epoch, primary, fenced }: RoleRow): string | undefined {
+  const known = (fenced?.by.epoch ?? 0) > (primary?.epoch ?? 0) ? fenced?.by : primary;
+  return known && known.site !== site && known.epoch >= epoch ? known.site : undefined;
+}
+
+/** Completes "run the command at". */
+export const primarySiteText = (site: string | undefined): string =>
+  site === undefined
+    ? 'the site of its primary; obstandby status shows which that is'
+    : `${site}, the site of its primary`;

@@ -27,6 +27,7 @@ export function addGroup(program: CliCommand): void {
   command('create', 'Make a group of existing tenants; run at their primary site', 'shop orders payments')
     .argument('<tenants...>')
     .runOnServer(async ({ api, output }, name: string, members: string[]) => {
+      output.nameSites(await api.about());
       await api.call('group-create', { name, members });
       output.result(
         { ok: true, group: name, members },
@@ -79,6 +80,7 @@ export function addGroup(program: CliCommand): void {
   command('drop', 'Dissolve a group and keep its tenants; run at their primary site', 'shop')
     .option('--force', 'dissolve it at this site alone, also at a standby or during a role change')
     .runOnServer(async ({ api, output }, name: string, options: { force?: boolean }) => {
+      output.nameSites(await api.about());
       await api.call('group-drop', { name, force: options.force === true });
       output.result(
         { ok: true, group: name },

@@ -32,7 +32,7 @@ import {
 } from '../../role/group/role-change.ts';
 import { isPrimaryAtRest } from '../../role/protection/record.ts';
 import { isUndecidedSwitchover } from '../../role/recovery.ts';
-import { holdsWrites, type RoleRow } from '../../role/row.ts';
+import { holdsWrites, primarySiteOf, primarySiteText, type RoleRow } from '../../role/row.ts';
 import { stepReport } from '../../role/steps.ts';
 import type { GroupTable } from '../../sys/group-table.ts';
 import { certificateOf, groupInfo } from './group-info.ts';
@@ -228,7 +228,7 @@ export class GroupControl {
           'create',
           name,
           `${row.tenant} is a standby here`,
-          'run the command at the primary site',
+          `run the command at ${primarySiteText(primarySiteOf(row))}`,
         );
     await this.#commandAll(members, { kind: 'membership', told, ...(restoredScn && { restoredScn }) });
   }
@@ -246,7 +246,10 @@ export class GroupControl {
           !isSameGroup(row.group ?? group, group),
       );
       if (other === undefined) return rows.filter(row => row.group === undefined);
-      const why = `${other.tenant} is not primary at this site, or is being changed`;
+      const site = primarySiteOf(other);
+      const state =
+        site === undefined ? 'not primary at this site, or is being changed' : `primary at ${site}`;
+      const why = `${other.tenant} is ${state}`;
       throw refused(
         'create',
         name,
@@ -305,7 +308,8 @@ export class GroupControl {
     const load = async (): Promise<RoleRow[]> => {
       const rows = await table.rows(name);
       if (rows.length === 0) throw new ObError('OBS_GROUP_UNKNOWN', { group: name });
-      for (const { tenant, role, operation, sealed } of force ? [] : rows) {
+      for (const row of force ? [] : rows) {
+        const { tenant, role, operation, sealed } = row;
         const orForce = 'With --force, its members can end up primary at different sites';
         if (operation !== null || sealed !== null)
           throw refused('drop', name, `${tenant} is in a role change`, `finish or undo that. ${orForce}`);
@@ -314,7 +318,7 @@ export class GroupControl {
             'drop',
             name,
             `${tenant} is a standby here`,
-            `run the command at the primary site. ${orForce}`,
+            `run the command at ${primarySiteText(primarySiteOf(row))}. ${orForce}`,
           );
       }
       return rows;

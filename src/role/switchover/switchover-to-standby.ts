@@ -14,7 +14,15 @@ import { refuseAlone } from '../group/membership.ts';
 import { call, type Procedure, type RoleContext } from '../procedure.ts';
 import { awaitLeaseEnd } from '../protection/record.ts';
 import { confirmSeal } from '../fencing/restart-check.ts';
-import { newOperation, type RoleOperation, type RoleRow, type SealRecord, type SiteAddress } from '../row.ts';
+import {
+  newOperation,
+  primarySiteOf,
+  primarySiteText,
+  type RoleOperation,
+  type RoleRow,
+  type SealRecord,
+  type SiteAddress,
+} from '../row.ts';
 import {
   advance,
   begin,
@@ -54,7 +62,8 @@ export function* checkSealable(context: RoleContext, order: SealOrder | null): P
   }
   refuseUnfinished(row);
   if (row.role !== 'PRIMARY') {
-    throw new ObError('OBS_ROLE_NOT_PRIMARY', { tenant: row.tenant, role: row.role });
+    const nextStep = `Run the command at ${primarySiteText(primarySiteOf(row))}.`;
+    throw new ObError('OBS_ROLE_NOT_PRIMARY', { tenant: row.tenant, role: row.role, nextStep });
   }
   refuseUnconfirmed(context);
   const { accessMode, end } = yield* call('local', 'observe');
