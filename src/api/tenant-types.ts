@@ -238,6 +238,8 @@ export interface TenantInfo {
     readonly appliedLsn?: Lsn;
     readonly appliedScn?: Scn;
     readonly ackedTime: WallMicros | null;
+    /** Present while it is being created, and has not connected yet. */
+    readonly isCopying?: true;
   }[];
 }
 

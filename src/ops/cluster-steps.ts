@@ -1,7 +1,7 @@
 /** Derives the actions that an operator must take for the servers and replicas of a cluster. Pure. */
 import { addressOf, failureOf, serverOf } from '../api/cluster/cluster-lookup.ts';
 import type { ClusterInfo, ReplicaInfo } from '../api/cluster/cluster-types.ts';
-import { dormantProblem, type Problem, problemText } from '../api/status/problem.ts';
+import { creatingProblem, dormantProblem, type Problem, problemText } from '../api/status/problem.ts';
 import { localityText, localityWithout, parseLocality } from '../cluster/locality.ts';
 
 /** One line for each required action or change in progress. */
@@ -76,7 +76,8 @@ export function clusterProblems(cluster: ClusterInfo): Problem[] {
     const start =
       down.length === 0 ? '' : `start ${down.map(nodeId => addressOf(cluster, nodeId)).join(', ')}; `;
     const noMajority = `${name} has no leader: ${start}a majority of its full replicas must be running`;
-    if (tenant.status === 'CREATING' && down.length === 0) add(`${name} is still being created`);
+    if (tenant.status === 'DROPPING' && down.length === 0) continue;
+    if (tenant.status === 'CREATING' && down.length === 0) add(`${name} ${creatingProblem}`);
     else if (tenant.status === 'NORMAL' && replicas.length === 0)
       add(`${name} has no replica left`, noReplicaStep(name));
     else if (hasFailed) steps.push(marked({ problem: noMajority, nextStep: null }));

@@ -59,6 +59,7 @@ export interface RootHandlersOptions {
   readonly news: () => Pick<SiteNews, 'tell' | 'verifyArchive'>;
   /** The findings of all the services that run on the root service's leader. */
   readonly findings: () => readonly SiteFinding[];
+  readonly moving: () => readonly string[];
   readonly opening: () => SiteOpening;
   readonly autoFailover: () => AutoFailoverOperations;
   readonly groups: () => Pick<GroupControl, 'refuseLeftMember'>;
@@ -445,8 +446,11 @@ export class RootHandlers
     const copies = [...this.#root.tenants.copies].map(([tenant, report]) => ({ ...report, tenant }));
     const control = this.#options.site();
     const openDecisions = this.#options.opening().standing;
+    const described = await control.describe();
+    const moving = this.#options.moving();
     return {
-      ...(await control.describe()),
+      ...described,
+      ...(moving.length > 0 && { moving }),
       findings: this.#options.findings(),
       ...(openDecisions.length > 0 && { openDecisions }),
       advice: control.catalogue.advice,

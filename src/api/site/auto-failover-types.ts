@@ -117,6 +117,12 @@ export const failoverObstacles = ({ findings, takeovers }: AutoFailoverInfo): Si
 /** The step for a lost enrolment, which nothing else restores. */
 export const enableAgain = 'Run obstandby auto-failover enable again.';
 
+/** The step for the only obstacle that needs no operator. */
+export const awaitCatchUp = 'Wait: each mode comes into force when its standby has caught up.';
+
+/** The problem of a pair that has nothing to fail over. */
+export const noStandbyProblem = 'no tenant has a standby at the other site';
+
 /** Whether one of the two sites depends on the other for its lease. */
 export const lacksObserver = ({ reachesObserver, observerFault }: AutoFailoverInfo): boolean =>
   !reachesObserver || observerFault !== undefined;

@@ -167,7 +167,7 @@ export interface SiteFinding {
   readonly onlyAt?: string;
   /** The code of the error with which background work fails. */
   readonly errorCode?: string;
-  /** When the root service first saw the problem, in microseconds since 1970. */
+  /** When the problem began, in microseconds since 1970. Absent if the root service has not seen that. */
   readonly since?: number;
   /** Present if the subject is a closed tenant, and this step replaces the one that its replica suggests. */
   readonly nextStepCode?: Extract<AdviceCode, 'superseded' | 'primary-elsewhere'>;
@@ -198,6 +198,8 @@ export interface SiteInfo {
   readonly pending: readonly string[];
   /** The last report of each copy to this site that is in progress. Absent if there is none. */
   readonly copies?: readonly (StepReport & { readonly tenant: string })[];
+  /** The tenants whose move to or from another pair is making progress. Absent if there is none. */
+  readonly moving?: readonly string[];
   readonly findings: readonly SiteFinding[];
   /** Differences in settings, which may be intended. */
   readonly advice?: readonly SiteFinding[];

@@ -16,7 +16,7 @@ import { jobProblem, queueProblems } from './job-attention.ts';
 import { atRiskWarningSeconds, lagsOf } from './lags.ts';
 import { type LimitWarning, tenantWarnings } from './limit-warnings.ts';
 import type { Health } from './overview-types.ts';
-import { type CauseCode, dormantProblem, ofSubject, type Problem } from './problem.ts';
+import { type CauseCode, creatingProblem, dormantProblem, ofSubject, type Problem } from './problem.ts';
 import {
   seeTenant,
   type UnreadyTenant,
@@ -26,9 +26,9 @@ import {
   withObserverFault,
   withReadiness,
 } from './readiness.ts';
-import { type AutoFailoverInfo, enableAgain } from '../site/auto-failover-types.ts';
+import { type AutoFailoverInfo, enableAgain, noStandbyProblem } from '../site/auto-failover-types.ts';
 import type { SiteInfo } from '../site/site-types.ts';
-import { observesPeer, sourceSiteOf } from './source-site.ts';
+import { isReaderCopy, observesPeer, sourceSiteOf } from './source-site.ts';
 import { commandsIn, type StepCommand } from './step-commands.ts';
 import type { JobReport } from './survival.ts';
 import { attentionOf, closedCopyText } from './tenant-attention.ts';
@@ -124,11 +124,26 @@ export function assessSite(facts: SiteFacts): {
   const transitions = transitionsOf(facts, failover);
   const start = transitions.isStarting ? 'start' : null;
   const steady = tenants.filter(info => !transitions.tenants.has(info));
+  const { transfers } = transitions;
   const ofFailover = (failover ? failoverProblems(failover) : []).map(each => {
-    const transition =
-      each.cause === 'archive' || each.nextStep === enableAgain ? null : transitions.failover;
-    return passing(newFinding('warning', 'failover', each), transition);
+    const { cause, problem, nextStep } = each;
+    // A new pair waits for its first tenant, and an old one may have given its last away.
+    if (problem.endsWith(noStandbyProblem) && tenants.every(({ name }) => transfers.has(name)))
+      return passing(
+        newFinding('advice', 'failover', each),
+        transitions.failover ?? [...transfers.values()][0],
+      );
+    const [staying = ''] = /[\w-]+(?= would stay)/.exec(problem) ?? [];
+    const transition = transitions.failover ?? (transfers.get(staying) === 'move' ? 'move' : null);
+    const isLasting = cause === 'archive' || nextStep === enableAgain;
+    return passing(newFinding('warning', 'failover', each), isLasting ? null : transition);
   });
+  const ofCluster = (each: Problem): Finding => {
+    const [name = ''] = each.problem.split(' ', 1);
+    const creation = each.problem.endsWith(creatingProblem) ? transfers.get(name) : null;
+    const transition = each.problem.startsWith(dormantProblem) ? start : creation;
+    return passing(newFinding('warning', 'cluster', each), transition);
+  };
   const ofTenant = (info: TenantInfo): Finding | [] => {
     const finding = tenantFinding(info, standbys.get(info.name) ?? [], isStopped);
     if (finding === null) return [];
@@ -142,9 +157,7 @@ export function assessSite(facts: SiteFacts): {
       passing(each, each.cause === 'lease' ? start : null),
     ),
     ...ofFailover,
-    ...clusterProblems.map(each =>
-      passing(newFinding('warning', 'cluster', each), each.problem.startsWith(dormantProblem) ? start : null),
-    ),
+    ...clusterProblems.map(ofCluster),
     ...(jobs ? queueProblems(jobs) : []).map(each => newFinding('warning', 'job', each)),
     ...(jobs?.jobs ?? []).flatMap(job => {
       const problem = jobProblem(job);
@@ -191,7 +204,9 @@ export function siteAdvice(
     if (step !== undefined) return { ...info, nextStep: step.nextStep, nextStepCode: step.nextStepCode };
     const transition = transitions.get(info.name);
     if (transition === undefined || info.nextStep === null) return info;
-    const code = transition === 'role-change' ? 'wait-for-role-change' : 'wait-for-restart-check';
+    const code = ['role-change', 'move'].includes(transition)
+      ? 'wait-for-role-change'
+      : 'wait-for-restart-check';
     const nextStep = `Wait: ${transitionText[transition]}.`;
     return { ...info, nextStep, ...(!advisesWaiting(info) && { nextStepCode: code }) };
   };
@@ -237,7 +252,7 @@ function lostSources({ tenants, siteNames, site }: SiteFacts): [string, readonly
   const nameOf = (id: string | undefined = ''): string =>
     siteNames[id] ?? site?.pairings?.find(each => each.id === id)?.site ?? 'its source';
   const standbys = tenants
-    .filter(info => observesPeer(info, site))
+    .filter(info => observesPeer(info, site) && !isReaderCopy(info))
     .flatMap(({ standby }) => (standby?.source?.startsWith('SERVICE=') ? standby : []));
   return [...Map.groupBy(standbys, standby => nameOf(sourceSiteOf(standby, site?.pairings)))].filter(
     ([, group]) => group.length > 1 && group.every(({ syncStatus }) => syncStatus === 'CHECK NETWORK'),

@@ -22,7 +22,7 @@ import {
 } from './outage.ts';
 import { ofSubject, unlistedProblem } from './problem.ts';
 import { seeTenant } from './readiness.ts';
-import { observesPeer, sourceAddresses, sourceSiteOf } from './source-site.ts';
+import { isReaderCopy, observesPeer, sourceAddresses, sourceSiteOf } from './source-site.ts';
 import { isSealed, knowsRole, stateOf } from './tenant-state.ts';
 import { momentText } from '../../base/moment.ts';
 import { shellWord } from '../../base/shell-word.ts';
@@ -221,7 +221,7 @@ function remoteSite(
   const pairing = site?.pairings?.find(each => each.id === id);
   const name = unlisted?.subject ?? pairing?.site ?? siteNames[id] ?? id;
   const isAway = (follower: TenantInfo['followers'][number]): boolean =>
-    follower.site === id && (unlisted !== undefined || !follower.connected);
+    follower.site === id && (unlisted !== undefined || !(follower.connected || follower.isCopying));
   // A standby may remember its source as a follower from before a role change.
   const followed = tenants.filter(
     info =>
@@ -271,6 +271,7 @@ function remoteSite(
       (!pairing?.restartArchive || archive?.fault !== undefined) &&
       followers.some(each => each.ackedScn !== 0),
   );
+  const unled = alive.length > 0 ? [] : standbys.filter(info => !isReaderCopy(info));
   const isDecided = site?.openDecisions?.some(decision => decision.sites.includes(id)) === true;
   const pending = autoFailover?.isPending === true && site?.autoFailover?.site === name ? autoFailover : null;
   return [
@@ -281,14 +282,18 @@ function remoteSite(
         : `${name} has not been connected for ${countText(followed.length, 'tenant')}`,
       since: latest(standbys.map(({ standby }) => standby?.lag.datumTime)) ?? unlisted?.since ?? lastAck,
       refusal:
-        standbys.length === 0 || alive.length > 0
+        unled.length === 0
           ? undefined
-          : `If it is down, no site takes writes for ${countText(standbys.length, 'tenant')}.`,
-      unwritten: alive.length > 0 ? [] : namesOf(standbys),
-      covers: alive.length === 0 && standbys.some(lacksArchive) ? ['archive', 'observer'] : [],
-      risks: [...lossRisk(primaries), ...(isDecided ? [] : restartRisk(closing))],
+          : `If it is down, no site takes writes for ${countText(unled.length, 'tenant')}.`,
+      unwritten: namesOf(unled),
+      covers: unled.some(lacksArchive) ? ['archive', 'observer'] : [],
+      risks: [
+        ...lossRisk(primaries),
+        ...(isDecided ? [] : restartRisk(closing)),
+        ...(standbys.some(isReaderCopy) ? ['Reads here get older data.'] : []),
+      ],
       nextStep: isLost
-        ? lostSiteStep(name, alive.length > 0 ? [] : standbys, refused, pending)
+        ? lostSiteStep(name, unled, refused, pending)
         : `Run obstandby status at ${name} to see why.`,
     },
   ];
@@ -361,7 +366,9 @@ function stalledSources(facts: OutageFacts): Outage[] {
       tenants: stalled,
       unwritten: namesOf(stalled),
       refusal: `If it has lost most of its servers, no site takes writes for ${countText(stalled.length, 'tenant')}.`,
-      nextStep: `Run obstandby status at ${name}. If it cannot be repaired, see what a failover would lose: obstandby failover --all --plan`,
+      nextStep: stalled.every(isReaderCopy)
+        ? `Run obstandby status at ${name}.`
+        : `Run obstandby status at ${name}. If it cannot be repaired, see what a failover would lose: obstandby failover --all --plan`,
       explains: ({ problem }) => problem === ofSubject(unlisted).problem,
     };
   });
@@ -384,7 +391,9 @@ function closedPrimaries({ tenants, site }: OutageFacts): Outage[] {
       cause: 'no-primary',
       problem: `The source of ${namesText(waiting)} at ${first.remote?.site} has been closed (${first.problem})`,
       since: latest(waiting.map(({ standby }) => standby?.lag.datumTime)),
-      nextStep: `${seeTenant(first)} If that is the primary and cannot be repaired, promote this standby: obstandby failover ${first.tenant} --force`,
+      nextStep: waiting.every(isReaderCopy)
+        ? seeTenant(first)
+        : `${seeTenant(first)} If that is the primary and cannot be repaired, promote this standby: obstandby failover ${first.tenant} --force`,
       tenants: waiting,
       unwritten: namesOf(waiting),
       refusal: `Neither site takes writes for ${countText(waiting.length, 'tenant')}.`,

@@ -40,6 +40,9 @@ export const unlistedProblem = 'its tenants cannot be listed';
 /** How the finding about replicas that have not been opened begins. */
 export const dormantProblem = 'Dormant replicas';
 
+/** How the finding about a tenant that has no open replica yet ends. */
+export const creatingProblem = 'is still being created';
+
 export const problemText = ({ problem, nextStep }: Problem): string =>
   nextStep === null ? problem : `${problem}. ${nextStep}`;
 

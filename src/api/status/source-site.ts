@@ -31,3 +31,7 @@ export function sourceSiteOf(
  */
 export const observesPeer = ({ cold }: TenantInfo, site: SiteInfo | null): boolean =>
   cold !== true || site !== null;
+
+/** Whether it is a standby at a site that only reads, and so cannot take over. */
+export const isReaderCopy = ({ standby }: TenantInfo): boolean =>
+  standby?.source?.includes(' USER=reader:') === true;

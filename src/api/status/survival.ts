@@ -23,6 +23,7 @@ import {
   verdicts,
 } from './survival-types.ts';
 import type { TenantInfo } from '../tenant-types.ts';
+import { isReaderCopy } from './source-site.ts';
 import { isLed } from './tenant-state.ts';
 import type { Transition } from './transitions.ts';
 
@@ -89,13 +90,21 @@ export function survivalIn(
   };
   return info => {
     const { server, site, mistake } = steady(info);
-    if (!transitions.has(info.name)) return { server, site, mistake };
-    const settled = (answer: Answer): Answer => (answer.verdict === 'yes' ? answer : undecided);
+    const transition = transitions.get(info.name);
+    if (transition === undefined) return { server, site, mistake };
+    const settled = (answer: Answer): Answer => (answer.verdict === 'yes' ? answer : undecided(transition));
+    if (transition === 'copy') return { server, site: settled(site), mistake };
     return { server: settled(server), site: settled(site), mistake: settled(mistake) };
   };
 }
 
-const undecided: Answer = { verdict: 'unknown', reason: 'The answer follows in a few seconds.', fix: null };
+function undecided(transition: Transition): Answer {
+  const when =
+    transition === 'copy' || transition === 'move' ? `after the ${transition}` : 'in a few seconds';
+  return { verdict: 'unknown', reason: `The answer follows ${when}.`, fix: null };
+}
+
+const atPrimary = 'Run obstandby status at the primary site.';
 
 /** Null unless the site that remains would have no lease, because the lost one is its only grantor. */
 function leaseAnswer(info: AutoFailoverInfo | undefined): Answer | null {
@@ -168,12 +177,10 @@ function quorumAnswer(cluster: ClusterInfo, name: string, reported: readonly Rep
   );
 }
 
-function serverAnswer(
-  { name, role, writesRefused }: TenantInfo,
-  own: Answer,
-  sys: Answer,
-  site: Answer,
-): Answer {
+function serverAnswer(info: TenantInfo, own: Answer, sys: Answer, site: Answer): Answer {
+  const { name, role, writesRefused } = info;
+  if (own.reason === `${oneReplica}.` && isReaderCopy(info))
+    return unknown('This site only reads, so the loss of its server stops only its own readers.', atPrimary);
   if (own.verdict === 'yes' && role === 'PRIMARY' && writesRefused !== null)
     return partly(
       'The other replicas keep the data, but the tenant takes no writes.',
@@ -307,6 +314,11 @@ export function siteAnswerAtStandby(info: TenantInfo): Answer {
   if (fenced === true || standby.source === null) return no('This copy follows no primary.', see);
   if (standby.closed) return no('Its primary was dropped, so this may be the only copy.', see);
   if (obstacle?.kind === 'stopped') return obstacleAnswer(obstacle, see);
+  if (isReaderCopy(info))
+    return {
+      ...unknown('This site only reads, and cannot take over.', atPrimary),
+      ...(lag !== null && standby.syncStatus === 'NORMAL' && { lossSeconds: lag.seconds }),
+    };
   if (standby.syncStatus !== 'NORMAL')
     return no(
       'No log arrives from the primary, so this may be the only copy.',
@@ -319,11 +331,6 @@ export function siteAnswerAtStandby(info: TenantInfo): Answer {
       `${see} If the primary site is lost, start with obstandby failover --all --plan.`,
     );
   if (lag === null) return unknown('The lag of this standby is not known.', see);
-  if (standby.source.includes(' USER=reader:'))
-    return {
-      ...unknown('This site only reads, and cannot take over.', 'Run obstandby status at the primary site.'),
-      lossSeconds: lag.seconds,
-    };
   if (obstacle !== null) return { ...obstacleAnswer(obstacle, see), lossSeconds: lag.seconds };
   // A standby that has fallen back on the archive stays NORMAL while its primary is down.
   if (standby.transport === 'archive' && standby.source.startsWith('SERVICE='))
@@ -351,7 +358,7 @@ function mistakeAnswer(info: TenantInfo, jobs: readonly JobInfo[] | null, site: 
   if (role !== 'PRIMARY')
     return unknown(
       'A standby repeats the DELETE, and only the primary knows the state of the archive.',
-      'Run obstandby status at the primary site.',
+      atPrimary,
     );
   if (info.nextStepCode === 'wait-for-pairing') return unknown('Archiving has not started yet.', see);
   if (archive === null || archive.dest === 'none')

@@ -1,8 +1,9 @@
 /**
- * Recognises the states that pass by themselves: a role change, a start, and the return of the other site.
- * They are no causes, and get no advice. Pure.
+ * Recognises the states that pass by themselves: a role change, a start, the return of the other site, a copy
+ * and a move. They are no causes, and get no advice. Pure.
  *
- * Must never excuse a state for longer than `transitionMs`, or one that only an operator can end.
+ * Must never excuse a state that only an operator can end, or any for longer than `transitionMs`, except the
+ * expected symptoms of a copy or a move that is still running.
  */
 import { transitionMs } from '../../base/limits.ts';
 import { type AutoFailoverInfo, lacksObserver } from '../site/auto-failover-types.ts';
@@ -11,14 +12,17 @@ import type { TenantInfo } from '../tenant-types.ts';
 import { type AdviceCode, advisesWaiting } from './advice.ts';
 import type { Problem } from './problem.ts';
 import { failedToOpen } from './readiness.ts';
+import { attentionOf } from './tenant-attention.ts';
 import { isSealed } from './tenant-state.ts';
 
-export type Transition = 'role-change' | 'start' | 'return';
+export type Transition = 'role-change' | 'start' | 'return' | 'copy' | 'move';
 
 export const transitionText: Readonly<Record<Transition, string>> = {
   'role-change': 'a role change is in progress',
   start: 'this site has just started, and is checking its tenants',
   return: 'the other site has just started or returned, and the sites are catching up',
+  copy: 'a tenant is being copied',
+  move: 'a tenant is moving to another pair',
 };
 
 export interface TransitionFacts {
@@ -35,6 +39,8 @@ export interface Transitions {
   readonly tenants: ReadonlyMap<TenantInfo, Transition>;
   /** The one that explains the obstacles of automatic failover. */
   readonly failover: Transition | null;
+  /** The copies and moves, by tenant. Each explains only the site's problems that name its tenant. */
+  readonly transfers: ReadonlyMap<string, Transition>;
   /** The site has yet to get its lease, and to open its dormant replicas. */
   readonly isStarting: boolean;
 }
@@ -53,10 +59,47 @@ export function transitionsOf(facts: TransitionFacts, failover: AutoFailoverInfo
   }
   const isStarting = isWhole && site?.transition === 'start';
   const [ofTenant = null] = explained.values();
+  const transfers = isWhole ? transfersAt(site) : new Map<string, Transition>();
+  for (const info of isWhole ? tenants : []) {
+    if (explained.has(info) || hasLastingFault(info)) continue;
+    const transfer = transferOf(info, transfers.get(info.name) === 'move', site);
+    if (transfer !== null) explained.set(info, transfer);
+  }
   const isLasting = failover?.phase === 'ending';
   const mayPass =
     !isLasting && (isStarting || (isWhole && failover !== undefined && !lacksObserver(failover)));
-  return { tenants: explained, failover: mayPass ? (site?.transition ?? ofTenant) : null, isStarting };
+  return {
+    tenants: explained,
+    failover: mayPass ? (site?.transition ?? ofTenant) : null,
+    transfers,
+    isStarting,
+  };
+}
+
+function transfersAt(site: SiteInfo | null): Map<string, Transition> {
+  const { pending = [], copies = [], moving = [] } = site ?? {};
+  return new Map<string, Transition>([
+    ...[...pending, ...copies.map(({ tenant }) => tenant)].map(name => [name, 'copy'] as const),
+    ...moving.map(name => [name, 'move'] as const),
+  ]);
+}
+
+const ofArrival: readonly (AdviceCode | undefined)[] = ['wait-for-backup', 'wait-for-pairing'];
+
+/** Null if anything is amiss with the tenant that its move, or the copy of a new standby, does not explain. */
+function transferOf(info: TenantInfo, isMoving: boolean, site: SiteInfo | null): Transition | null {
+  const { name, followers, archive, standby, nextStep, nextStepCode } = info;
+  const away = followers.filter(({ connected }) => !connected);
+  if (!isMoving && (away.length === 0 || !away.every(({ isCopying }) => isCopying))) return null;
+  const isUnready = site?.unready?.some(
+    ({ tenant, kind }) => tenant === name && (kind === 'stopped' || kind === 'refused'),
+  );
+  if (isUnready === true || info.endedWorker !== undefined) return null;
+  if (!isMoving) return nextStep === null && attentionOf(info) === null ? 'copy' : null;
+  // The old pair is removing its copies.
+  if (standby?.closed === true || standby?.syncStatus === 'PRIMARY TENANT DROPPED') return 'move';
+  const isSound = attentionOf(archive?.fault === 'needs-backup' ? { ...info, archive: null } : info) === null;
+  return isSound && (nextStep === null || ofArrival.includes(nextStepCode)) ? 'move' : null;
 }
 
 /** A server or the other site is lost. A site that has just started may only have yet to ask. */

@@ -1,5 +1,10 @@
 /** The state of automatic failover, or a plan to enable it, as text. */
-import { type AutoFailoverInfo, promotedCount, type Takeover } from '../../api/site/auto-failover-types.ts';
+import {
+  type AutoFailoverInfo,
+  awaitCatchUp,
+  promotedCount,
+  type Takeover,
+} from '../../api/site/auto-failover-types.ts';
 import type { SiteFinding } from '../../api/site/site-types.ts';
 import { stayingNames, upperBoundText } from '../../api/status/auto-failover-summary.ts';
 import {
@@ -52,6 +57,9 @@ function headline({ phase, manual }: AutoFailoverInfo, verdict: FailoverVerdict)
   if (verdict.state === 'observe-only') return 'enabled in observe-only mode, so NO tenant fails over';
   if (manual === true) return 'enabled in manual mode, so only an operator begins a failover';
   if (verdict.isPending) return 'enabled, and this site takes over if that one stays silent';
+  const steps = new Set(verdict.obstacles.map(({ nextStep }) => nextStep));
+  if (steps.size === 1 && steps.has(awaitCatchUp))
+    return 'enabled, and ready once the standbys have caught up';
   return `enabled, ${verdict.state === 'ready' ? `and ${readyText(verdict)}` : 'but NOT ready'}`;
 }
 

@@ -9,9 +9,12 @@ import {
   type Takeover,
 } from '../../api/site/auto-failover-types.ts';
 import { defeatsFailover, type UnreadyTenant } from '../../api/status/readiness.ts';
+import { matchesGlob } from '../../api/tenant-batch.ts';
 import type { FailoverPlan } from '../../role/observer/eligibility.ts';
+import { originOf, protectionOf, strengthOf } from '../../role/protection/record.ts';
 import { decidedOrder, holdsWrites, isDropped, type RoleRow } from '../../role/row.ts';
 import type { Compared } from '../site/reconcile/uncopied.ts';
+import type { Pairing } from '../site/site-store.ts';
 import { namesMax } from './limits.ts';
 
 export interface Census {
@@ -67,6 +70,18 @@ export function censusOf(
     unready: compared?.unready.filter(({ remote }) => remote === undefined) ?? [],
     unwritable: compared?.unwritable ?? emptyCensus.unwritable,
   };
+}
+
+/** The number of primaries here whose commits the pairing's policy makes wait, now or soon. */
+export function coveredCount(rows: readonly RoleRow[], pairing: Pairing | undefined): number {
+  if (pairing?.protection === undefined || strengthOf(pairing.protection) === 0) return 0;
+  return rows.filter(
+    row =>
+      holdsWrites(row) &&
+      !isDropped(row) &&
+      matchesGlob(pairing.pattern, row.tenant) &&
+      originOf(protectionOf(row)) === 'policy',
+  ).length;
 }
 
 function withoutSpares({ stay }: FailoverPlan, { spares }: Census): FailoverPlan['stay'] {

@@ -60,7 +60,7 @@ import { archiveDoubt, linkTo, observerName } from './observer-choice.ts';
 import type { ObserverLink } from './observer-link.ts';
 import type { FailoverPorts, PeerLink } from './ports.ts';
 import { promoteTenants, reinstateTenants, summaryOf, termsOf, unfencedTenants } from './promotions.ts';
-import { countsOf, refusalOf, type SiteView } from './report.ts';
+import { countsOf, refusalOf, silencesOf, type SiteView } from './report.ts';
 
 export class EnrolledSite {
   readonly core: SiteCore;
@@ -398,14 +398,14 @@ export class EnrolledSite {
     const hasManual = isTrusted && rows.some(row => replacesManually(row, core.peer.id));
     const isOperatorBusy = hasManual && clock.now() - this.#manualAt < manualQuietMs;
     const hasPlan = isTrusted && plan?.isPossible === true && !isOperatorBusy;
-    const silentMs = core.peerSilentMs(clock.now());
+    const silences = silencesOf(this.view, other);
     const decision = await this.#settled(core.consider(hasPlan, momentOf(clock), hasManual));
     if (plan === null || decision === 'ask') return decision === 'ask';
     // The operator has rolled the failover back, so the revocation can end.
     if (core.isManuallyRevoked && !rows.some(row => mayUseRevocation(row, core.peer.id))) this.#work.wake();
-    const evidence = { silentMs, observerSilentMs: other?.silentMs ?? null, ...countsOf(plan) };
+    const evidence = { ...silences, ...countsOf(plan) };
     if (decision === 'revoked' && core.isManuallyRevoked) {
-      this.#record('LEASE_REVOKED', { silentMs });
+      this.#record('LEASE_REVOKED', { silentMs: silences.silentMs });
       this.#work.wake();
     } else if (decision === 'revoked') {
       const { enrolment, generation } = core.state;

@@ -18,6 +18,7 @@ import {
 import { parseAddress } from '../../base/address.ts';
 import { ObError } from '../../base/errors.ts';
 import { SerialQueue } from '../../base/serial-queue.ts';
+import { sleep } from '../../platform/clock.ts';
 import { FailureLog } from '../../platform/failure-log.ts';
 import { type FailoverPlan, planFailover } from '../../role/observer/eligibility.ts';
 import {
@@ -36,10 +37,18 @@ import { parseBody } from '../../rpc/node-body.ts';
 import { SecretBox } from '../../rpc/secret-box.ts';
 import { isReaderCredential, userOf } from '../site/pairing/credential.ts';
 import { withoutThirdSites } from '../site/pairing/third-site-core.ts';
-import { type Census, censusOf, withAllPrimaries } from './census.ts';
+import { type Census, censusOf, coveredCount, withAllPrimaries } from './census.ts';
 import { EnrolledSite } from './enrolled-site.ts';
 import type { Routes } from './failover-store.ts';
-import { controlCallMs, peerCommandMs, reportCallMs, reportValidMs, shortPeerLeaseMs } from './limits.ts';
+import {
+  consentWaitMs,
+  controlCallMs,
+  peerCommandMs,
+  policyPollMs,
+  reportCallMs,
+  reportValidMs,
+  shortPeerLeaseMs,
+} from './limits.ts';
 import { archiveRoute, cannotEnable, linkTo, observerName, probeObserver } from './observer-choice.ts';
 import type { ObserverRoute } from './observer-link.ts';
 import type { FailoverPorts, PeerLink } from './ports.ts';
@@ -73,6 +82,8 @@ const checked = report.extend({
   last: z.string().nullable(),
   /** Until 0.10: release 0.8 omits it. */
   servers: z.int().optional(),
+  /** The primaries there that its protection policy covers. Until 0.10: release 0.8 omits it. */
+  covered: z.int().default(0),
 });
 /** Each site has its own location of the archive. */
 const observerChoice = z.union([
@@ -111,6 +122,9 @@ function timersOf(
     ? { thresholdMs: autoFailoverThresholdMs.short, peerLeaseMs: shortPeerLeaseMs }
     : { thresholdMs: autoFailoverThresholdMs.defaultWithArchive };
 }
+
+const promisedBy = (takeovers: readonly (Takeover | null)[]): number =>
+  takeovers.reduce((sum, each) => sum + (each?.synchronous ?? 0) + (each?.bounded ?? 0), 0);
 
 function cannotDisable(site: EnrolledSite, note: string): ObError {
   const what = `disable automatic failover${note}`;
@@ -279,24 +293,25 @@ export class FailoverControl implements AutoFailoverOperations {
   }
 
   enableAutoFailover(request: EnableAutoFailover): Promise<AutoFailoverInfo> {
-    return this.#commands.run(() => this.#connectAndEnable(request));
+    return this.#commands.run(() => this.#connectAndEnable(request, consentWaitMs));
   }
 
   /** Keeps an enrolment that exists, whatever its settings are. */
   enableUnlessEnrolled(request: EnableAutoFailover): Promise<void> {
     return this.#commands.run(async () => {
-      if (this.#enabled === null) await this.#connectAndEnable(request);
+      if (this.#enabled === null) await this.#connectAndEnable(request, 0);
     });
   }
 
-  async #connectAndEnable(request: EnableAutoFailover): Promise<AutoFailoverInfo> {
+  /** Waits up to `policyWaitMs` for a new protection policy to reach the standbys. */
+  async #connectAndEnable(request: EnableAutoFailover, policyWaitMs: number): Promise<AutoFailoverInfo> {
     if (request.manual === true && request.observeOnly)
       throw cannotEnable('it cannot be both manual and observe-only', 'choose one of them');
     const choice = choiceOf(request);
     const routes = this.#routesOf(choice, this.#userOf(request.site));
     const peer = this.#ports.connectPeer(routes.user);
     try {
-      return await this.#enable(request, choice, routes, peer);
+      return await this.#enable(request, choice, routes, peer, this.#ports.clock.now() + policyWaitMs);
     } finally {
       peer.close();
     }
@@ -307,8 +322,9 @@ export class FailoverControl implements AutoFailoverOperations {
     choice: ObserverChoice,
     routes: Routes,
     peer: PeerLink,
+    policyDeadline: number,
   ): Promise<AutoFailoverInfo> {
-    const { site: own, random } = this.#ports;
+    const { site: own, random, clock } = this.#ports;
     const { others, planOnly } = request;
     const observer = encryptJson(this.#boxOf(routes.user), 'observer', choice);
     const usesArchive = choice === archiveAsObserver;
@@ -323,8 +339,13 @@ export class FailoverControl implements AutoFailoverOperations {
       id: random.uuid(),
       sites: [own, there.site],
     });
-    const { plan, takeover: incoming } = await this.#preview(there.site, others);
+    const { plan, takeover: incoming, covered } = await this.#preview(there.site, others, routes.user);
     const previews = { incoming, outgoing: there.takeover };
+    const isCovered = promisedBy([there.takeover]) >= covered && promisedBy([incoming]) >= there.covered;
+    if (!isCovered && request.manual !== true && clock.now() < policyDeadline) {
+      await sleep(clock, policyPollMs);
+      return this.#enable(request, choice, routes, peer, policyDeadline);
+    }
     const names = { own: own.name, other: there.site.name };
     const takeovers =
       request.manual === true ? [] : withAllPrimaries(previews, names, await this.#census(routes, plan));
@@ -351,8 +372,6 @@ export class FailoverControl implements AutoFailoverOperations {
     await this.#enrol(enrolment, last, routes);
     // The primaries promise their standbys only after the enrolment has begun. The command waits, for a
     // bounded time, until the report is as good as the preview, so that it shows no passing obstacles.
-    const promised = (all: readonly Takeover[]): number =>
-      all.reduce((sum, { synchronous, bounded }) => sum + synchronous + bounded, 0);
     let info = planned;
     await this.#site?.until(async () => {
       info = (await this.info()) ?? planned;
@@ -360,7 +379,7 @@ export class FailoverControl implements AutoFailoverOperations {
         ({ obstacles }, at) => obstacles.length > (takeovers[at]?.obstacles.length ?? 0),
       );
       const isOn = info.phase === 'on' && this.#site?.observed?.isEnforced === true;
-      return isOn && !isWaiting && promised(info.takeovers) >= promised(takeovers);
+      return isOn && !isWaiting && promisedBy(info.takeovers) >= promisedBy(takeovers);
     }, reportCallMs / 4);
     return info;
   }
@@ -409,8 +428,8 @@ export class FailoverControl implements AutoFailoverOperations {
       case 'check': {
         const servers = await this.#check(routesOf(request.observer));
         const last = this.#site?.core.state.enrolment.id ?? null;
-        const { takeover } = await this.#preview(request.from, request.others);
-        return { site: this.#ports.site, last, servers, takeover };
+        const { takeover, covered } = await this.#preview(request.from, request.others, user);
+        return { site: this.#ports.site, last, servers, takeover, covered };
       }
       case 'disable':
         if (site !== null) await this.#disable(false);
@@ -454,10 +473,15 @@ export class FailoverControl implements AutoFailoverOperations {
   async #preview(
     from: Site,
     others: Enrolment['others'],
-  ): Promise<{ readonly plan: FailoverPlan; readonly takeover: Takeover | null }> {
+    user: string,
+  ): Promise<{ readonly plan: FailoverPlan; readonly takeover: Takeover | null; readonly covered: number }> {
     const terms = { enrolment: { id: '', others, observeOnly: true }, peer: from.id };
-    const plan = planFailover(await this.#ports.store.rows(), terms, () => null);
-    return { plan, takeover: takeoverOf(plan, { from: from.name, to: this.#ports.site.name }) };
+    const { store, site, pairings } = this.#ports;
+    const rows = await store.rows();
+    const plan = planFailover(rows, terms, () => null);
+    const pairing = pairings().find(({ secret }) => secret !== null && userOf(secret) === user);
+    const takeover = takeoverOf(plan, { from: from.name, to: site.name });
+    return { plan, takeover, covered: coveredCount(rows, pairing) };
   }
 
   async #disable(force: boolean): Promise<void> {

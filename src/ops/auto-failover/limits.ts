@@ -16,6 +16,8 @@ export const peerCommandMs = 30_000;
 /** How long a command or a waiver waits for a grantor, and how often it looks. */
 export const consentWaitMs = 8_000;
 export const consentPollMs = 20;
+/** How often `enable` repeats its checks while a new protection policy comes into force. */
+export const policyPollMs = 1_000;
 /** The delay before retrying a failed sys tenant change or pass over the tenants. It doubles for a pass. */
 export const retryMs = 500;
 export const retryMsMax = 30_000;

@@ -1,12 +1,18 @@
 /** Says whether an automatic failover could happen now, and if not, why. Pure. */
-import { type AutoFailoverInfo, enableAgain, type Takeover } from '../../api/site/auto-failover-types.ts';
+import {
+  type AutoFailoverInfo,
+  awaitCatchUp,
+  enableAgain,
+  noStandbyProblem,
+  type Takeover,
+} from '../../api/site/auto-failover-types.ts';
 import type { SiteFinding } from '../../api/site/site-types.ts';
 import { unwritableObserver, withObserverFault } from '../../api/status/readiness.ts';
 import { ObError } from '../../base/errors.ts';
 import type { FailoverPlan } from '../../role/observer/eligibility.ts';
 import type { Answer, Enrolment, Instant } from '../../role/observer/protocol.ts';
 import type { Grantor, SiteCore } from '../../role/observer/site-core.ts';
-import { protectionOf, wantsStandby } from '../../role/protection/record.ts';
+import { pendingOf, protectionOf, wantsStandby } from '../../role/protection/record.ts';
 import type { RoleRow } from '../../role/row.ts';
 import { type Census, emptyCensus, expectedOf, leftBehindOf, stayingOf, withAllPrimaries } from './census.ts';
 
@@ -44,12 +50,13 @@ function remedyOf(row: RoleRow, { from, to }: Direction): string {
     : `See why with obstandby status ${row.tenant} at both sites.`;
 }
 
-function planObstacle(
-  { promote, stay: [first], isPossible }: FailoverPlan,
-  direction: Direction,
-): SiteFinding | null {
+function planObstacle({ promote, stay, isPossible }: FailoverPlan, direction: Direction): SiteFinding | null {
+  const [first] = stay;
   if (isPossible || first === undefined) return null;
   const example = `${first.row.tenant} would stay, because ${first.why}`;
+  const isCatchingUp = stay.every(({ row }) => row.fenced === null && pendingOf(protectionOf(row)));
+  if (isCatchingUp)
+    return finding(`${first.row.tenant} would stay, because its mode is not in force yet`, awaitCatchUp);
   const remedy = remedyOf(first.row, direction);
   return promote.length === 0
     ? finding(`no tenant of ${direction.from} can be promoted: ${example}`, remedy)
@@ -159,6 +166,19 @@ export function refusalOf({ core, name, heard, archive, now }: SiteView, plan: F
   return planObstacle(plan, { from: core.peer.name, to: name })?.problem ?? null;
 }
 
+/**
+ * For how long the other site has been silent, here and at the observer. A site that renews its lease here
+ * leaves no trace in an archive, so only the time since its last renewal is a silence there.
+ */
+export function silencesOf(
+  { core, archive, now }: SiteView,
+  other: Answer['other'],
+): { readonly silentMs: number; readonly observerSilentMs: number | null } {
+  const silentMs = core.peerSilentMs(now.at);
+  const most = archive === undefined ? Number.POSITIVE_INFINITY : silentMs;
+  return { silentMs, observerSilentMs: other === undefined ? null : Math.min(other.silentMs, most) };
+}
+
 const isReached = (heard: Answer | ObError | null): boolean =>
   heard !== null && !(heard instanceof ObError) && heard.outcome !== 'unknown';
 
@@ -188,9 +208,7 @@ export function infoOf(
   const unobserved = incoming === null ? observerObstacle(view) : null;
   if (unobserved !== null) findings.push(unobserved);
   if (findings.length + takeovers.length === 0 && enrolment.manual !== true)
-    findings.push(
-      finding('no tenant has a standby at the other site', 'See obstandby status for the pairing.'),
-    );
+    findings.push(finding(noStandbyProblem, 'See obstandby status for the pairing.'));
   const info: AutoFailoverInfo = {
     ...settingsOf(enrolment),
     site,

@@ -4,9 +4,17 @@ import type { TenantRecord } from '../../archive/catalogue/records.ts';
 import { failureOf, isSurvivable, ObError } from '../../base/errors.ts';
 import { within } from '../../platform/clock.ts';
 import { currentPin } from '../../platform/pinned-tls.ts';
+import { primarySiteText } from '../../role/row.ts';
 import { withoutExpiry } from '../../base/token-expiry.ts';
 import { planDestination, settingOf } from '../catalogue/destination-core.ts';
-import { type Copy, droppedRecord, type Entry, tenantOf, withoutMove } from '../catalogue/entries.ts';
+import {
+  type Copy,
+  droppedRecord,
+  type Entry,
+  primaryNameOf,
+  tenantOf,
+  withoutMove,
+} from '../catalogue/entries.ts';
 import { publishWaitMs } from '../catalogue/limits.ts';
 import { signUpScopeOf } from '../sign-up.ts';
 import { userOf } from '../site/pairing/credential.ts';
@@ -79,7 +87,10 @@ export class Departures {
     const entry = store.entry(info.incarnation);
     const record = tenantOf(entry);
     if (copy?.isPrimary !== true || entry?.isHeld !== true || record === undefined)
-      throw refused('it is not primary here', 'Run the command at the site of its primary');
+      throw refused(
+        'it is not primary here',
+        `Run the command at ${primarySiteText(primaryNameOf(store, entry, siteId))}`,
+      );
     if (copy.isChangingRole || info.writesRefused !== null)
       throw refused('it is closed, or in a role change', `See obstandby status ${name}`);
     const obstacle = await this.#obstacleOf(copy, null);
@@ -138,7 +149,9 @@ export class Departures {
 
   async advance(move: Departure, course: Course): Promise<Pace> {
     if (move.stage === 'ending') return this.#end(move, course);
-    const step = this.decide(move, await this.#look(move, course));
+    const view = await this.#look(move, course);
+    course.phase = Math.max(course.phase ?? 0, phaseOf(move, view));
+    const step = this.decide(move, view);
     if (step.kind === 'wait') return { waitsFor: step.detail };
     await this.perform(move, step);
     if (step.kind === 'finish') course.outcome = step.why;
@@ -273,6 +286,11 @@ export class Departures {
     await forgetMove(this.#ports, move);
     return 'rest';
   }
+}
+
+function phaseOf({ isOrdered }: Departure, { report, hasLeft }: DepartureView): number {
+  if (hasLeft) return 3;
+  return report?.stage === 'opened' || report?.stage === 'secured' ? 2 : Number(isOrdered);
 }
 
 const archiveOf = (copy: Copy | undefined): string | undefined =>

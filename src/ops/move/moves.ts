@@ -6,10 +6,11 @@ import type { MoveOperations, MoveOptions } from '../../api/site/move-operations
 import type { SiteFinding } from '../../api/site/site-types.ts';
 import type { Progress } from '../../api/tenant-types.ts';
 import { ObError } from '../../base/errors.ts';
+import { transitionMs } from '../../base/limits.ts';
 import { BackgroundWork } from '../../platform/background-work.ts';
 import { sleep } from '../../platform/clock.ts';
 import { Periodic } from '../../platform/periodic.ts';
-import { type Copy, movedAway } from '../catalogue/entries.ts';
+import { type Copy, isUnconfirmed, movedAway, tenantOf } from '../catalogue/entries.ts';
 import { userOf } from '../site/pairing/credential.ts';
 import { Arrivals } from './arrivals.ts';
 import { Departures } from './departures.ts';
@@ -23,7 +24,15 @@ import {
   moveOrders,
   opensTenant,
 } from './move-core.ts';
-import { amendMove, type Course, forgetMove, type MovePorts, moveRefused, setArriving } from './ports.ts';
+import {
+  amendMove,
+  type Course,
+  departurePhases,
+  forgetMove,
+  type MovePorts,
+  moveRefused,
+  setArriving,
+} from './ports.ts';
 
 /** What the credential of a move allows. `tenant` is null once it opens only `sys`. */
 export interface MoveAccess {
@@ -92,6 +101,23 @@ export class Moves {
     });
   }
 
+  /** The tenants whose moves are going well. The old site's partner knows of one only from the catalogue. */
+  get moving(): string[] {
+    const { store, clock } = this.#ports;
+    const isRunning = (move: Move): boolean =>
+      move.why === null &&
+      !['invited', 'cancelled', 'ending'].includes(move.stage) &&
+      clock.now() - this.#courseOf(move).heardAt < transitionMs &&
+      !this.#work.failures.has(move.id) &&
+      !this.#isStalled(move);
+    const own = new Set(this.#moves.map(({ incarnation }) => incarnation));
+    const leaving = store.copies.filter(({ incarnation }) => {
+      const entry = store.entry(incarnation);
+      return tenantOf(entry)?.movedTo !== undefined && !isUnconfirmed(entry) && !own.has(incarnation);
+    });
+    return [...this.#moves.filter(isRunning), ...leaving].map(({ name }) => name);
+  }
+
   accessOf(user: string): MoveAccess | undefined {
     const move = this.#moves.find(({ secret }) => userOf(secret) === user);
     if (move === undefined) return undefined;
@@ -148,18 +174,28 @@ export class Moves {
           `To begin one, run obstandby invite tenant ${name} at the other pair, and pass the result with --invitation-file`,
         );
       move = await this.#departures.begin(name, secret);
+      progress({ step: `begin the move to ${move.site}`, site: '', state: 'done', detail: '', ms: 0 });
     }
     const course = this.#courseOf(move);
     if (cancel)
       await amendMove(this.#ports, move, ({ why }) => ({ why: why ?? 'an operator has cancelled it' }));
     this.#wake(move);
     const startedAt = clock.now();
-    for (let reported = ''; course.outcome === undefined; await sleep(clock, movePollMs)) {
-      const ms = clock.now() - startedAt;
-      if (this.#isStopped || (ms >= moveStallMs && this.#isStalled(move))) throw this.#unfinished(move);
-      const detail = this.#detailOf(move);
-      if (detail !== reported) progress({ step: 'move', site: '', state: 'running', detail, ms });
-      reported = detail;
+    let reported = { phase: 0, since: startedAt, detail: '' };
+    for (; ; await sleep(clock, movePollMs)) {
+      const now = clock.now();
+      const phase = course.outcome === null ? departurePhases.length : (course.phase ?? 0);
+      for (const step of departurePhases.slice(reported.phase, phase)) {
+        progress({ step, site: '', state: 'done', detail: '', ms: now - reported.since });
+        reported = { phase, since: now, detail: '' };
+      }
+      if (course.outcome !== undefined) break;
+      if (this.#isStopped || (now - startedAt >= moveStallMs && this.#isStalled(move)))
+        throw this.#unfinished(move);
+      const [step = '', detail] = [departurePhases[phase], this.#detailOf(move)];
+      if (detail !== reported.detail)
+        progress({ step, site: '', state: 'running', detail, ms: now - reported.since });
+      reported.detail = detail;
     }
     if (course.outcome === null) return { site: move.site };
     throw new ObError('OBS_MOVE_ROLLED_BACK', { tenant: name, site: move.site, why: course.outcome });

@@ -24,6 +24,14 @@ export interface MovePorts extends CataloguePorts {
   readonly disconnect: (user: string) => Promise<void>;
 }
 
+/** The parts of a move, as its command reports them. */
+export const departurePhases = [
+  'copy the tenant',
+  'switch over',
+  'protect it at the new pair',
+  'remove the old copies',
+] as const;
+
 /** What a move is doing, in the memory of the root service. */
 export interface Course {
   detail: string;
@@ -32,6 +40,8 @@ export interface Course {
   /** When the other site last responded. */
   heardAt: number;
   failedCopies: number;
+  /** How many of `departurePhases` have ended. */
+  phase?: number;
   /** The tenant's settings, as the old site last sent them. */
   settings?: Settings | undefined;
   /** Set when a departure has ended: why it was rolled back, or null. */

@@ -14,11 +14,14 @@ function settledRole(info: TenantInfo): Role | null {
 }
 
 export function siteLookOf(status: SiteStatus): SiteLook {
-  const { causes = [], autoFailover, inProgress } = overviewOf(status, () => [], messageCausesMax);
+  const { causes = [], autoFailover, findings = [] } = overviewOf(status, () => [], messageCausesMax);
   return {
     time: status.time * 1_000,
     causes,
-    isInProgress: inProgress !== undefined,
+    // A copy or a move may take long, and hides no cause.
+    isInProgress: findings.some(
+      ({ transition }) => transition && transition !== 'copy' && transition !== 'move',
+    ),
     tenants: status.tenants.map(info => ({
       incarnation: info.incarnation,
       name: info.name,

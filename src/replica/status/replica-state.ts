@@ -280,6 +280,7 @@ function roleState(host: TenantHost, userTenant: UserTenant, leadership: TenantL
       appliedLsn: follower.appliedLsn,
       appliedScn: follower.appliedScn,
       ackedTime: follower.ackedTime,
+      ...(follower.isCopying && { isCopying: true }),
     })),
   };
   return { kind: 'leading', report, advice: advice && { ...advice, text: forGroup(advice.text, row) } };

@@ -46,6 +46,7 @@ export interface ClusterComponentsOptions extends ClusterNodeOptions {
   readonly site: () => SiteControl;
   readonly news: RootHandlersOptions['news'];
   readonly findings: RootHandlersOptions['findings'];
+  readonly moving: RootHandlersOptions['moving'];
   readonly autoFailover: () => AutoFailoverOperations;
   readonly groups: () => GroupControl;
   readonly moves: () => MoveOperations;

@@ -403,6 +403,7 @@ export class TenantComponents {
       findings: () => this.#services.findings(),
       autoFailover: () => this.failover.control(),
       groups: () => this.groups.control(),
+      moving: () => this.site.moves().moving,
       moves: () => this.site.moves().operations,
       probes: new WitnessProbes(this.host),
       tokens: this.tokens,

@@ -63,6 +63,7 @@ export class FollowerRegistry {
       appliedLsn: follower.appliedLsn,
       appliedScn: follower.appliedScn,
       ackedTime: follower.ackedTime,
+      ...(follower.ackedTime === null && follower.hold !== null && { isCopying: true }),
     }));
   }
 

@@ -87,6 +87,7 @@ export async function withoutCauses(
   sites: readonly Site[],
   change: () => Promise<unknown>,
   afterMs = 2_000,
+  everyMs = 20,
 ): Promise<Set<string>> {
   const [problems, shown] = [new Set<string>(), new Set<string>()];
   let endedAt = Number.POSITIVE_INFINITY;
@@ -97,7 +98,7 @@ export async function withoutCauses(
       if (page?.inProgress !== undefined) shown.add(page.inProgress);
       for (const step of page?.inProgress === undefined ? [] : page.nextSteps)
         problems.add(`${site.name}: ${step}`);
-      await scheduler.sleep(Math.max(20, (scheduler.now - endedAt) / 3));
+      await scheduler.sleep(Math.max(everyMs, (scheduler.now - endedAt) / 3));
     }
   };
   await Promise.all([change().finally(() => (endedAt = scheduler.now)), ...sites.map(watch)]);

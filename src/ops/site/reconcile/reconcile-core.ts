@@ -216,6 +216,8 @@ const withoutPrimary = ({ name, roleEpoch }: TenantInfo, { site }: Pairing): Sit
 /** Dates the findings of successive comparisons that name their cause. */
 export class FindingAges {
   #since = new Map<string, number>();
+  /** The time of the first comparison. What that found may be much older, so it gets no date. */
+  #firstAt: number | undefined;
 
   /**
    * Leaves out a missing primary until it has lasted: both sites are standbys during every switchover, and
@@ -223,13 +225,15 @@ export class FindingAges {
    */
   dated(findings: readonly SiteFinding[], now: number): SiteFinding[] {
     const before = this.#since;
+    this.#firstAt ??= now;
     this.#since = new Map();
     return findings.flatMap(finding => {
       if (finding.cause === undefined) return finding;
       const key = `${finding.cause} ${finding.subject}`;
       const since = before.get(key) ?? now;
       this.#since.set(key, since);
-      return finding.cause === 'no-primary' && now - since < noPrimaryMs * 1_000 ? [] : { ...finding, since };
+      if (finding.cause === 'no-primary' && now - since < noPrimaryMs * 1_000) return [];
+      return since === this.#firstAt ? finding : { ...finding, since };
     });
   }
 }

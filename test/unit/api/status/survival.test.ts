@@ -212,3 +212,11 @@ test("a site's answer is its worst tenant's, and has only the figures that hold 
   expect(mistake).toMatchObject({ verdict: 'yes', restorableFrom: 8e6, testedTime: null });
   expect(siteSurvival([])).toBeNull();
 });
+
+test.each([
+  ['in sync', {}],
+  ['cut off', { syncStatus: 'CHECK NETWORK', lag: unknownLag }],
+])('a site that only reads, and is %s, is advised neither more servers nor a failover', (_, state) => {
+  const answers = survival(standby(1, { source: 'SERVICE=a:1 USER=reader:1@t', ...state }), clusterInfo(1));
+  expect(JSON.stringify(answers)).not.toMatch(/zones|replicas|failover/);
+});

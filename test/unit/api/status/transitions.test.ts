@@ -4,7 +4,7 @@ import { assessSite, needsAction, progressText, siteAdvice } from '../../../../s
 import { transitionMs } from '../../../../src/base/limits.ts';
 import { witnessInfo } from '../../../../src/replica/leader/awaited-witnesses.ts';
 import { clusterInfo } from '../../../support/cluster-info.ts';
-import { down, failoverInfo, failoverInfos, failoverPlan } from '../../../support/failover-view.ts';
+import { down, failoverInfo, failoverInfos, failoverPlan, staying } from '../../../support/failover-view.ts';
 import { tenantInfo } from '../../../support/tenant-info.ts';
 
 const now = 1_000e6;
@@ -150,5 +150,49 @@ test('the restart check of a tenant without an archive is in progress for a boun
   expect(after(transitionMs - 1)).toEqual([]);
   expect(after(transitionMs)).toMatchObject([
     { severity: 'critical', problem: expect.stringMatching(/no response from the standbys$/) },
+  ]);
+});
+
+const follower = { site: 's3', connected: false, ackedLsn: 0, ackedTime: null };
+const unbacked = { archive: { state: 'DOING', fault: 'needs-backup', comment: 'no backup', dest: 's3://b' } };
+const moving = { moving: ['t1'] };
+
+test.each([
+  ['a primary whose new standby is being copied', { followers: [{ ...follower, isCopying: true }] }, {}],
+  ['a tenant that has arrived, before its first backup', { ...unbacked, roleChange: long }, moving],
+  ['one whose old copies are going', { followers: [follower] }, moving],
+])('%s raises no cause, however long it takes', (_, tenant, site) => {
+  expect(shown(tenant, site)).toMatchObject({ causes: [], inProgress: expect.any(String) });
+});
+
+test.each([
+  ['a copy that has ended without a standby', { followers: [follower] }, {}],
+  [
+    'a lost standby beside a copy',
+    { followers: [follower, { ...follower, site: 's4', isCopying: true }] },
+    {},
+  ],
+  ['a missing backup without a move', unbacked, {}],
+  ['a failing archive during a move', { archive: { ...unbacked.archive, fault: 'unavailable' } }, moving],
+  ['a full disk during a move', { writesRefused: 'the log disk is full' }, moving],
+])('%s is a cause', (_, tenant, site) => {
+  expect(shown(tenant, site).causes).toHaveLength(1);
+});
+
+test('a move excuses only the obstacles of automatic failover that its own tenant causes', () => {
+  const causesIf = name =>
+    shown(unbacked, { ...moving, autoFailover: failoverInfo({}, failoverPlan([], [staying(name, 'why')])) })
+      .causes;
+  expect([causesIf('t1').length, causesIf('t10').length]).toEqual([0, 1]);
+});
+
+test('a site that only reads is not advised to fail over when its source is lost', () => {
+  const reader = standby('CHECK NETWORK', { source: 'SERVICE=b:1 USER=reader:1@t1' });
+  const { causes } = shown(
+    { ...reader, ...step('source-failing', 'obstandby failover t1') },
+    { findings: [lost] },
+  );
+  expect(causes).toMatchObject([
+    { severity: 'warning', nextStep: 'Start oslo, or repair the network to it.' },
   ]);
 });

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import { isAutoFailoverReady } from '../../../../src/api/site/auto-failover-types.ts';
-import { infoOf, refusalOf, takeoverOf } from '../../../../src/ops/auto-failover/report.ts';
+import { autoFailoverText } from '../../../../src/cli/text/auto-failover-text.ts';
+import { infoOf, refusalOf, silencesOf, takeoverOf } from '../../../../src/ops/auto-failover/report.ts';
 import {
   down,
   failoverInfo,
@@ -136,4 +137,22 @@ test('a refusal names the first thing that prevents the failover', () => {
   expect(why({ observer: silent, state: { failedOverAt: justNow } })).toContain('too recent');
   expect(why({ observer: silent }, failoverPlan([], [staying('shop')]))).toContain('shop would stay');
   expect(why({ observer: silent })).toBeNull();
+});
+
+test('a site leaves no trace in the archive until it is cut off, so its silence there is no longer than here', () => {
+  const [silentMs, other] = [3_000, { silentMs: 274_900 }];
+  const view = { ...siteView(), core: { peerSilentMs: () => silentMs } };
+  expect(silencesOf(view, other)).toEqual({ silentMs, observerSilentMs: 274_900 });
+  expect(silencesOf({ ...view, archive: { doubt: null } }, other)).toEqual({
+    silentMs,
+    observerSilentMs: silentMs,
+  });
+});
+
+test('standbys that have yet to catch up with a new mode need no action', () => {
+  const protection = { mode: 'maximum-performance', pending: { mode: 'maximum-availability' } };
+  const info = failoverInfo({}, failoverPlan([], [staying('shop', 'why', { protection })]));
+  const text = [autoFailoverText(info, 'enabled')].flat(9).join('\n');
+  expect(text).toContain('enabled, and ready once the standbys have caught up.');
+  expect(text).not.toContain('obstandby status');
 });

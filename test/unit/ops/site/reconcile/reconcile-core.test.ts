@@ -149,3 +149,9 @@ test.each([
     Array(count).fill(expect.stringContaining('taken it over')),
   );
 });
+
+test('a site that was already silent at the first comparison has no known beginning', () => {
+  const [ages, found] = [new FindingAges(), [{ subject: 'oslo', cause: 'site' }]];
+  const at = (time, findings = found) => ages.dated(findings, time)[0]?.since;
+  expect([at(1), at(2), at(3, []), at(4), at(5)]).toEqual([undefined, undefined, undefined, 4, 4]);
+});
