@@ -86,7 +86,7 @@ function transfersAt(site: SiteInfo | null): Map<string, Transition> {
 
 const ofArrival: readonly (AdviceCode | undefined)[] = ['wait-for-backup', 'wait-for-pairing'];
 
-/** Null if anything is amiss with the tenant that its move, or the copy of a new standby, does not explain. */
+/** Null if the tenant has a symptom that its move, or the copy of a new standby, does not explain. */
 function transferOf(info: TenantInfo, isMoving: boolean, site: SiteInfo | null): Transition | null {
   const { name, followers, archive, standby, nextStep, nextStepCode } = info;
   const away = followers.filter(({ connected }) => !connected);

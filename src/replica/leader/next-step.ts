@@ -13,6 +13,7 @@ import { closedCopyStep } from '../../base/catalogue/site.ts';
 import { countText } from '../../base/quantities.ts';
 import { type Lsn, scnUnlimited } from '../../base/scalars.ts';
 import { shellWord } from '../../base/shell-word.ts';
+import { isReaderUser } from '../../codec/pinned-user.ts';
 import type { RoleView } from '../../role/core.ts';
 import { archiveToFence, notTriedYet } from '../../role/fencing/late-fence.ts';
 import { decidedOrder, isUnfinished, type RoleRow } from '../../role/row.ts';
@@ -331,9 +332,10 @@ function pullStep(situation: TenantSituation, source: SourceSituation): string |
     return `${sourceOptions(from ?? 'HOST:PORT', user)}${locationOption(source)}`;
   };
   const follow = (from: string | null): string => `obstandby standby source ${name} ${options(from)}`;
+  const isReader = isReaderUser(source.user?.split('@')[0] ?? '');
   const unreachable =
-    `The source is unreachable. If another site is now primary, follow it: ${follow(other)}; ` +
-    `if the primary is lost, promote this standby: obstandby failover ${name}`;
+    `The source is unreachable. If another site is now primary, follow it: ${follow(other)}` +
+    (isReader ? '' : `; if the primary is lost, promote this standby: obstandby failover ${name}`);
   switch (status) {
     // A standby that has fallen back on the archive stays NORMAL although nothing more arrives there.
     case 'NORMAL':
@@ -359,7 +361,8 @@ function pullStep(situation: TenantSituation, source: SourceSituation): string |
     case 'PRIMARY TENANT DROPPED':
       return (
         `The tenant no longer exists at the source. If another site is now primary, follow it: ${follow(other)}; ` +
-        `otherwise this may be the last copy of the data. To open it for writes: obstandby failover ${name} --force`
+        'otherwise this may be the last copy of the data.' +
+        (isReader ? '' : ` To open it for writes: obstandby failover ${name} --force`)
       );
     case 'STANDBY LOG NOT MATCH':
     case 'SOURCE HAS A GAP':

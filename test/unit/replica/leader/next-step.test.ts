@@ -237,3 +237,9 @@ test('only a restart check that nobody keeps waiting ends by itself', () => {
   expect(isConfirming(viewOf(primary, pending('restart check')))).toBe(true);
   expect(isConfirming(viewOf(primary, pending('rome')))).toBe(false);
 });
+
+test.each(['CHECK NETWORK', 'PRIMARY TENANT DROPPED'])('a reader in %s is advised no failover', status => {
+  const user = `reader:${'1'.repeat(16)}${`:${'2'.repeat(32)}`.repeat(2)}@orders`;
+  const source = { ...follows, user, status, silentMs: 60_000 };
+  expect(nextStep({ ...situation, view: viewOf(standby), source })).toMatch(/^(?!.*failover).*obstandby/);
+});

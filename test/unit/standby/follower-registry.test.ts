@@ -1,0 +1,20 @@
+import { expect, test } from 'vitest';
+import { FollowerRegistry } from '../../../src/standby/network/follower-registry.ts';
+import { ManualClock } from '../../support/manual-clock.ts';
+
+const peer = { site: 's2', localTenant: 'shop', address: 'b:1', user: 'root' };
+const log = { hold: () => ({ release() {} }), onCommitted: () => () => {} };
+
+test('a standby is being copied from its snapshot until it subscribes, or the copy is given up', () => {
+  const registry = new FollowerRegistry(new ManualClock(), () => 1_000);
+  const isCopying = () => registry.view()[0].isCopying;
+  const hold = registry.holdForSnapshot(peer, log, 0);
+  expect(isCopying()).toBe(true);
+  hold.release();
+  expect(isCopying()).toBeUndefined();
+  registry.holdForSnapshot(peer, log, 0);
+  const session = { refresh() {} };
+  registry.subscribed(peer, session, log, { lsn: 0, scn: 0 });
+  registry.left(peer, session);
+  expect(isCopying()).toBeUndefined();
+});
