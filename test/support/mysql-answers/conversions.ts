@@ -71,6 +71,7 @@ export const conversionCases: Cases = {
     ["SELECT id FROM t WHERE g = '0.3' AND 0.3e0 = g AND IF(g <= '0.3', 1, 0)", '1'],
     ["SELECT id, g > 0 FROM t WHERE g = @d OR g = @p OR IFNULL(g, 0) = '0.3' OR g IN ('0.3', 7)", ''],
     ["SELECT MAX(g) = 0.3, MAX(g) = '0.3', MAX(g) = @d, MAX(g) > @d FROM t", '1,0,0,1'],
+    ['SELECT id FROM t WHERE CASE g WHEN 0.3 THEN 1 END OR FIELD(g, 0.3)', ''],
     ["DELETE FROM t WHERE g = '0.3'", 1],
   ],
   'a JSON column keeps the zeros of a DECIMAL, and none of a text': [
@@ -107,6 +108,7 @@ export const conversionCases: Cases = {
     'UPDATE t SET j = JSON_ARRAY(p * 2, p - p, p + p, p + -p, p * 0 + 1, p % 1.5, IFNULL(p, 0)), s = p * 0.5',
     ['SELECT j, s FROM t WHERE id = 1', '[3.00, 0, 3.00, 0, 1, 0, 1.50],0.750'],
     ['SELECT j, s FROM t WHERE id = 2', '[0, 0, 0.00, 0.00, 1, 0, 0.00],0'],
+    ['SELECT JSON_ARRAY(ABS(p * 0), -p) FROM t WHERE id = 1', '[0, -1.50]'],
     "UPDATE t SET s = COALESCE(p, 0.5), j = JSON_OBJECT('p', IFNULL(p, 0))",
     ['SELECT j, s FROM t WHERE id <> 2 ORDER BY id', '{"p": 1.50},1.50|{"p": 0},0.5'],
   ],
@@ -265,6 +267,14 @@ export const conversionCases: Cases = {
     'CREATE TABLE t (n INT)',
     ['CREATE VIEW v AS SELECT n FROM absent', { errno: 1146 }],
     ['CREATE VIEW v AS SELECT absent FROM t', { errno: 1054 }],
+  ],
+  'ONLY_FULL_GROUP_BY applies to the columns that a subquery reads': [
+    'CREATE TABLE t (id INT PRIMARY KEY, k INT); INSERT INTO t VALUES (1, 5), (2, 5); SET sql_mode = DEFAULT',
+    ['SELECT (SELECT COUNT(*) FROM t AS o WHERE o.id < t.id) FROM t GROUP BY k', { errno: 1055 }],
+    ['SELECT COUNT(*), EXISTS (SELECT 1 FROM t AS o WHERE o.id < t.id) FROM t', { errno: 1140 }],
+    ['SELECT (SELECT COUNT(*) FROM t AS o WHERE o.k = t.k) FROM t GROUP BY k', '2'],
+    ['SELECT (SELECT COUNT(*) FROM t AS o WHERE o.k = t.k) FROM t GROUP BY id', '2|2'],
+    ['SELECT (SELECT COUNT(*) FROM t AS o WHERE o.k = t.k) AS n, COUNT(*) FROM t GROUP BY n', '2,2'],
   ],
   'the year 0 has four digits': [
     'CREATE TABLE t (y YEAR); INSERT INTO t VALUES (0)',

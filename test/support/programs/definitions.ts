@@ -43,9 +43,10 @@ export const definitionRules: Rules = {
   generatedId: alternatives('SERIAL ¦ INT AUTO_INCREMENT KEY ¦ INT UNSIGNED AUTO_INCREMENT PRIMARY KEY'),
   action: alternatives('CASCADE ¦ CASCADE ¦ SET NULL ¦ SET NULL ¦ RESTRICT ¦ NO ACTION'),
   stored: alternatives('STORED ¦ VIRTUAL ¦'),
+  // A query may group by `g`, so that is no clock.
   extraOfT: alternatives(`
     g INT ¦ g DECIMAL(14,2) AS (p * k) {stored} ¦ g BIGINT GENERATED ALWAYS AS (i + k) {stored} ¦ g VARCHAR(30) AS (CONCAT(ci, '-', k)) {stored} ¦
-    g {momentType} DEFAULT '2001-06-01' ON UPDATE CURRENT_TIMESTAMP ¦ g DATETIME ON UPDATE NOW() ¦ CONSTRAINT small CHECK (k < 11) ENFORCED`),
+    stamp {momentType} DEFAULT '2001-06-01' ON UPDATE CURRENT_TIMESTAMP ¦ stamp DATETIME ON UPDATE NOW() ¦ CONSTRAINT small CHECK (k < 11) ENFORCED`),
   keyOfT: alternatives(`
     KEY (k) ¦ KEY (s) ¦ INDEX (ci) ¦ KEY (ci(2), k DESC) ¦ KEY USING BTREE (p ASC) VISIBLE ¦ KEY (dt) USING HASH COMMENT 'c' ¦ KEY (e, d) ¦ KEY (tm) ¦
     KEY (x(3)) ¦ KEY ((i + k))`),
@@ -112,7 +113,7 @@ export const definitionRules: Rules = {
     ENGINE = InnoDB ¦ FORCE ¦ DISABLE KEYS ¦ ENABLE KEYS ¦ ALGORITHM = COPY, LOCK = SHARED`),
   changeOfT: alternatives(`
     MODIFY p {priceType} {position} ¦ MODIFY i {intType} ¦ MODIFY dt {momentType} ¦ MODIFY ci VARCHAR(12) COLLATE {caselessCollation} ¦ ADD {keyOfT} ¦
-    ADD CHECK («{condition}») ¦ ADD CONSTRAINT small CHECK (k < 11) ¦ DROP CHECK small ¦ DROP CONSTRAINT small ¦ DROP COLUMN g ¦ DROP y ¦
+    ADD CHECK («{condition}») ¦ ADD CONSTRAINT small CHECK (k < 11) ¦ DROP CHECK small ¦ DROP CONSTRAINT small ¦ DROP COLUMN g ¦ DROP stamp ¦ DROP y ¦
     ADD y BIGINT AS («{int}») {stored} ¦ ADD y DECIMAL(14,3) AS («{exact}») {stored} ¦ ADD y VARCHAR(200) AS («{shown}») {stored} ¦ ADD y INT DEFAULT 5 {position}`),
   change: alternatives(`
     ALTER TABLE m {changeOfM} ¦ ALTER TABLE m {changeOfM} ¶ {fillM} ¦ ALTER TABLE m {changeOfM} ¶ INSERT INTO m () VALUES () ¦ ALTER TABLE t {changeOfT} ¦

@@ -74,6 +74,8 @@ test.each([
     `CREATE TABLE u (id INT PRIMARY KEY, n INT DEFAULT 7, at DATETIME ON UPDATE NOW()); CREATE TRIGGER b BEFORE UPDATE ON u FOR EACH ROW SET NEW.n = OLD.n; INSERT INTO u (id, n) VALUES (1, NULL); ${write}`,
     'without a default',
   ]),
+  ['UPDATE t SET j = JSON_ARRAY(IF(id, id * 0.5, 0.5))', 'ROUND'],
+  ['UPDATE t SET a = y; UPDATE t SET y = 0; UPDATE t SET a = y', 'use CONCAT'],
   ['UPDATE t SET j = id', 'CAST'],
   ['UPDATE t SET d = tm', 'CAST'],
   ['UPDATE t SET p = d', 'CAST'],

@@ -43,6 +43,14 @@ const equalitiesIn = (condition: Value): (readonly Value[])[] => {
 const itemValues = ({ items }: Select): Value[] =>
   items.flatMap(item => (item.kind === 'value' ? item.value : item.values));
 
+/** The values of a subquery that may read the query around it. */
+function valuesIn(body: QueryBody): Value[] {
+  if (body.kind === 'compound') return body.members.flatMap(valuesIn);
+  if (body.kind !== 'select') return body.kind === 'nested' ? valuesIn(body.query.body) : body.rows.flat();
+  const joins = partsOf(body.from).map(part => (part.kind === 'join' ? part.on : null));
+  return [...itemValues(body), body.where, body.having, ...joins].filter(value => value !== null);
+}
+
 class Dependencies {
   readonly #all: Dependency[] = [];
   readonly #numbers = new Map<Source, number>();
@@ -68,7 +76,8 @@ class Dependencies {
   fieldsIn(value: Value, grouped?: ReadonlySet<Id>): Field[] {
     if (value.kind === 'column') return value.field === undefined ? [] : [value.field];
     if (isAggregate(value) || isCall(value, 'any_value') || grouped?.has(this.id(value)) === true) return [];
-    return childrenOf(value).flatMap(child => this.fieldsIn(child, grouped));
+    const inner = value.kind === 'query' ? valuesIn(value.query.body) : childrenOf(value);
+    return inner.flatMap(child => this.fieldsIn(child, grouped));
   }
 
   /** Adds what the tables and conditions of a query imply. A column of an outer query is a constant. */

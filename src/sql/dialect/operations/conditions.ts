@@ -180,17 +180,21 @@ const comparison = custom(
   },
 );
 
-/** BETWEEN, CASE and FIELD compare a document as a number among numbers, and otherwise as its text. */
-function withoutDocuments(printer: Printer, operands: Operands): Operands {
+/**
+ * BETWEEN, CASE and FIELD compare a document as a number among numbers, and otherwise as its text. They
+ * compare all digits of a FLOAT(M,D).
+ */
+function asPlainValues(printer: Printer, operands: Operands): Operands {
   if (printer.binder.options.shapeOf === undefined) return operands;
   const areNumbers = operands.some(({ type }) => isNumeric(type) || type.holds === 'decimal');
+  if (operands.some(({ type }) => type.name === 'scaled float')) printer.approximates();
   if (areNumbers && printer.isPortable) return operands;
   const convert = (value: Value): Value =>
     areNumbers
       ? printedValue(asNumber(printer, value), someNumber(0))
       : printedValue(asText(printer, value), textType(Number.NaN, { name: 'binary', origin: 'column' }));
   return operands.map(value =>
-    value.type.kind === 'json' ? convert(value) : value,
+    value.type.kind === 'json' || value.type.name === 'scaled float' ? convert(value) : value,
   ) as readonly Value[] as Operands;
 }
 
@@ -199,7 +203,7 @@ function between({ args: [value, low, high], isCondition }: Call, printer: Print
     return infix(compare(printer, value, '>=', low), 'AND', compare(printer, value, '<=', high), rank.and);
   const [tested, ...bounds] = comparable(
     printer,
-    withoutDocuments(printer, asIndexed(printer, [value, low, high])),
+    asPlainValues(printer, asIndexed(printer, [value, low, high])),
     false,
   ).map(each => bare(each, rank.order));
   const exact = printer.indexes.withUnquotedRanges(
@@ -324,7 +328,7 @@ function caseTests(printer: Printer, operand: Value, whens: readonly Value[]): r
   const isTime = operand.kind === 'call' && operand.type.kind === 'time';
   const tested = isTime ? printedValue(printer.value(operand), operand.type) : operand;
   const compared = (values: readonly Value[]): readonly Fragment[] =>
-    comparable(printer, withoutDocuments(printer, [tested, ...values]), true);
+    comparable(printer, asPlainValues(printer, [tested, ...values]), true);
   if (new Set(whens.map(when => comparisonClass(operand, when))).size === 1) return compared(whens);
   return [null, ...whens.map(when => joined(compared([when]), ' = '))];
 }
@@ -416,7 +420,7 @@ function nullIf({ args: [value, other] }: Call, printer: Printer): Fragment {
 }
 
 function field({ args }: Call, printer: Printer): Fragment {
-  const [value, ...choices] = comparable(printer, withoutDocuments(printer, args), true);
+  const [value, ...choices] = comparable(printer, asPlainValues(printer, args), true);
   return sql`CASE ${value ?? []}${choices.map((choice, at) => sql` WHEN ${choice} THEN ${at + 1}`)} ELSE 0 END`;
 }
 

@@ -269,7 +269,8 @@ export const asJsonValue: Convert = (printer, value) => {
   if (isBoolean(value) || isCall(value, 'strcmp'))
     return sql`json(CASE abs(${printer.value(value)}) WHEN 1 THEN 'true' WHEN 0 THEN 'false' END)`;
   if (type.kind === 'decimal') return called('json', asText(printer, value));
-  if (type.kind === 'double') return sql`CAST(${asNumber(printer, value)} AS REAL)`;
+  if (type.kind === 'double' || (type.scale > 0 && isDouble(value)))
+    return sql`CAST(${asNumber(printer, value)} AS REAL)`;
   return isTemporal(type) && type.kind !== 'date'
     ? widened(printer.value(value), type, 6)
     : settled(printer, value);

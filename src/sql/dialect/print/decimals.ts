@@ -89,6 +89,8 @@ export function storedAverage(printer: Printer, value: Value): Fragment | null {
 export const decimalText = (value: Fragment, scale: number): Fragment =>
   sql`iif(${value} IS NULL, NULL, printf('%.${scale}f', ${value}))`;
 
+export const isArithmetic = (value: Value): boolean => isCall(value, '+', '-', '*', '%');
+
 /** The scale of the value, not of its type: a choice has that of the chosen, and a computed zero has none. */
 function ownScale(printer: Printer, value: Value): Fragment {
   const { type } = value;
@@ -99,7 +101,8 @@ function ownScale(printer: Printer, value: Value): Fragment {
     );
     return called('coalesce', ...choices, '0');
   }
-  if (isCall(value, '+', '-', '*', '%')) {
+  if (isCall(value, 'abs', 'negate')) return ownScale(printer, value.args[0]);
+  if (value.kind === 'call' && isArithmetic(value)) {
     const [left = [], right = []] = value.args.map(arg => ownScale(printer, arg));
     const cancels = isCall(value, '+') ? sql` AND (${printer.value(value.args[0])}) <> 0` : [];
     const scale = isCall(value, '*')
@@ -107,7 +110,9 @@ function ownScale(printer: Printer, value: Value): Fragment {
       : called('max', left, right);
     return sql`iif(${printer.value(value)} = 0${cancels}, 0, ${scale})`;
   }
-  if (type.hasMixedScales === true && printer.binder.options.isWrite === true)
+  const isChoice = isCall(value, 'if', 'case when', 'case of', 'greatest', 'least', 'nullif');
+  const mayVary = type.hasMixedScales === true || (isChoice && value.args.some(isArithmetic));
+  if (mayVary && printer.binder.options.isWrite === true)
     printer.binder.statement.differs(
       'a choice among decimals is stored with the digits of the longest',
       'ROUND it to the digits that you want',

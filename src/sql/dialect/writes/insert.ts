@@ -24,6 +24,7 @@ import {
   sql,
   textOf,
 } from '../print/fragment.ts';
+import { isArithmetic } from '../print/decimals.ts';
 import type { Printer } from '../print/printer.ts';
 import { columnsOf, printQuery, reading } from '../print/queries.ts';
 import { raising } from '../print/type-checks.ts';
@@ -233,9 +234,7 @@ function queriedRows(
     if (value === undefined) return column;
     if (isCall(value, 'avg')) return { ...column, type: value.type };
     // The scale of a zero depends on how it was computed.
-    return isCall(value, '+', '-', '*', '%')
-      ? { ...column, type: { ...column.type, hasMixedScales: true } }
-      : column;
+    return isArithmetic(value) ? { ...column, type: { ...column.type, hasMixedScales: true } } : column;
   });
   const values = destinations.map((destination, at) => {
     const value = convertedValue(

@@ -47,12 +47,13 @@ import {
   unquoted,
 } from '../print/conversions.ts';
 import { storedDigits } from '../print/decimals.ts';
-import { called, type Fragment, quoteBytes, quoteCell, quoteText } from '../print/fragment.ts';
+import { called, type Fragment, quoteBytes, quoteCell, quoteText, sql } from '../print/fragment.ts';
 import { lenientValue } from '../print/lenient-columns.ts';
 import type { Printer } from '../print/printer.ts';
 import { withoutZeroDateInTrigger } from '../print/type-checks.ts';
 import { implicitDefault } from '../schema/column-definition.ts';
 import { refuseScaledResult, withCheckedBytes } from '../differences/operands.ts';
+import { refusing } from '../differences/row-checks.ts';
 import { isOff } from './fired-triggers.ts';
 import { vec0Value } from './vec0-values.ts';
 
@@ -269,6 +270,11 @@ function forType(printer: Printer, value: Value, to: ValueType): Fragment {
       );
     if (type.kind === 'decimal' && type.scale > 0 && (value.kind === 'call' || type.hasMixedScales === true))
       return storedDigits(printer, value);
+    const isInTrigger = printer.binder.options.triggerTable !== undefined;
+    if (type.name === 'year' && (isInTrigger || printer.binder.statement.refusesDifferences)) {
+      const refused = refusing('the year 0 is stored as text with four digits', 'use CONCAT', isInTrigger);
+      return sql`iif(${printer.value(value)} = 0, ${refused}, ${printer.value(value)})`;
+    }
     const given = isFloat ? printed(asNumber(printer, value), double) : value;
     return asText(printer, kind === 'blob' ? withCheckedBytes(printer.binder, given) : given);
   }
