@@ -5,14 +5,15 @@
  * Reading is lazy: bytes after the requested packet stay unparsed, because after an SSL request they belong
  * to TLS.
  */
-import type { Socket } from 'node:net';
+import { Socket } from 'node:net';
 import { type SecureContext, TLSSocket } from 'node:tls';
 import { assert } from '../base/assert.ts';
 import { answerBacklogBytesMax, answerStallMsMax, pipelinedBytesMax } from '../base/limits.ts';
 import type { Clock } from '../platform/clock.ts';
+import { SharedStream } from '../platform/multiplexer.ts';
 import { Periodic } from '../platform/periodic.ts';
 import type { SocketEnds } from '../platform/socket-owner.ts';
-import { onChunk, stopReading } from '../platform/socket-reading.ts';
+import { type ByteSocket, onChunk, stopReading } from '../platform/socket-reading.ts';
 import { type Packet, PacketReader } from './packet-reader.ts';
 
 const answerPieceBytes = 1_048_576;
@@ -26,7 +27,7 @@ export class PacketChannel {
   readonly #clock: Clock;
   readonly #reader: PacketReader;
   readonly #onClose: () => void;
-  #socket: Socket;
+  #socket: Socket | SharedStream;
   #waiter: Waiter | undefined;
   #closed = false;
   #ended = false;
@@ -34,28 +35,34 @@ export class PacketChannel {
   #receivedBytes = 0;
 
   /** `onClose` is called once when the socket closes, whichever side closed it. */
-  constructor(socket: Socket, options: { payloadBytesMax: number; clock: Clock; onClose: () => void }) {
+  constructor(
+    socket: Socket | SharedStream,
+    options: { payloadBytesMax: number; clock: Clock; onClose: () => void },
+  ) {
     this.#socket = socket;
     this.#clock = options.clock;
     this.#onClose = options.onClose;
     this.#reader = new PacketReader(options.payloadBytesMax);
-    socket.setNoDelay(true);
-    socket.setKeepAlive(true, 60_000);
+    if (socket instanceof Socket) socket.setNoDelay(true).setKeepAlive(true, 60_000);
     this.#watch(socket);
     socket.resume();
   }
 
   get remoteAddress(): string {
-    return this.#socket.remoteAddress ?? 'unknown';
+    return this.#addressed.remoteAddress ?? 'unknown';
   }
 
   get ends(): SocketEnds {
-    const { localAddress, localPort, remoteAddress, remotePort } = this.#socket;
+    const { localAddress, localPort, remoteAddress, remotePort } = this.#addressed;
     return { localAddress, localPort, remoteAddress, remotePort };
   }
 
+  get #addressed(): Socket | SocketEnds {
+    return this.#socket instanceof SharedStream ? this.#socket.ends : this.#socket;
+  }
+
   get encrypted(): boolean {
-    return this.#socket instanceof TLSSocket;
+    return this.#socket instanceof TLSSocket || this.#socket instanceof SharedStream;
   }
 
   get closed(): boolean {
@@ -73,6 +80,11 @@ export class PacketChannel {
 
   set payloadBytesMax(bytes: number) {
     this.#reader.payloadBytesMax = bytes;
+  }
+
+  /** A proxy has authenticated. If its connection is shared, it may open more streams there. */
+  trustProxy(): void {
+    if (this.#socket instanceof SharedStream) this.#socket.trust();
   }
 
   /** The next packet; undefined when the client is gone. Throws what `PacketReader.next` throws. */
@@ -123,7 +135,10 @@ export class PacketChannel {
    * buffered, or if the socket could not be stopped and was closed instead.
    */
   detach(): Socket | undefined {
-    assert(!this.encrypted && !this.closed, 'only an open plain socket can change its owner');
+    assert(
+      this.#socket instanceof Socket && !this.encrypted && !this.closed,
+      'only an open plain socket can change its owner',
+    );
     if (this.#reader.bufferedBytes + this.#socket.readableLength + this.#socket.writableLength > 0)
       return undefined;
     this.#ended = true;
@@ -135,6 +150,7 @@ export class PacketChannel {
   /** Answers the SSL request just read: everything from the next byte on is TLS. */
   startTls(secureContext: SecureContext): void {
     const plain = this.#socket;
+    assert(plain instanceof Socket, 'a shared connection has TLS already');
     // The client may have sent its ClientHello in the same segment. The socket must stand still before those
     // bytes are put back, or they are delivered to nobody.
     plain.pause();
@@ -148,7 +164,7 @@ export class PacketChannel {
     this.#watch(secure);
   }
 
-  #watch(socket: Socket): void {
+  #watch(socket: ByteSocket): void {
     onChunk(socket, chunk => this.#received(chunk));
     // A broken connection is an ordinary end; `close` follows.
     socket.on('error', () => socket.destroy());
@@ -199,7 +215,7 @@ export class PacketChannel {
 
   #drained(): Promise<void> {
     return new Promise(resolve => {
-      const socket = this.#socket;
+      const socket: ByteSocket = this.#socket;
       let waiting = socket.writableLength;
       const done = () => {
         stallCheck.stop();

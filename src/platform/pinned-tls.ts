@@ -15,8 +15,11 @@ import {
 import type { NetAddress } from '../base/address.ts';
 import { pinOf } from './pinned-key.ts';
 
-/** The ALPN names by which a proxy reaches SQL and the config server at a site's peer port. */
-export type PeerService = 'obstandby-sql' | 'obstandby-routes';
+/**
+ * The ALPN names by which a proxy reaches a site's peer port: for SQL connections that share one TLS
+ * connection (`multiplexer.ts`), for a single one, and for the config server.
+ */
+export type PeerService = 'obstandby-sessions' | 'obstandby-sql' | 'obstandby-routes';
 
 let successors: Readonly<Record<string, string>> = {};
 
@@ -53,15 +56,16 @@ let secureContext: SecureContext | undefined;
 export function connectService(
   address: NetAddress,
   pin: string,
-  service: PeerService,
+  offered: PeerService | readonly PeerService[],
   onVerified: (socket: TLSSocket) => void,
 ): TLSSocket {
   const pins = [currentPin(pin)];
+  const services = [offered].flat();
   const pinned = pinnedOptions(pins);
   secureContext ??= createSecureContext(pinned);
-  const socket = connect({ ...address, ...pinned, secureContext, ALPNProtocols: [service] }, () => {
+  const socket = connect({ ...address, ...pinned, secureContext, ALPNProtocols: services }, () => {
     if (!hasPin(socket, pins)) socket.destroy(new Error(wrongKeyText));
-    else if (socket.alpnProtocol !== service)
+    else if (!services.some(service => service === socket.alpnProtocol))
       socket.destroy(new Error('it does not serve proxies at the peer port'));
     else onVerified(socket);
   });

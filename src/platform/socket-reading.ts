@@ -4,6 +4,18 @@
  */
 import type { OnReadOpts, Socket } from 'node:net';
 
+/** What a socket has in common with a stream of a shared connection (`multiplexer.ts`). */
+export interface ByteSocket extends NodeJS.EventEmitter {
+  readonly writableLength: number;
+  read?(size: 0): unknown;
+  write(bytes: Buffer): unknown;
+  end(): unknown;
+  end(bytes: Buffer, onEnded?: () => void): unknown;
+  destroy(): unknown;
+  pause(): unknown;
+  resume(): unknown;
+}
+
 /**
  * Calls `listener` with each chunk, as a listener of `data`; pausing and resuming work as ever.
  *
@@ -11,9 +23,9 @@ import type { OnReadOpts, Socket } from 'node:net';
  * tick costs a third of what the stream does for a little chunk; `read(0)`, which takes nothing, asks at
  * once.
  */
-export function onChunk(socket: Socket, listener: (chunk: Buffer) => void): void {
+export function onChunk(socket: ByteSocket, listener: (chunk: Buffer) => void): void {
   socket.on('data', (chunk: Buffer) => {
-    socket.read(0);
+    socket.read?.(0);
     listener(chunk);
   });
 }

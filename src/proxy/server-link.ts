@@ -2,8 +2,10 @@
  * One connection from the proxy to a server: logs in as a proxy, then sends one command at a time and passes
  * the frames of its response to the owner. Whatever goes wrong, the link closes and says why; nothing here
  * throws.
+ *
+ * At a peer port, a session's link is a stream of a shared connection. A probe always has its own connection.
  */
-import { connect, type Socket } from 'node:net';
+import { connect, Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
 import { netAddress } from '../base/address.ts';
 import { assert } from '../base/assert.ts';
@@ -32,9 +34,11 @@ import {
   signClaim,
   tokenProofOf,
 } from '../mysql/proxy-login.ts';
+import { SharedStream } from '../platform/multiplexer.ts';
 import { type ClientTls, tlsNames } from '../platform/net.ts';
 import { connectService } from '../platform/pinned-tls.ts';
-import { copyingTo, onChunk } from '../platform/socket-reading.ts';
+import { type ByteSocket, copyingTo, onChunk } from '../platform/socket-reading.ts';
+import type { SharedConnections, StreamUser } from './shared-connections.ts';
 
 export interface LinkOptions {
   /** The proxy keys, by site id, or by `site id/identity` for the key of one tenant. */
@@ -43,6 +47,7 @@ export interface LinkOptions {
   readonly tokenHashes?: ReadonlyMap<string, string>;
   /** If set, every link uses TLS. */
   readonly serverTls: ClientTls | null;
+  readonly sharedConnections: SharedConnections;
   readonly writer: PacketWriter;
 }
 
@@ -75,7 +80,7 @@ export type Outcome =
 export const isSuccess = (outcome: Outcome): boolean =>
   outcome.kind === 'answered' && (outcome.flags & frameFlag.failed) === 0;
 
-export class ServerLink implements FrameSink {
+export class ServerLink implements FrameSink, StreamUser {
   readonly member: Member;
   /** The server's limit, which is known after the login. */
   statementBytesMax = 0;
@@ -89,7 +94,7 @@ export class ServerLink implements FrameSink {
   readonly statements = new Map<number, Uint8Array>();
   readonly #owner: LinkOwner;
   readonly #frames = new FrameReader(this);
-  #socket: Socket | undefined;
+  #socket: ByteSocket | undefined;
   /** Receives the bytes that precede the first frame. */
   #handshake: ((chunk: Buffer) => void) | undefined;
   #settle: ((outcome: Outcome) => void) | undefined;
@@ -147,12 +152,21 @@ export class ServerLink implements FrameSink {
       const address = { ...netAddress(this.member.address), noDelay: true, keepAlive: true };
       const received = (chunk: Buffer): void => this.#received(chunk);
       const { pin } = this.member;
-      if (pin !== undefined)
-        this.#watch(connectService(address, pin, 'obstandby-sql', socket => onChunk(socket, received)));
-      else if (options.serverTls === null) this.#watch(connect({ ...address, onread: copyingTo(received) }));
-      else this.#watch(connect(address).on('data', received));
+      if (pin === undefined) {
+        if (options.serverTls === null) this.#watch(connect({ ...address, onread: copyingTo(received) }));
+        else this.#watch(connect(address).on('data', received));
+      } else if (client.purpose === 'probe') {
+        const socket = connectService(address, pin, 'obstandby-sql', () => onChunk(socket, received));
+        // What has ended the probe's connection may have ended the sessions' too, or nobody needs the server.
+        this.#watch(socket.on('close', () => options.sharedConnections.retire(this.member)));
+      } else options.sharedConnections.connect(this.member, pin, this);
     });
     return outcome;
+  }
+
+  connected(socket: ByteSocket): void {
+    onChunk(socket, chunk => this.#received(chunk));
+    this.#watch(socket);
   }
 
   /** `bytes` end with the one command that has a response. */
@@ -225,7 +239,8 @@ export class ServerLink implements FrameSink {
       this.send(writer.take());
     };
     const plain = this.#socket;
-    if (serverTls === null || this.member.pin !== undefined || plain === undefined) return sendLogin(1);
+    if (serverTls === null || this.member.pin !== undefined || !(plain instanceof Socket))
+      return sendLogin(1);
     if (!offersTls) return this.close('the server does not offer TLS');
     encodeSslRequest(writer.start(1));
     this.send(writer.take());
@@ -245,12 +260,13 @@ export class ServerLink implements FrameSink {
     if (payload[0] !== 0) return this.close('the server is too old for this proxy; upgrade it');
     Object.assign(this, decodeProxyAccepted(payload));
     this.#handshake = undefined;
+    if (this.#socket instanceof SharedStream) this.#socket.trust();
     this.#frames.push(rest);
   }
 
-  #watch(socket: Socket): void {
+  #watch(socket: ByteSocket): void {
     this.#socket = socket;
-    socket.on('error', error => this.close(error.message));
+    socket.on('error', (error: Error) => this.close(error.message));
     socket.on('end', () => this.close('the server closed the connection'));
     socket.on('close', () => this.close('the connection was closed'));
   }

@@ -35,6 +35,7 @@ import { isUnrelated, lacksPair, type Pairs } from './pairs-core.ts';
 import type { RoutedSession } from './routed-session.ts';
 import type { SessionOptions } from './session-types.ts';
 import { newCounters, type ProxyCounters, type ProxySettings } from './settings.ts';
+import { SharedConnections } from './shared-connections.ts';
 import { blocklistOf, type Shown, type ShownRows, showProxy } from './show-proxy.ts';
 import { type BlockedServer, TenantWatch } from './tenant-watch.ts';
 import { type Recording, TrafficRecorder } from './traffic-recorder.ts';
@@ -104,6 +105,7 @@ class Worker implements ProxyWorker, ConnectionHost {
       writer: new PacketWriter(),
       counters: newCounters(),
       probes: new Map(),
+      sharedConnections: new SharedConnections(options),
       recorder: new TrafficRecorder(options),
       requests: new RequestNumbers(random.fraction()),
       recorded: { bytes: 0 },

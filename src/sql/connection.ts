@@ -20,6 +20,7 @@ import { type LoginAttempt, ServerHandshake } from '../mysql/server-handshake.ts
 import { capability, command } from '../mysql/wire-constants.ts';
 import { type Clock, type Timer, within } from '../platform/clock.ts';
 import type { Logger } from '../platform/logger.ts';
+import type { SharedStream } from '../platform/multiplexer.ts';
 import { ConnectionCommands, NumberedError } from './connection-commands.ts';
 import {
   authenticate,
@@ -86,7 +87,7 @@ export class Connection {
   /** The hash of the token with which a proxy has logged in. */
   #proxyToken: string | undefined;
 
-  constructor(id: number, socket: Socket, host: ConnectionHost) {
+  constructor(id: number, socket: Socket | SharedStream, host: ConnectionHost) {
     this.id = id;
     this.#host = host;
     this.#lastActive = host.clock.now();
@@ -261,6 +262,7 @@ export class Connection {
       this.#proxyToken = login.proxyTokens && verifyToken(claim, attempt.challenge.bytes, login.proxyTokens);
     };
     requireToken();
+    this.#channel.trustProxy();
     const offersContinuity = this.#host.continuity && claim.purpose !== 'probe' && claim.resolves === true;
     const { statementBytesMax } = limits;
     encodeProxyAccepted(writer.start(sequence), { statementBytesMax, offersContinuity });

@@ -19,11 +19,13 @@ import type { ProxyTokens } from '../mysql/proxy-login.ts';
 import { serverVersion } from '../mysql/wire-constants.ts';
 import type { Clock } from '../platform/clock.ts';
 import type { Logger } from '../platform/logger.ts';
+import type { SharedStream } from '../platform/multiplexer.ts';
 import type { ServerTls } from '../platform/net.ts';
 import { Periodic } from '../platform/periodic.ts';
 import type { Random } from '../platform/random.ts';
 import type { ResourceBudget } from '../platform/resource-budget.ts';
 import type { ServicePorts } from '../platform/service-ports.ts';
+import type { ByteSocket } from '../platform/socket-reading.ts';
 import { housekeepingMs, onTick } from '../platform/tick.ts';
 import { Connection, type ConnectionHost } from './connection.ts';
 import type { DirectoryOwner, LoginOptions } from './connection-login.ts';
@@ -258,8 +260,8 @@ export class MysqlFrontEnd implements ConnectionHost {
     this.#onFatal(error);
   }
 
-  /** Takes a connection of its own listener, or a proxy's connection to the peer port. */
-  accept(socket: Socket): void {
+  /** Takes a connection of its own listener, or a proxy's connection or stream at the peer port. */
+  accept(socket: Socket | SharedStream): void {
     if (this.#server === undefined) return void socket.destroy();
     const { size } = this.#connections;
     const isFull = size >= this.limits.connectionsMax;
@@ -268,10 +270,7 @@ export class MysqlFrontEnd implements ConnectionHost {
     const mayDisplace = isFull || this.#unauthenticated.size > connectionsAlwaysAdmitted;
     if (error && !(mayDisplace && this.#makeRoom())) {
       this.observer?.failed(error);
-      encodeEarlyError(this.writer.start(0), error);
-      socket.on('error', () => socket.destroy());
-      socket.end(this.writer.take(), () => socket.destroy());
-      return;
+      return this.#turnAway(socket, error);
     }
     // Ids are 32-bit on the wire.
     this.#lastConnectionId = (this.#lastConnectionId + 1) >>> 0 || 1;
@@ -279,6 +278,12 @@ export class MysqlFrontEnd implements ConnectionHost {
     this.#connections.set(connection.id, connection);
     this.#unauthenticated.add(connection);
     void connection.run();
+  }
+
+  #turnAway(socket: ByteSocket, error: ObError): void {
+    encodeEarlyError(this.writer.start(0), error);
+    socket.on('error', () => socket.destroy());
+    socket.end(this.writer.take(), () => socket.destroy());
   }
 
   /** Logins take milliseconds, so in a flood the oldest is dropped and real clients still get through. */

@@ -17,12 +17,15 @@ export interface SiteSketch {
   readonly tenants: Readonly<Record<string, string>>;
   readonly epoch?: number;
   readonly stopped?: readonly string[];
+  /** Makes the addresses peer ports. */
+  readonly pin?: string;
 }
 
 /** Every server has a replica of every tenant of its site. Server n is in zone n. */
 export const tableOf = (...sites: readonly SiteSketch[]): RouteTable => ({
-  sites: sites.map(({ cluster, addresses, stopped = [] }) => ({
+  sites: sites.map(({ cluster, addresses, stopped = [], pin }) => ({
     id: cluster,
+    pin,
     clusterName: cluster,
     revision: [1, 1],
     configServers: [],
