@@ -43,13 +43,19 @@ export class SignUpNames {
     if (taken !== undefined) {
       // The tenant may have been signed up here, and moved since.
       const result = resultFor(taken.identity);
-      if (result === undefined) return new ObError('OBS_SERVER_TENANT_EXISTS', { tenant });
+      if (result === undefined) {
+        const nextStep = 'Another pair behind this proxy has a tenant of this name. Choose another name.';
+        return new ObError('OBS_SERVER_TENANT_EXISTS', { tenant, nextStep });
+      }
       // A site that is down keeps its route to a dropped tenant.
       const isLive = routesOf(table, taken.identity).some(each => each.role === 'PRIMARY' && isUp(each.site));
       return isLive ? { result } : new ObError('OBS_SERVER_TENANT_BUSY', { tenant });
     }
     const reservation = this.#reserved.get(tenant) ?? { pair, requests: new Set() };
-    if (reservation.pair !== pair) return new ObError('OBS_SERVER_TENANT_BUSY', { tenant });
+    if (reservation.pair !== pair) {
+      const nextStep = 'Another pair behind this proxy is signing this name up. Choose another name.';
+      return new ObError('OBS_SERVER_TENANT_BUSY', { tenant, nextStep });
+    }
     reservation.requests.add(request);
     this.#reserved.set(tenant, reservation);
     return null;

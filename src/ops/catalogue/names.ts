@@ -10,6 +10,7 @@ import type { TenantRecord } from '../../archive/catalogue/records.ts';
 import { cataloguePrefix } from '../../archive/layout.ts';
 import { ObError } from '../../base/errors.ts';
 import { within } from '../../platform/clock.ts';
+import { awaitedNames } from '../move/move-core.ts';
 import type { ArchiveExchange } from './archive-exchange.ts';
 import { endedIn, movedAway, tenantOf } from './entries.ts';
 import { askWaitMs, refreshWaitMs, takeoverWaitMs } from './limits.ts';
@@ -33,6 +34,8 @@ export interface Claim {
   readonly accepts?: (owner: TenantRecord) => boolean;
   /** Whether the new tenant is restored from this one's archive, and so continues it. */
   readonly continues?: (owner: TenantRecord) => boolean;
+  /** The tenant is the one that another pair moves here. */
+  readonly isArrival?: boolean;
 }
 
 export class Names {
@@ -131,15 +134,18 @@ export class Names {
    * Returns the ids that a new tenant of this name supersedes, or null if a paired site serves a tenant that
    * the caller accepts. Throws OBS_SERVER_TENANT_EXISTS, OBS_SIGN_UP_NOT_RECOVERED, OBS_SITE_TAKING_OVER.
    */
-  async claim(name: string, { accepts, continues }: Claim = {}): Promise<string[] | null> {
+  async claim(name: string, { accepts, continues, isArrival }: Claim = {}): Promise<string[] | null> {
     await this.untilTakenOver();
-    const { owners, supersedes } = claimsOn(name, this.#facts(await this.catchUp()));
+    const sites = await this.catchUp();
+    const { owners, supersedes } = claimsOn(name, this.#facts(sites));
     const moved = movedAway(this.#ports.store.entries, name);
     if (moved !== undefined) {
       if (accepts?.(moved) === true) return null;
       const nextStep = `It has moved to ${moved.movedTo}. Use it there. If it is gone there, free the name here: obstandby tenant erase ${name}`;
       throw new ObError('OBS_SERVER_TENANT_EXISTS', { tenant: name, nextStep });
     }
+    // An invitation must not keep this pair from recovering a tenant of its own.
+    if (owners.length === 0 && isArrival !== true) this.#mustNotBeAwaited(name, sites);
     for (const owner of owners) {
       const { record, state } = owner;
       const isWanted = accepts?.(record) === true;
@@ -155,6 +161,17 @@ export class Names {
   /** The ids that a dropped tenant supersedes when it takes its name back. */
   reclaim(record: TenantRecord, sites: readonly PairedSite[]): string[] {
     return claimsOfUndrop(record, this.#facts(sites));
+  }
+
+  /** A silent site's invitation may have ended, so it holds no name. */
+  #mustNotBeAwaited(name: string, sites: readonly PairedSite[]): void {
+    const { site, clock } = this.#ports;
+    const at = awaitedNames(site(), clock.wall()).includes(name)
+      ? 'this site'
+      : sites.find(each => each.state === 'responds' && this.#sites.awaits(each.site, name))?.site;
+    if (at === undefined) return;
+    const nextStep = `Another pair has it, and was invited to move it to ${at}. Choose another name. To free this one, cancel the move, or if it has not begun, run at ${at}: obstandby invite revoke ID`;
+    throw new ObError('OBS_SERVER_TENANT_EXISTS', { tenant: name, nextStep });
   }
 
   #facts(sites: readonly PairedSite[]): NameFacts {

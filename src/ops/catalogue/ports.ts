@@ -47,7 +47,14 @@ export interface CataloguePorts {
   readonly siteNames: { all(): Readonly<Record<string, string>> };
   readonly site: () => Pick<
     SiteState,
-    'pairings' | 'readers' | 'defaultArchive' | 'archiving' | 'acceptedSites' | 'journal' | 'moves'
+    | 'pairings'
+    | 'readers'
+    | 'defaultArchive'
+    | 'archiving'
+    | 'acceptedSites'
+    | 'journal'
+    | 'moves'
+    | 'invitations'
   >;
   /** Throws OBS_CLUSTER_NOT_LEADER until the root service has started. */
   readonly root: () => RootService;

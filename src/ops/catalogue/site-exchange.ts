@@ -10,6 +10,9 @@ import { coalesced } from '../../base/coalesced.ts';
 import { ObError } from '../../base/errors.ts';
 import { BackgroundWork } from '../../platform/background-work.ts';
 import { sleep, within } from '../../platform/clock.ts';
+import { movesMax } from '../move/limits.ts';
+import { awaitedNames } from '../move/move-core.ts';
+import { invitationsMax } from '../site/limits.ts';
 import type { Handovers } from '../site/reconcile/reconcile-core.ts';
 import type { Pairing } from '../site/site-store.ts';
 import { stuckFindings } from '../stuck-findings.ts';
@@ -33,11 +36,16 @@ const message = z.object({
    */
   erasing: z.array(siteId).max(erasingMax),
   canCall: z.boolean(),
+  /** The names that another pair is to move to the sender. */
+  awaited: z
+    .array(siteId)
+    .max(invitationsMax + movesMax)
+    .default([]),
 });
 type Message = z.output<typeof message>;
 
 /** What a paired site last said. It has this site's changes up to `confirmed`. */
-interface Heard extends Pick<Message, 'erasing' | 'canCall' | 'end'> {
+interface Heard extends Pick<Message, 'erasing' | 'canCall' | 'end' | 'awaited'> {
   readonly confirmed: number;
   readonly at: number;
 }
@@ -139,7 +147,7 @@ export class SiteExchange {
       const { archiveOptions: _, idleDestination: __, ...rest } = record;
       return [{ ...rest, archives: [], jobs: [], group: null, protection: null }];
     });
-    return { ...page, records, link: { id, received: end }, erasing: [], canCall: false };
+    return { ...page, records, link: { id, received: end }, erasing: [], canCall: false, awaited: [] };
   }
 
   /** Learns the ids of new paired sites. */
@@ -151,6 +159,11 @@ export class SiteExchange {
   /** Whether the site with this id gets the catalogue. */
   isPaired(id: string): boolean {
     return this.pairings.some(({ site }) => this.#ports.store.links.get(site)?.id === id);
+  }
+
+  /** Whether a paired site last said that a tenant of this name is to move there. */
+  awaits(site: string, name: string): boolean {
+    return this.#heard.get(site)?.awaited.includes(name) === true;
   }
 
   failure(site: string): ObError | undefined {
@@ -231,7 +244,7 @@ export class SiteExchange {
   }
 
   #messageFor({ site, from }: Pairing): Message {
-    const { store } = this.#ports;
+    const { store, clock } = this.#ports;
     const erasing = store.entries.flatMap(({ record, cleanup, isHeld }) =>
       cleanup?.awaitsSites === false || (record.kind === 'token' && record.isRevoked && isHeld)
         ? keyOf(record)
@@ -243,13 +256,14 @@ export class SiteExchange {
       link: store.links.get(site) ?? null,
       erasing: erasing.slice(0, erasingMax),
       canCall,
+      awaited: awaitedNames(this.#ports.site(), clock.wall()),
     };
   }
 
   async #take({ site }: Pairing, body: unknown): Promise<void> {
     const { store, clock } = this.#ports;
     const data = readMessage(body);
-    const { id, link, after, upTo, end, erasing, canCall } = data;
+    const { id, link, after, upTo, end, erasing, canCall, awaited } = data;
     const { records } = new Catalogue(
       data.records.filter(record => record.kind !== 'site' || record.site === id),
     );
@@ -258,7 +272,7 @@ export class SiteExchange {
     const received = known?.id === id ? known.received : 0;
     await store.setLink(site, { id, received: after <= received ? upTo : received });
     const confirmed = this.#confirmedBy(link, store.wasRecovered && !this.#heard.has(site));
-    this.#heard.set(site, { confirmed, end, erasing, canCall, at: clock.now() });
+    this.#heard.set(site, { confirmed, end, erasing, canCall, awaited, at: clock.now() });
   }
 
   /**

@@ -53,7 +53,7 @@ export class Arrivals {
     // A tenant may return to a pair that it has left.
     const accepts = (owner: TenantRecord): boolean =>
       owner.incarnation === incarnation && owner.drop !== null;
-    const taken = await failureOf(catalogue.names.claim(name, { accepts }));
+    const taken = await failureOf(catalogue.names.claim(name, { accepts, isArrival: true }));
     if (taken !== null && taken.code !== 'OBS_SERVER_TENANT_EXISTS') throw taken;
     if (
       taken !== null ||

@@ -8,6 +8,7 @@
  * Must never order the switchover while a paired site could still fail the tenant over, give up a move while
  * the new site may open, or release the old copies before the new pair has a backup and a standby (W47).
  */
+import type { InvitationInfo } from '../../api/site/invitation-types.ts';
 
 interface MoveTerms {
   /** The id of the invitation. */
@@ -62,6 +63,12 @@ export interface Safeguards {
 
 export type Move = Departure | Arrival;
 
+interface MoveState {
+  /** `claim` is null until the invitation is used. */
+  readonly invitations: readonly (Omit<InvitationInfo, 'state'> & { readonly claim: string | null })[];
+  readonly moves?: readonly Move[];
+}
+
 export interface ArrivalReport {
   readonly stage: Arrival['stage'];
   readonly detail: string;
@@ -78,6 +85,22 @@ export const allowsRoleChange = (move: Move): boolean =>
 /** Whether the other site may have a standby that only the end of this move removes. */
 export const mayHaveLeftCopy = (move: Move, hasMoved: boolean): boolean =>
   move.kind === 'departure' && (move.stage === 'ending' ? move.why !== null : !hasMoved);
+
+/**
+ * The names that another pair has and is to move here. They are taken from the invitation until the tenant
+ * has a record here. A move that its old site has never begun holds the name only as long as its invitation.
+ */
+export function awaitedNames({ invitations, moves = [] }: MoveState, now: number): string[] {
+  const isUnstarted = (id: string): boolean => moves.some(move => move.id === id && move.stage === 'invited');
+  const invited = invitations.filter(
+    ({ id, kind, claim, expireTime }) =>
+      kind === 'tenant' && now < expireTime && (claim === null || isUnstarted(id)),
+  );
+  const arriving = moves.filter(
+    move => move.kind === 'arrival' && opensTenant(move) && move.stage !== 'cancelled',
+  );
+  return [...invited.map(({ invitee }) => invitee), ...arriving.map(({ name }) => name)];
+}
 
 export interface DepartureView {
   /** Null if the other site did not respond. It must be older than the rest of the view. */

@@ -88,6 +88,7 @@ test('a cold, encrypted tenant moves, and its old backups expire with their wind
 test('what cannot move safely is refused, and a cancelled move leaves nothing behind', () =>
   new TwoPairs({ tenants: 4 }, async world => {
     const { a, b, c, d } = world;
+    await world.call(d, 'tenant-create', { name: mover });
     await world.call(a, 'group-create', { name: 'both', members: ['t1', 't2'] });
     await world.call(a, 'token-create', { name: 'backend', scope: 'sign-up', template: 't3' });
     expect(await refusalOf(world.move(a, c, 't1'))).toContain('member of the group both');
@@ -98,9 +99,11 @@ test('what cannot move safely is refused, and a cancelled move leaves nothing be
     const secret = await world.invite(c);
     const move = (name = mover) => world.call(a, 'tenant-move', { name, secret });
     expect(await refusalOf(move('t1'))).toContain(`the invitation is for the tenant ${mover}`);
-    await world.call(d, 'tenant-create', { name: mover });
     expect(await refusalOf(move())).toContain('has a tenant of this name');
     await succeed(d, `tenant erase ${mover} --yes`);
+    const creationAt = site => refusalOf(world.call(site, 'tenant-create', { name: mover }));
+    expect(await creationAt(c)).toContain('Another pair has it, and was invited to move it to this site');
+    expect(await creationAt(d)).toContain('Another pair has it, and was invited to move it to c');
     await world.call(c, 'archive-default', { dest: world.archive.location });
     expect(await refusalOf(move())).toContain('both pairs archive to');
     await world.call(c, 'archive-default', { dest: world.newArchive });
@@ -113,6 +116,7 @@ test('what cannot move safely is refused, and a cancelled move leaves nothing be
     };
     const moving = refusalOf(move());
     await copied;
+    expect(await creationAt(d)).toContain('Another pair has it');
     expect((await run(c, `switchover ${mover}`)).output).toContain('OBS_PEER_NOT_PRIVILEGED');
     expect((await run(c, `failover ${mover} --primary-down`)).output).toContain('OBS_SITE_TENANT_DROPPED');
     expect(await succeed(a, `tenant move ${mover} --cancel`)).toContain('The move is cancelled');

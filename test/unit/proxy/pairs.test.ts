@@ -83,7 +83,10 @@ test('no pair gets the token for an unknown template, whose refusal is that of a
 
 test('a name of another pair is refused, and only a valid token learns that', async () => {
   const { calls, signUp } = await start(tableWith(named('oslo', 'acme')));
-  expect(await signUp('acme', 'france', 'paris')).toMatchObject({ code: 'OBS_SERVER_TENANT_EXISTS' });
+  expect(await signUp('acme', 'france', 'paris')).toMatchObject({
+    code: 'OBS_SERVER_TENANT_EXISTS',
+    hint: expect.stringContaining('Another pair behind this proxy has'),
+  });
   expect(await signUp('acme', 'france', 'wrong')).toMatchObject({ code: 'OBS_API_UNAUTHORIZED' });
   expect(calls).toEqual(['paris got paris for nothing', 'paris got wrong for nothing']);
 });

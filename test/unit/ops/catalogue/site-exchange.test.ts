@@ -45,7 +45,7 @@ async function siteOf(
     clock,
     logger: silentLogger,
     askSite,
-    site: () => ({ pairings: [pairing] }),
+    site: () => ({ pairings: [pairing], invitations: [] }),
   });
   return { database, store, exchange };
 }

@@ -1,5 +1,10 @@
 import { expect, test } from 'vitest';
-import { allowsRoleChange, nextOfArrival, nextOfDeparture } from '../../../../src/ops/move/move-core.ts';
+import {
+  allowsRoleChange,
+  awaitedNames,
+  nextOfArrival,
+  nextOfDeparture,
+} from '../../../../src/ops/move/move-core.ts';
 
 const ordered = { kind: 'departure', site: 'paris', stage: 'moving', isOrdered: true, why: null };
 const silent = {
@@ -60,4 +65,22 @@ test.each([
   const view = { copy: 'standby', has: { ...needs, [lost]: false } };
   expect(nextOfArrival(move, view)).toMatchObject({ stage: 'cancelled', why: expect.stringContaining(text) });
   expect(nextOfArrival({ ...move, needs: view.has }, view).kind).toBe('switch');
+});
+
+test.for([
+  ['an open invitation', {}, null, true],
+  ['an expired invitation', { expireTime: 5 }, null, false],
+  ['an invitation of a site', { kind: 'site' }, null, false],
+  ['a used invitation whose move has ended', { claim: 'c' }, null, false],
+  ['a move that has not begun', { claim: 'c' }, 'invited', true],
+  ['a move that never began', { claim: 'c', expireTime: 5 }, 'invited', false],
+  ['a copy that outlasts its invitation', { claim: 'c', expireTime: 5 }, 'copying', true],
+  ['a cancelled move', { claim: 'c' }, 'cancelled', false],
+  ['a finished move', { claim: 'c' }, 'secured', false],
+])('whether %s holds its name', ([, invitation, stage, isHeld]) => {
+  const invitations = [
+    { id: '1', kind: 'tenant', invitee: 'acme', claim: null, expireTime: 9, ...invitation },
+  ];
+  const moves = stage === null ? [] : [{ id: '1', kind: 'arrival', name: 'acme', stage }];
+  expect(awaitedNames({ invitations, moves }, 5)).toEqual(isHeld ? ['acme'] : []);
 });
