@@ -11,11 +11,12 @@ import {
   supersedes,
 } from '../../archive/catalogue/records.ts';
 import { locationUri } from '../../base/location.ts';
-import { type TenantId, tenantId } from '../../base/scalars.ts';
+import { type NodeId, tenantId } from '../../base/scalars.ts';
 import { SerialQueue } from '../../base/serial-queue.ts';
 import type { Clock } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/logger.ts';
 import { originOf, type ProtectionSetting, wantedOf } from '../../role/protection/record.ts';
+import type { TenantRole } from '../../role/row.ts';
 import { decryptJson, encryptJson } from '../../rpc/encrypted-json.ts';
 import type { SecretBox } from '../../rpc/secret-box.ts';
 import { catalogueSchema, putBackId } from '../../sys/catalogue-schema.ts';
@@ -44,11 +45,13 @@ import {
   withWindow,
 } from './entries.ts';
 import { catalogueRowsMax, windowDisputeMs } from './limits.ts';
+import { TenantList } from './tenant-list.ts';
 import { editedWindow, primaryWindow, type SiteLookup } from './window-core.ts';
 
 export interface CatalogueStoreOptions {
   readonly session: SysSession;
   readonly box: SecretBox;
+  readonly self: NodeId;
   readonly siteId: string;
   readonly clusterName: string;
   readonly clock: Clock;
@@ -115,8 +118,7 @@ export class CatalogueStore {
   readonly arriving = new Set<string>();
   /** By pairing. */
   readonly links = new Map<string, Link>();
-  /** The tenants whose rows have been read again. The reader of this set empties it. */
-  readonly changedTenants = new Set<TenantId>();
+  readonly list: TenantList;
   /** The highest number of an entry. */
   number = 0;
   /** Grows whenever an entry or a copy has changed. */
@@ -145,6 +147,7 @@ export class CatalogueStore {
 
   constructor(options: CatalogueStoreOptions) {
     this.#options = options;
+    this.list = new TenantList(`${options.self} ${options.clock.wall()}`);
   }
 
   get entries(): StoredEntry[] {
@@ -338,6 +341,7 @@ export class CatalogueStore {
     }
     for (let at = 0; at < ids.length; at += catalogueRowsMax)
       await this.#readCopies(ids.slice(at, at + catalogueRowsMax));
+    this.list.isComplete = true;
     this.#scanned = Number(changes?.['last'] ?? this.#scanned ?? 0);
     const shared = ids.includes(0) || this.isReconfigured ? await this.#siteEntries() : [];
     const own = shared.map(({ record }) => record).find(record => record.kind === 'site');
@@ -375,7 +379,7 @@ export class CatalogueStore {
       this.#stale.add(incarnation);
     };
     for (const id of ids) {
-      if (id > 0) this.changedTenants.add(tenantId(id));
+      if (id > 0) this.list.reread.add(tenantId(id));
       const incarnation = this.#incarnations.get(id);
       this.#incarnations.delete(id);
       if (incarnation !== undefined)
@@ -384,10 +388,15 @@ export class CatalogueStore {
           this.copiesOf(incarnation).filter(copy => copy.id !== id),
         );
     }
-    for (const copy of rows.map(row => copyOf(row, this.#options.box))) {
-      this.#incarnations.set(copy.id, copy.incarnation);
-      put(copy.incarnation, [...this.copiesOf(copy.incarnation), copy]);
+    for (const row of rows) {
+      const copy = copyOf(row, this.#options.box);
+      const { id, name, incarnation, epoch } = copy;
+      this.#incarnations.set(id, incarnation);
+      put(incarnation, [...this.copiesOf(incarnation), copy]);
+      const role = copy.isPrimary ? 'PRIMARY' : (row['role'] as TenantRole);
+      this.list.set(id, { id, name, incarnation, epoch, role: role === 'RESTORE' ? null : role });
     }
+    for (const id of ids) if (!this.#incarnations.has(id)) this.list.set(id, undefined);
     this.revision += 1;
   }
 

@@ -11,7 +11,6 @@ import {
 import { publicLocation } from '../../archive/store/location.ts';
 import { isObError, ObError } from '../../base/errors.ts';
 import { placeOf } from '../../base/location.ts';
-import type { TenantId } from '../../base/scalars.ts';
 import { sleep, within } from '../../platform/clock.ts';
 import { Periodic } from '../../platform/periodic.ts';
 import { housekeepingMs, onTick } from '../../platform/tick.ts';
@@ -62,6 +61,7 @@ import { applyParameters, applyToSite, applyToTenant, noteOn } from './settings.
 import { SilentSites } from './silent-sites.ts';
 import { SiteExchange } from './site-exchange.ts';
 import { Strangers } from './strangers.ts';
+import type { TenantList } from './tenant-list.ts';
 import { windowOf } from './window-core.ts';
 import { RetentionWindows } from './windows.ts';
 
@@ -159,11 +159,6 @@ export class SiteCatalogue {
     return this.#ports;
   }
 
-  /** The ids of the tenants whose creation or removal has not ended. */
-  get unfinished(): readonly number[] {
-    return this.#ports.root().rootState.unfinishedTenants;
-  }
-
   stop(): void {
     this.#isStopped = true;
     this.#ticks.stop();
@@ -192,8 +187,8 @@ export class SiteCatalogue {
     return `${this.#ports.store.number} ${this.#ports.store.revision}`;
   }
 
-  get changedTenants(): Set<TenantId> {
-    return this.#ports.store.changedTenants;
+  get list(): TenantList {
+    return this.#ports.store.list;
   }
 
   /** Reads the rows that have changed since the last tick. Returns whether the entries are current. */

@@ -11,9 +11,9 @@ export const reconcileMsPerTenant = { network: 2.5, archive: 10 };
 export const settleMs = 30_000;
 /** How often the status of all tenants is read: at rest, and at most, as an amount per tenant. */
 export const statusRoundMs = 30_000;
-export const statusRoundMsPerTenant = 10;
-/** A site with no more tenants than this always reads them all. */
-export const smallSiteTenants = 64;
+export const statusRoundMsPerTenant = 20;
+/** If more tenants than this have changed or are unsettled, all are read. */
+export const partialReadMax = 32;
 /** How long a request for the site's status waits for a comparison that was skipped. */
 export const reconcileRefreshMs = 1_000;
 /**
@@ -40,13 +40,16 @@ export const movesMs = 2_000;
 /** Tenants in one response to a paired site, and in all of its responses. */
 export const listingPageMax = 2_000;
 export const listingMax = 100_000;
+/** The length of an obstacle's text, and the obstacles in one response that have theirs. */
+export const problemLengthMax = 100;
+export const problemsMax = 100;
 /** The removed tenants that the numbered changes remember. */
 export const goneTenantsMax = 10_000;
 /** A login to a paired site, or one request to it. */
 export const siteCallMs = 5_000;
 /** A connection to a paired site that has had no response this long is tested before a long request. */
 export const connectionTrustedMs = 3_000;
-/** A request for its tenants. For the first page, it may collect the status of them all. */
+/** A request for its tenants. For a command, it collects the status of them all. */
 export const listingCallMs = 30_000;
 /** How long a failover of many tenants relies on one probe of their primary's site. */
 export const probeValidMs = 10_000;

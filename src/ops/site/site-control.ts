@@ -36,7 +36,6 @@ import { isCredential, isPinned, isReaderCredential, newCredential, userOf } fro
 import { type Invitation, isInvitation, parseInvitation, refusedError } from './pairing/invitation-text.ts';
 import { type InvitationPorts, Invitations } from './pairing/invitations.ts';
 import { cancelInvitedEnrolment, InvitedEnrolment } from './pairing/invited-enrolment.ts';
-import { ListedTenants } from './reconcile/listed-tenants.ts';
 import { OwnTenants } from './reconcile/own-tenants.ts';
 import { PairingPolls, withoutKeys } from './reconcile/pairing-polls.ts';
 import type { PromiseKeeper, SharedArchive } from './archives/promise-keeper.ts';
@@ -152,15 +151,10 @@ export class SiteControl extends Invitations implements Omit<SiteOperations, 'si
       recordedNames: () => this.catalogue.siteNames,
       onPaired: () => this.#reconciler.restart(),
     });
-    const listed = new ListedTenants(
-      `${options.self} ${options.clock.wall()}`,
-      () => this.catalogue.unfinished,
-    );
-    const own = new OwnTenants({ ...options, statuses, onChange: (id, info) => listed.note(id, info) });
+    const own = new OwnTenants({ ...options, statuses });
     this.#polls = new PairingPolls({
       ...options,
       own,
-      listed,
       policies: this.#policies,
       thirdSites: this.thirdSites,
       archiveAfter: id => this.archiveAfter(id),
@@ -170,7 +164,7 @@ export class SiteControl extends Invitations implements Omit<SiteOperations, 'si
       ...options,
       own,
       local: tenants,
-      poll: (pairing, need) => this.#polls.poll(pairing, need),
+      poll: (pairing, isWanted) => this.#polls.poll(pairing, isWanted),
       hasWork: () =>
         this.#reports.hasReplaced || this.#policies.findings.length + this.#enrolment.findings.length > 0,
       handovers: () => this.catalogue.sites.handovers,

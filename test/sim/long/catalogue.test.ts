@@ -8,6 +8,7 @@ import { writeRecords } from '../../../src/archive/catalogue/objects.ts';
 import { EpochFence } from '../../../src/archive/chain/epoch-fence.ts';
 import { ObjectDirectory } from '../../../src/archive/file/object-directory.ts';
 import { must } from '../../../src/base/assert.ts';
+import { SiteCatalogue } from '../../../src/ops/catalogue/site-catalogue.ts';
 import { SiteExchange } from '../../../src/ops/catalogue/site-exchange.ts';
 import { openHostStore } from '../../../src/replica/sites/host-store.ts';
 import { executeAt } from '../clusters/clients.ts';
@@ -289,6 +290,16 @@ test('the catalogue costs no request while nothing changes, and is written again
     await succeed(world.a, 'tenant create new');
     await world.scheduler.sleep(8_000);
     expect(traces(world, await show(world, world.a, 't0')).join()).toContain('/catalogue/');
+  }));
+
+test('idle warm tenants cause no plan at either site', () =>
+  play(async world => {
+    await succeed(world.a, 'protection t0 maximum-availability');
+    await world.scheduler.sleep(70_000);
+    const plans = vi.spyOn(SiteCatalogue.prototype, 'observe');
+    onTestFinished(() => void vi.restoreAllMocks());
+    await world.scheduler.sleep(65_000);
+    expect(plans.mock.calls.length).toBe(0);
   }));
 
 test('a primary is erased neither under the name of its standby, nor by a writer of its archive', () =>

@@ -1,6 +1,6 @@
 /**
  * The root service's copy of the status of this site's tenants. The catalogue says whose rows have changed,
- * so a change is followed without reading the other tenants.
+ * so a change is followed without reading the other tenants. The catalogue's list gets their obstacles.
  *
  * A fault changes no row. To find those, each read includes the unsettled tenants, and a periodic round
  * includes all. It asks no server about a healthy cold tenant, whose status `TenantStatuses` reuses.
@@ -12,21 +12,15 @@ import type { TenantInfo } from '../../../api/tenant-types.ts';
 import { coalesced } from '../../../base/coalesced.ts';
 import type { TenantId } from '../../../base/scalars.ts';
 import type { Clock } from '../../../platform/clock.ts';
+import type { SiteCatalogue } from '../../catalogue/site-catalogue.ts';
 import type { TenantStatuses } from '../../cold/tenant-statuses.ts';
-import { settleMs, smallSiteTenants, statusRoundMs, statusRoundMsPerTenant } from '../limits.ts';
-import { listed } from './listed-tenants.ts';
+import { partialReadMax, settleMs, statusRoundMs, statusRoundMsPerTenant } from '../limits.ts';
 
 export interface OwnTenantsOptions {
   readonly clock: Clock;
   readonly statuses: TenantStatuses;
-  readonly catalogue: {
-    /** The tenants whose rows have changed. This class removes those that it has taken. */
-    readonly changedTenants: Set<TenantId>;
-    /** Adds the latest changes to those. False if that has failed. */
-    catchUp(): Promise<boolean>;
-  };
-  /** Called when the entry of a tenant in the list for paired sites has changed. Undefined if it is gone. */
-  readonly onChange: (id: TenantId, info: TenantInfo | undefined) => void;
+  readonly catalogue: Pick<SiteCatalogue, 'catchUp' | 'list'>;
+  readonly isRecovering: () => boolean;
 }
 
 /** Whether the status will stay as it is until a row changes or something fails. */
@@ -41,8 +35,13 @@ const isSettled = (info: TenantInfo): boolean =>
   !info.protection?.pending &&
   obstacleOf(info) === null;
 
+/** The fields of a status that change with time alone. No plan depends on them. */
+const clockField = /(Scn|Time)$|^(lag|usage|requestsPerMinute)$/;
+const withoutClocks = (info: TenantInfo | undefined): string =>
+  JSON.stringify(info, (key, value: unknown) => (clockField.test(key) ? undefined : value));
+
 export class OwnTenants {
-  /** Grows with each read, except one at a large site that has found all as it was. */
+  /** Grows whenever a status has changed. */
   revision = 0;
   readonly #options: OwnTenantsOptions;
   readonly #infos = new Map<TenantId, TenantInfo>();
@@ -67,14 +66,11 @@ export class OwnTenants {
     return this.#infos.size;
   }
 
-  /** No read has succeeded yet, or rows have changed since the last one began. */
-  get lacksChanges(): boolean {
-    return this.revision === 0 || this.#options.catalogue.changedTenants.size > 0;
-  }
-
-  /** Whether a site at rest must read. A fault that the plan reports ends the rest by itself. */
+  /** Whether a poll must read, even at rest. An obstacle may end at any moment. */
   get isStale(): boolean {
-    return this.lacksChanges || this.#isRoundDue(statusRoundMs);
+    const { catalogue, isRecovering } = this.#options;
+    const { reread, hasObstacles } = catalogue.list;
+    return !isRecovering() && (reread.size > 0 || hasObstacles || this.#isRoundDue(statusRoundMs));
   }
 
   /** Resolves after a read that began after this call. */
@@ -89,39 +85,34 @@ export class OwnTenants {
 
   async #read(mustBeComplete: boolean): Promise<void> {
     const { catalogue, statuses, clock } = this.#options;
-    const isLarge = this.count > smallSiteTenants;
-    const mayBePartial = !mustBeComplete && isLarge && !this.#isRoundDue(0) && (await catalogue.catchUp());
+    const mayBePartial = !mustBeComplete && !this.#isRoundDue(0) && (await catalogue.catchUp());
     const now = clock.now();
     // They count as watched until the read has succeeded, so that a failure loses none.
-    for (const id of catalogue.changedTenants) this.#watched.set(id, now + settleMs);
-    catalogue.changedTenants.clear();
-    const due = new Set(this.#watched.keys());
-    if (mayBePartial && due.size < smallSiteTenants / 2) {
-      if (due.size === 0) return;
-      this.#store(due, await statuses.among([...due].sort((one, other) => one - other)));
-    } else {
-      const infos = await statuses.all();
+    for (const id of catalogue.list.reread) this.#watched.set(id, now + settleMs);
+    catalogue.list.reread.clear();
+    const due = [...this.#watched.keys()].sort((one, other) => one - other);
+    if (!mayBePartial || due.length > partialReadMax) {
+      this.#store([...due, ...this.#infos.keys()], await statuses.all());
       this.#roundAt = now;
-      const isSame = (info: TenantInfo): boolean => isDeepStrictEqual(info, this.#infos.get(info.tenantId));
-      if (isLarge && due.size === 0 && infos.length === this.count && infos.every(isSame)) return;
-      this.#store(due.union(this.#infos), infos);
-    }
-    this.revision += 1;
+    } else if (due.length > 0) this.#store(due, await statuses.among(due));
   }
 
   /** The tenants of `asked` that `infos` lacks are gone. */
-  #store(asked: ReadonlySet<TenantId>, infos: readonly TenantInfo[]): void {
-    const { clock, onChange } = this.#options;
+  #store(asked: readonly TenantId[], infos: readonly TenantInfo[]): void {
+    const { clock, catalogue } = this.#options;
     const now = clock.now();
     const found = new Map(infos.map(info => [info.tenantId, info]));
-    for (const id of asked.union(found)) {
+    for (const id of new Set(asked).union(found)) {
       const [before, info] = [this.#infos.get(id), found.get(id)];
+      if (info === before && !this.#watched.has(id)) continue;
       if (info === undefined) this.#infos.delete(id);
       else this.#infos.set(id, info);
-      if (!isDeepStrictEqual(before && listed(before), info && listed(info))) {
+      const obstacle = info === undefined ? null : obstacleOf(info);
+      if (!isDeepStrictEqual(obstacle, before === undefined ? null : obstacleOf(before))) {
+        catalogue.list.setObstacle(id, obstacle);
         this.#watched.set(id, now + settleMs);
-        onChange(id, info);
-      }
+        this.revision += 1;
+      } else if (info !== before && withoutClocks(info) !== withoutClocks(before)) this.revision += 1;
       const until = this.#watched.get(id) ?? now;
       if (info !== undefined && !isSettled(info)) this.#watched.set(id, until);
       // The status of a cold tenant follows from its rows, so it needs no time to settle.

@@ -6,7 +6,6 @@ import { publicLocation } from '../../../archive/store/location.ts';
 import { splitAddresses } from '../../../base/address.ts';
 import { isSurvivable, ObError } from '../../../base/errors.ts';
 import { isPinned, isReaderCredential, userOf } from '../pairing/credential.ts';
-import type { ListedTenants } from './listed-tenants.ts';
 import type { OwnTenants } from './own-tenants.ts';
 import type { PolicyKeeper } from './protection-policy.ts';
 import type { RemoteTenant } from './reconcile-core.ts';
@@ -21,26 +20,18 @@ import {
   tenantName,
   tenantsOf,
 } from './site-listing.ts';
+import { pageOfWholeList, wantsWholeList } from './whole-list.ts';
 import { movedTo, type Pairing, type Reader } from '../site-store.ts';
 import type { ThirdSites } from '../pairing/third-sites.ts';
-
-/**
- * How current the other site's list must be. `none`: it is not needed. `rest`: as that site has it. `recent`:
- * it reads what may have changed. `complete`: it reads every status, even while it recovers.
- */
-export type PollNeed = 'none' | 'rest' | 'recent' | 'complete';
 
 export interface PolledSite {
   /** The same object until the site's tenants change. */
   readonly revision: object;
   readonly tenants: () => readonly RemoteTenant[];
-  /** The site is recovering, and has left out its tenants. */
-  readonly isPutOff: boolean;
 }
 
 export interface PairingPollsOptions extends SiteControlOptions {
   readonly own: OwnTenants;
-  readonly listed: ListedTenants;
   readonly policies: Pick<PolicyKeeper, 'adopt'>;
   readonly thirdSites: Pick<ThirdSites, 'partnersFor' | 'heard'>;
   readonly archiveAfter: (siteId: string) => string | null;
@@ -105,42 +96,39 @@ export class PairingPolls {
     { secret }: Pick<Pairing, 'secret'>,
     request: ListingRequest,
   ): Promise<Omit<Listing, 'archive'>> {
-    const { ports, own, listed, catalogue, thirdSites } = this.#options;
-    const { since, after, omitsTenants, isAtRest, mayPutOff } = request;
-    const isFirstPage = after === '';
-    const isPutOff = mayPutOff === true && isFirstPage && this.#options.isRecovering();
-    const { revision } = catalogue;
-    let page: Pick<Listing, 'tenants' | 'changes'> = { tenants: [] };
-    if (omitsTenants !== true && !isPutOff) {
-      if (own.lacksChanges || (isFirstPage && isAtRest !== true))
-        await own.read(isFirstPage && mayPutOff !== true);
-      page = since === undefined ? { tenants: listed.namedAfter(after) } : listed.changesAfter(since);
-    }
+    const { ports, own, catalogue, thirdSites } = this.#options;
+    const { since } = request;
+    // Until 0.10: a site of 0.8.0 sends no `since`.
+    const isWanted = since === undefined ? wantsWholeList(request) : request.isWanted === true;
+    if (isWanted || own.isStale) await own.read(isWanted);
+    // An update that cannot store its records, as on a full disk, has still brought the list up to date.
+    await catalogue.catchUp();
+    const { list } = catalogue;
+    if (!list.isComplete)
+      throw new ObError('OBS_PEER_NOT_READY', { tenant: 'sys', why: 'its catalogue cannot be read' });
     return {
       id: this.#options.siteId,
       site: ports.name,
       pin: ports.pin,
       partners: thirdSites.partnersFor(userOf(secret ?? '')),
-      revision,
-      ...(isPutOff && { isPutOff }),
-      ...page,
+      ...(since === undefined ? pageOfWholeList(list, request) : list.changesAfter(since)),
     };
   }
 
   /** An announced address replaces the operator's only if the old address fails and the new one works. */
-  async poll(pairing: Pairing, need: PollNeed): Promise<PolledSite> {
+  async poll(pairing: Pairing, isWanted: boolean): Promise<PolledSite> {
     const { store, ports, logger } = this.#options;
     for (const site of this.#known.keys())
       if (!store.state.pairings.some(each => each.site === site)) this.#known.delete(site);
     const announced = this.#announced.get(pairing.site);
     try {
-      return await this.#pollAt(pairing, need, {
+      return await this.#pollAt(pairing, isWanted, {
         from: pairing.from,
         advertised: pairing.advertised ?? announced,
       });
     } catch (error) {
       if (!isSurvivable(error) || announced === undefined || !isNewAddress(pairing, announced)) throw error;
-      const found = await this.#pollAt(pairing, need, movedTo(pairing, announced));
+      const found = await this.#pollAt(pairing, isWanted, movedTo(pairing, announced));
       logger.info({ site: pairing.site, from: pairing.from, to: announced }, 'a paired site has moved');
       ports.publishMoves();
       return found;
@@ -149,20 +137,20 @@ export class PairingPolls {
 
   /** Reads all tenants of a site or an archive, which learns nothing of this site's addresses from that. */
   async list(route: Route): Promise<Response & { readonly tenants: readonly RemoteTenant[] }> {
-    const response = await this.#ask(route, null, noTenants, 'complete');
+    const response = await this.#ask(route, null, noTenants, true);
     return { ...response, tenants: tenantsOf(response.known) };
   }
 
   async #pollAt(
     pairing: Pairing,
-    need: PollNeed,
+    isWanted: boolean,
     place: Pick<Pairing, 'from' | 'advertised'>,
   ): Promise<PolledSite> {
     const { ports, promises, archives, policies, catalogue, thirdSites, archiveAfter } = this.#options;
     const before = this.#known.get(pairing.site) ?? noTenants;
-    const response = await this.#ask({ ...pairing, ...place }, ports.advertise(), before, need);
-    const { id = '', site, known, archive, pin = pairing.pin, promise, isPutOff = false } = response;
-    if (need !== 'none') this.#known.set(pairing.site, known);
+    const response = await this.#ask({ ...pairing, ...place }, ports.advertise(), before, isWanted);
+    const { id = '', site, known, archive, pin = pairing.pin, promise } = response;
+    this.#known.set(pairing.site, known);
     // Store the archive's id before its location, so that nothing uses the location without the id.
     await archives.learn(pairing, response.archiveIds);
     const current =
@@ -175,14 +163,14 @@ export class PairingPolls {
       catalogue.withHistory(
         tenantsOf(known).map(each => (each.obstacle ? { ...each, at: { id, site } } : each)),
       );
-    return { revision: known, tenants, isPutOff };
+    return { revision: known, tenants };
   }
 
   async #ask(
     { from, secret, pattern, archive, protection }: Route,
     ownAddresses: string | null,
     before: KnownTenants,
-    need: PollNeed,
+    isWanted: boolean,
   ): Promise<Response> {
     const { ports, catalogue } = this.#options;
     if (from === null || secret === null) {
@@ -191,16 +179,14 @@ export class PairingPolls {
       const known = { cursor: null, tenants: new Map(valid.entries()) };
       return { site: publicLocation(archive ?? ''), archive: null, known };
     }
-    const request = {
-      from: ownAddresses,
-      pattern,
-      protection,
-      omitsTenants: need === 'none',
-      isAtRest: need === 'rest',
-      mayPutOff: need !== 'complete',
-    };
+    const request = { from: ownAddresses, pattern, protection };
     return readListing(from, before, position =>
-      ports.requestListing(from, secret, { ...request, ...position }),
+      ports.requestListing(from, secret, {
+        ...request,
+        ...position,
+        // One read of the statuses serves all pages.
+        isWanted: isWanted && position.since === before.cursor,
+      }),
     );
   }
 

@@ -17,7 +17,7 @@ import { sourceTestFor } from '../pairing/third-site-core.ts';
 export interface RemoteTenant {
   readonly name: string;
   readonly incarnation: string;
-  /** Null if unknown: the tenant is in an archive, has no leader, or is being created or dropped. */
+  /** Null if unknown: the tenant is in an archive, is being restored, or has ended. */
   readonly role: 'PRIMARY' | 'STANDBY' | null;
   /** Its role epoch. */
   readonly epoch?: number | undefined;

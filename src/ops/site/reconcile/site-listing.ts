@@ -6,8 +6,9 @@ import { parseAddress } from '../../../base/address.ts';
 import { ObError } from '../../../base/errors.ts';
 import { promiseMessage } from '../../../role/fencing/archive-promise.ts';
 import { sharedArchiveIds } from '../archives/archive-keeper.ts';
-import { goneTenantsMax, listingMax, listingPageMax, pairingsMax } from '../limits.ts';
+import { goneTenantsMax, listingMax, listingPageMax, pairingsMax, problemLengthMax } from '../limits.ts';
 import { sharedPolicy } from './protection-policy.ts';
+import { readWholeList, wholeListFields } from './whole-list.ts';
 
 /** These texts become parts of a restore source, where a space would start another item. */
 const word = z
@@ -19,7 +20,6 @@ export const addresses = word.refine(text =>
 );
 export const tenantName = z.string().regex(/^[\w-]{1,64}$/);
 
-export const problemLengthMax = 100;
 const listedTenant = z.object({
   // Until 0.10: a site of 0.8.0 sends no id.
   id: z.int().optional(),
@@ -44,13 +44,9 @@ export const listingRequest = z.object({
   pattern: z.string().max(128),
   /** The last change that the sender has. */
   since: listingCursor.nullable().optional(),
-  // Until 0.10: a site of 0.8.0 knows only this, the last name of the previous page.
-  after: z.string(),
-  omitsTenants: z.boolean().optional(),
-  /** The sender has nothing to do, so the receiver reads no status for its sake. */
-  isAtRest: z.boolean().optional(),
-  /** The response may be `isPutOff`. Otherwise a command waits, and the receiver reads every status. */
-  mayPutOff: z.boolean().optional(),
+  /** A command waits at the sender, so the receiver reads the status of every tenant first. */
+  isWanted: z.boolean().optional(),
+  ...wholeListFields,
   protection: sharedPolicy.optional(),
 });
 export type ListingRequest = z.output<typeof listingRequest>;
@@ -61,8 +57,6 @@ const listing = z.object({
   archive: word.nullable(),
   archiveIds: sharedArchiveIds.optional(),
   pin: pinSchema.optional(),
-  // Until 0.10: a site of 0.8.0 asks for the tenants only when this has changed.
-  revision: z.string().max(128).optional(),
   protection: sharedPolicy.optional(),
   /** Absent until that site knows the id of this one. */
   promise: promiseMessage.optional(),
@@ -70,18 +64,17 @@ const listing = z.object({
   partners: z.array(z.string().max(128)).max(pairingsMax).optional(),
   /** For a reader, which the site never calls: its current peer addresses. */
   from: addresses.nullish(),
-  /** The site is recovering, and has left out its tenants. */
-  isPutOff: z.boolean().optional(),
   /** The tenants that have changed. */
   tenants: z.array(listedTenant),
   changes: z.object({ cursor: listingCursor, gone: z.array(z.int()), isLast: z.boolean() }).optional(),
 });
 export type Listing = z.output<typeof listing>;
+export type TenantChanges = Pick<Listing, 'tenants' | 'changes'>;
 
 /** A paired site's tenants, by their ids there, as of the change `cursor`. */
 export interface KnownTenants {
   readonly cursor: ListingCursor | null;
-  readonly tenants: ReadonlyMap<number | string, ListedTenant>;
+  readonly tenants: ReadonlyMap<number | undefined, ListedTenant>;
 }
 
 export const noTenants: KnownTenants = { cursor: null, tenants: new Map() };
@@ -92,33 +85,36 @@ export const tenantsOf = ({ tenants }: KnownTenants): ListedTenant[] =>
 const pagesMax = (listingMax + goneTenantsMax) / listingPageMax;
 
 /**
- * Reads all pages of changes. The result's `known` is `before` itself if there are none, or if the site has
- * put them off. Throws OBS_PEER_PROTOCOL.
+ * Reads all pages of changes, so that the result never lacks a tenant. Its `known` is `before` itself if
+ * there are none. Throws OBS_PEER_PROTOCOL.
  */
 export async function readListing(
   address: string,
   before: KnownTenants,
-  ask: (position: { since: ListingCursor | null; after: string }) => Promise<unknown>,
-): Promise<Omit<Listing, 'tenants' | 'changes'> & { readonly known: KnownTenants }> {
-  let [known, after] = [before, ''];
+  ask: (position: Pick<ListingRequest, 'since' | 'after'>) => Promise<unknown>,
+): Promise<Omit<Listing, keyof TenantChanges> & { readonly known: KnownTenants }> {
+  const refuse = (): never => {
+    throw new ObError('OBS_PEER_PROTOCOL', { address, what: 'its list of tenants is malformed or too long' });
+  };
+  const read: (...position: Parameters<typeof ask>) => Promise<Listing> = async position =>
+    listing.safeParse(await ask(position)).data ?? refuse();
+  let known = before;
   for (let pages = 0; pages < pagesMax && known.tenants.size <= listingMax; pages++) {
-    const { data } = listing.safeParse(await ask({ since: known.cursor, after }));
-    if (data === undefined) break;
-    const { tenants: changed, changes, ...site } = data;
-    if (site.isPutOff === true) return { ...site, known: before };
-    // Until 0.10: a site of 0.8.0 sends no changes, but all its tenants, in pages by name.
-    const { cursor = null, gone = [], isLast = changed.length < listingPageMax } = changes ?? {};
-    const isContinued = cursor?.series === known.cursor?.series && (cursor !== null || pages > 0);
-    if (!isContinued || cursor === null || cursor.number !== known.cursor?.number) {
+    const { tenants: changed, changes, ...site } = await read({ since: known.cursor, after: '' });
+    // Until 0.10: a site of 0.8.0 sends no changes.
+    if (changes === undefined) {
+      const whole = await readWholeList(changed, async after => (await read({ after })).tenants);
+      return { ...site, known: whole ?? refuse() };
+    }
+    const { cursor, gone, isLast } = changes;
+    const isContinued = cursor.series === known.cursor?.series;
+    if (!isContinued || cursor.number !== known.cursor?.number) {
       const tenants = new Map(isContinued ? known.tenants : []);
       for (const id of gone) tenants.delete(id);
-      for (const each of changed) tenants.set(each.id ?? each.name, each);
+      for (const each of changed) tenants.set(each.id, each);
       known = { cursor, tenants };
     }
-    // A server of 0.8.0 that takes over after a page of changes has begun its list in the middle.
-    if (cursor === null && !isContinued && after !== '') break;
     if (isLast) return { ...site, known };
-    after = changed.at(-1)?.name ?? after;
   }
-  throw new ObError('OBS_PEER_PROTOCOL', { address, what: 'its list of tenants is malformed or too long' });
+  return refuse();
 }

@@ -47,7 +47,7 @@ async function siteOf(
     askSite,
     site: () => ({ pairings: [pairing], invitations: [] }),
   });
-  return { database, store, exchange };
+  return { database, session, store, exchange };
 }
 
 test('a paired site gets many tenants in pages, then only the changes, and everything again once it is rebuilt', async () => {
@@ -77,4 +77,21 @@ test('a paired site gets many tenants in pages, then only the changes, and every
   b = await siteOf('rebuilt');
   await a.exchange.send('all');
   expect(tenantsAtB()).toBe(count);
+});
+
+test('the list has every finished copy, also when no record can be stored', async () => {
+  const { database, session, store } = await siteOf('a');
+  const roles = () => store.list.tenants.map(({ name, role }) => `${name} ${role}`);
+  database.exec(`
+    INSERT INTO __obs_tenant SELECT value, 't' || value, 'i' || value, 'CREATING', 1, 4096 FROM json_each('[1,2,3,4]');
+    INSERT INTO __obs_role SELECT id, 1, '["PRIMARY","STANDBY","RESTORE","PRIMARY"]' ->> (id - 1), 'NORMAL', 1, NULL, '{}'
+      FROM __obs_tenant;
+    UPDATE __obs_tenant SET status = 'NORMAL' WHERE id < 4`);
+  session.change = () => Promise.reject(new Error('the disk is full'));
+  await expect(store.update()).rejects.toThrow('the disk is full');
+  expect(roles()).toEqual(['t1 PRIMARY', 't2 STANDBY', 't3 null']);
+  const { cursor } = store.list;
+  database.exec("UPDATE __obs_tenant SET status = 'DROPPING' WHERE id = 2");
+  await expect(store.update()).rejects.toThrow('the disk is full');
+  expect(store.list.changesAfter(cursor)).toMatchObject({ tenants: [], changes: { gone: [2] } });
 });

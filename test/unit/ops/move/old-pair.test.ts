@@ -42,7 +42,10 @@ test('the notices of other sites and of other tenants stay', async () => {
   const heirs = ['p', 'q'].map(site => ({ site, address: site, sealEpoch: 1 }));
   for (const [id, row] of [{ heirs }, { heirs }, {}].entries())
     db.prepare('INSERT INTO __obs_role VALUES (?, 1, ?)').run(id, JSON.stringify(row));
-  const store = new CatalogueStore({ session: { run: (sql, ...values) => db.prepare(sql).run(...values) } });
+  const store = new CatalogueStore({
+    clock: { wall: () => 0 },
+    session: { run: (sql, ...values) => db.prepare(sql).run(...values) },
+  });
   for (const id of [0, 2]) await store.forgetTarget({ id }, 'p');
   const rows = db.prepare('SELECT row FROM __obs_role').pluck().all();
   expect(rows.map(row => JSON.parse(row))).toEqual([

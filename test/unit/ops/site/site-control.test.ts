@@ -1,4 +1,5 @@
 import { expect, test, vi } from 'vitest';
+import { TenantList } from '../../../../src/ops/catalogue/tenant-list.ts';
 import { newCredential, userOf } from '../../../../src/ops/site/pairing/credential.ts';
 import { SiteControl } from '../../../../src/ops/site/site-control.ts';
 import { nodeRandom } from '../../../../src/platform/random.ts';
@@ -49,7 +50,12 @@ test.each([
       store: { state, update: async change => Object.assign(state, change(state)) },
       ports: { publishMoves() {} },
       clock: { wall: () => 0 },
-      catalogue: { revision: '1 1', unfinished: [], archiveFor: () => null },
+      catalogue: {
+        list: Object.assign(new TenantList(''), { isComplete: true }),
+        catchUp() {},
+        archiveFor: () => null,
+      },
+      isRecovering: () => true,
       archives: { shared: async () => [] },
     });
     await control.serveListing(userOf(secret), {

@@ -3,14 +3,15 @@ import { expect, test } from 'vitest';
 import type { TenantInfo } from '../../../../../src/api/tenant-types.ts';
 import { ObError } from '../../../../../src/base/errors.ts';
 import { peerControlBytesMax } from '../../../../../src/base/limits.ts';
+import { TenantList } from '../../../../../src/ops/catalogue/tenant-list.ts';
 import {
   goneTenantsMax,
   listingPageMax,
   reconcileMs,
   settleMs,
   statusRoundMs,
+  statusRoundMsPerTenant,
 } from '../../../../../src/ops/site/limits.ts';
-import { ListedTenants } from '../../../../../src/ops/site/reconcile/listed-tenants.ts';
 import { OwnTenants } from '../../../../../src/ops/site/reconcile/own-tenants.ts';
 import { PairingPolls } from '../../../../../src/ops/site/reconcile/pairing-polls.ts';
 import { hasBackup, type Observation } from '../../../../../src/ops/site/reconcile/reconcile-core.ts';
@@ -22,6 +23,13 @@ import { tenantInfo } from '../../../../support/tenant-info.ts';
 
 const tenant = (id: number, differences: object = {}): TenantInfo =>
   tenantInfo({ tenantId: id, name: `t${id}`, incarnation: `i${id}`, ...differences });
+const rowsOf = ({ tenantId: id, name, incarnation, role, roleEpoch: epoch }: TenantInfo) => ({
+  id,
+  name,
+  incarnation,
+  role,
+  epoch,
+});
 const refused = {
   standby: { syncStatus: 'NORMAL', obstacle: { kind: 'refused', problem: 'é'.repeat(200) } },
 };
@@ -38,8 +46,7 @@ class Site {
   };
   readonly catalogue = {
     revision: '0',
-    changedTenants: new Set<number>(),
-    unfinished: [] as number[],
+    list: new TenantList(''),
     catchUp: async () => true,
     archiveFor: () => null,
     withHistory: listed => listed,
@@ -55,8 +62,8 @@ class Site {
   polls: PairingPolls;
   reconciler: Reconciler;
 
-  constructor(count: number, role: string) {
-    for (let id = 1; id <= count; id++) this.tenants.set(id, tenant(id, { role, cold: true }));
+  constructor(count: number, role: string, warm: number) {
+    for (let id = 1; id <= count; id++) this.tenants.set(id, tenant(id, { role, cold: id > warm }));
   }
 
   lead(clock: VirtualTime): void {
@@ -68,13 +75,18 @@ class Site {
     // As in `tenantStatuses`, a complete read reuses the status of a cold tenant.
     const reused = new WeakSet<TenantInfo>();
     const all = async () => {
-      const infos = [...this.tenants.values()];
+      // The closed SCN of an idle warm tenant advances.
+      const infos = [...this.tenants.values()].map(info =>
+        info.cold ? info : { ...info, readableScn: clock.now() },
+      );
       this.counts.work += infos.filter(info => !reused.has(info)).length;
       for (const info of infos) if (info.cold) reused.add(info);
       return infos;
     };
     const statuses = { all, among: read };
-    const listed = new ListedTenants(`${clock.now()}`, () => this.catalogue.unfinished);
+    this.catalogue.list = new TenantList(`${clock.now()}`);
+    for (const [id, info] of this.tenants) this.change(id, info);
+    this.catalogue.list.isComplete = true;
     const requestListing = async (_from, _secret, request) => {
       if (this.other.isSilent)
         throw new ObError('OBS_PEER_UNREACHABLE', { address: 'b:1', why: 'it is down' });
@@ -98,11 +110,10 @@ class Site {
       },
       isRecovering: () => this.isRecovering,
     };
-    const own = new OwnTenants({ ...shared, statuses, onChange: (id, info) => listed.note(id, info) });
+    const own = new OwnTenants({ ...shared, statuses });
     this.polls = new PairingPolls({
       ...shared,
       own,
-      listed,
       ports: { name: 'site', advertise: () => null, requestListing },
       policies: { adopt: async () => false },
       thirdSites: { partnersFor() {}, heard() {} },
@@ -112,7 +123,7 @@ class Site {
     this.reconciler = new Reconciler({
       ...shared,
       own,
-      poll: (pairing, need) => this.polls.poll(pairing, need),
+      poll: (pairing, isWanted) => this.polls.poll(pairing, isWanted),
       hasWork: () => this.hasWork,
       handovers: () => ({ archiveFrom: new Set(), tenantsFrom: new Set(), tenantsTo: new Set() }),
       onObserved: async observation => {
@@ -128,7 +139,8 @@ class Site {
   change(id: number, info: TenantInfo | undefined): void {
     if (info === undefined) this.tenants.delete(id);
     else this.tenants.set(id, info);
-    this.catalogue.changedTenants.add(id);
+    this.catalogue.list.reread.add(id);
+    this.catalogue.list.set(id, info && rowsOf(info));
     this.catalogue.revision += '+';
   }
 
@@ -137,9 +149,9 @@ class Site {
   }
 }
 
-async function atRest(count: number) {
+async function atRest(count: number, warm = 0) {
   const clock = new VirtualTime();
-  const [a, b] = [new Site(count, 'PRIMARY'), new Site(count, 'STANDBY')];
+  const [a, b] = [new Site(count, 'PRIMARY', warm), new Site(count, 'STANDBY', warm)];
   [a.other, b.other] = [b, a];
   for (const site of [a, b]) site.lead(clock);
   await clock.run(4 * settleMs);
@@ -152,12 +164,13 @@ async function atRest(count: number) {
   return { a, b, clock, during };
 }
 
-/** More than a small site has, and few enough for the shortest interval between polls. */
+/** Too many to read at every poll, and few enough for the shortest interval between polls. */
 const many = 500;
 
-test('a poll costs at most 1.5 times as much with 5,000 cold tenants as with 50', async () => {
+test('a poll costs at most 1.5 times as much with 5,000 idle tenants as with 50', async () => {
   const costOf = async (count: number) => {
-    const { a, during } = await atRest(count);
+    const defaultWarmMax = 200;
+    const { a, during } = await atRest(count, defaultWarmMax);
     expect(a.observed.remote.get('other')).toHaveLength(count);
     return during(20 * statusRoundMs);
   };
@@ -165,7 +178,7 @@ test('a poll costs at most 1.5 times as much with 5,000 cold tenants as with 50'
   expect(small.work).toBeGreaterThan(0);
   expect(large.polls).toBe(small.polls);
   expect(large.work).toBeLessThanOrEqual(1.5 * small.work);
-  expect(large.plans).toBe(0);
+  expect([small.plans, large.plans]).toEqual([0, 0]);
 });
 
 test('at rest, the other site still hears from this one at every poll', async () => {
@@ -183,15 +196,21 @@ test.for([3, many])('the next poll brings a change and a removal among %i tenant
   expect((await during(statusRoundMs)).plans).toBeLessThanOrEqual(1);
 });
 
-test('a tenant has no role until its creation has ended, whatever its replica reports', async () => {
-  const { a, b, during } = await atRest(many);
-  b.catalogue.unfinished = [1];
-  b.change(1, tenant(1, { role: 'STANDBY', roleEpoch: 2 }));
+test('a site lists nothing until it has read the rows of all its tenants', async () => {
+  const { a, b, clock, during } = await atRest(3);
+  b.tenants.delete(2);
+  b.lead(clock);
+  b.catalogue.list.isComplete = false;
   await during(reconcileMs);
-  expect(a.remote('t1')?.role).toBeNull();
-  b.catalogue.unfinished = [];
-  await during(reconcileMs);
-  expect(a.remote('t1')?.role).toBe('STANDBY');
+  expect(a.observed.remote.has('other')).toBe(false);
+  expect(a.reconciler.findings).toMatchObject([{ problem: expect.stringContaining('OBS_PEER_NOT_READY') }]);
+});
+
+test('a change in the status of a warm tenant that changes no row is planned in the next round', async () => {
+  const { a, during } = await atRest(many, many);
+  a.tenants.set(1, tenant(1, { followers: [{ site: 'b', connected: true }] }));
+  expect((await during(statusRoundMs + reconcileMs)).plans).toBe(1);
+  expect(a.observed.local[0].followers).toHaveLength(1);
 });
 
 test('the fault of any one tenant is found in the next round, and its end at the next poll', async () => {
@@ -205,12 +224,12 @@ test('the fault of any one tenant is found in the next round, and its end at the
   expect(a.reconciler.unready).toEqual([]);
 });
 
-test('a site that is not at rest finds a further fault within 20 ms for each tenant', async () => {
+test('a site that is not at rest finds a further fault sooner', async () => {
   const { a, b, during } = await atRest(many);
   b.change(1, tenant(1, { role: 'STANDBY', ...refused }));
   await during(2 * settleMs);
   b.tenants.set(many, tenant(many, { role: 'STANDBY', ...refused }));
-  await during(20 * many);
+  await during(statusRoundMsPerTenant * many + reconcileMs);
   expect(a.reconciler.unready).toHaveLength(2);
 });
 
@@ -260,28 +279,37 @@ test('a new root service at the other site replaces the whole list', async () =>
   expect(a.observed.remote.get('other')?.map(({ name }) => name)).toEqual(['t1', 't3', 't4']);
 });
 
-test.for(['a', 'b'] as const)(
-  'a recovery at %s puts off the plan, but no poll and no new settings',
-  async who => {
-    const world = await atRest(3);
-    const { a, b, during } = world;
-    world[who].isRecovering = true;
-    b.change(1, undefined);
-    expect(await during(3 * reconcileMs)).toMatchObject({ polls: 3, plans: 0 });
-    a.reconciler.restart();
-    expect(await during(1)).toMatchObject({ plans: 1 });
-    b.change(2, undefined);
-    world[who].isRecovering = false;
-    await during(reconcileMs);
-    expect(a.observed.remote.get('other')).toMatchObject([{ name: 't3' }]);
-  },
-);
+test('a recovery puts off the plan, but no poll and no new settings', async () => {
+  const { a, b, during } = await atRest(3);
+  a.isRecovering = true;
+  b.change(1, undefined);
+  expect(await during(3 * reconcileMs)).toMatchObject({ polls: 3, plans: 0 });
+  a.reconciler.restart();
+  expect(await during(1)).toMatchObject({ plans: 1 });
+  b.change(2, undefined);
+  a.isRecovering = false;
+  await during(reconcileMs);
+  expect(a.observed.remote.get('other')).toMatchObject([{ name: 't3' }]);
+});
+
+test('a site that recovers lists its tenants without reading a status', async () => {
+  const { a, b, clock, during } = await atRest(many, many);
+  b.isRecovering = true;
+  b.tenants.delete(1);
+  b.lead(clock);
+  await during(reconcileMs);
+  expect(a.observed.remote.get('other')).toHaveLength(many - 1);
+  b.reconciler.stop();
+  await during(statusRoundMs);
+  expect(b.counts.work).toBe(0);
+});
 
 test('a full page of tenants with long names and obstacles fits one response', () => {
-  const listed = new ListedTenants('term', () => []);
+  const listed = new TenantList('term');
   for (let id = 0; id < listingPageMax; id++) {
     const names = { name: `${id}`.padStart(64, 't'), incarnation: `${id}`.padStart(36, '0') };
-    listed.note(id, tenant(id, { ...names, role: 'STANDBY', ...refused }));
+    listed.setObstacle(id, refused.standby.obstacle);
+    listed.set(id, rowsOf(tenant(id, names)));
   }
   const page = listed.changesAfter(null);
   expect(page.tenants.filter(({ obstacle }) => obstacle?.kind === 'refused')).toHaveLength(listingPageMax);
@@ -291,12 +319,12 @@ test('a full page of tenants with long names and obstacles fits one response', (
 const site = { site: 'b', archive: null };
 
 test('a reader that has missed a forgotten removal starts again', async () => {
-  const listed = new ListedTenants('term', () => []);
+  const listed = new TenantList('term');
   const ask = async ({ since }) => ({ ...site, ...listed.changesAfter(since) });
-  for (let id = 0; id <= goneTenantsMax + 1; id++) listed.note(id, tenant(id));
+  for (let id = 0; id <= goneTenantsMax + 1; id++) listed.set(id, rowsOf(tenant(id)));
   const { known } = await readListing('b', noTenants, ask);
   expect(known.tenants.size).toBe(goneTenantsMax + 2);
-  for (let id = 0; id <= goneTenantsMax; id++) listed.note(id, undefined);
+  for (let id = 0; id <= goneTenantsMax; id++) listed.set(id, undefined);
   expect(tenantsOf((await readListing('b', known, ask)).known)).toMatchObject([{ id: goneTenantsMax + 1 }]);
 });
 
@@ -311,6 +339,15 @@ test('a site of 0.8.0 reads the list in pages by name, and its own is read so', 
   expect(known.tenants.size).toBe(listingPageMax + 1);
   b.change(1, undefined);
   expect((await readListing('b', known, ask)).known.tenants.size).toBe(listingPageMax);
+});
+
+test('a site of 0.8.0 at rest gets a revision that changes with the list', async () => {
+  const { b } = await atRest(3);
+  const ask = () => b.polls.serve(b.pairing, { from: null, pattern: '*', after: '', omitsTenants: true });
+  const { revision, tenants } = await ask();
+  expect([tenants, (await ask()).revision]).toEqual([[], revision]);
+  b.change(1, undefined);
+  expect((await ask()).revision).not.toBe(revision);
 });
 
 test('a list that never ends is refused', async () => {
