@@ -19,7 +19,6 @@ export const entries = [
   'lab/background-load-process',
   'lab/bench/apply-reader',
   'lab/bench/interfaces/plain-libsql',
-  'lab/bench/stream-node',
   'ops/dashboard/bundle',
   'platform/lookup-process',
   'replica/rejoin/report-process',
@@ -50,7 +49,6 @@ const external = [
   'esbuild',
   'ioredis',
   'mysql2',
-  'playwright-core',
   'sqlite-vec',
 ];
 

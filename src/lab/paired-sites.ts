@@ -1,4 +1,4 @@
-/** Two paired sites with many tenants, for the site benchmark and the site tests. */
+/** Two paired sites with many tenants, for benchmarks and tests. */
 import type { RoleChangeOutcome } from '../api/site/site-types.ts';
 import { runBatch } from '../api/tenant-batch.ts';
 import type { TenantInfo } from '../api/tenant-types.ts';

@@ -24,7 +24,7 @@ const run = async (command: string, words: string[], cwd = directory): Promise<s
   (await promisify(execFile)(command, words, { cwd })).stdout;
 
 /** Only the benchmarks and the build use these, and they say so if they are missing. */
-const developmentOnly = /^(esbuild|playwright-core|drizzle-orm|@libsql\/client)(\/|$)/;
+const developmentOnly = /^(esbuild|drizzle-orm|@libsql\/client)(\/|$)/;
 
 /** Imports every package that the bundle names, from the place of the install. */
 async function importEveryPackage(): Promise<void> {

@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { needsPrimaryDown } from '../../src/base/catalogue/failover.ts';
 import { ApiClient } from '../../src/client/api-client.ts';
-import { launchBrowser } from '../../src/lab/browser.ts';
+import { launchBrowser } from '../support/browser.ts';
 import { isPresent } from '../support/requirement.ts';
 import { startStubbedSite } from '../support/stubbed-site.ts';
 import { tenantInfo } from '../support/tenant-info.ts';

@@ -5,7 +5,7 @@
 import { spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { launchBrowser } from '../../src/lab/browser.ts';
+import { launchBrowser } from '../support/browser.ts';
 import { isPresent } from '../support/requirement.ts';
 import { startStubbedSite } from '../support/stubbed-site.ts';
 import { isWritable, startTwoSites, tenant } from '../support/two-sites.ts';

@@ -11,7 +11,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { createConnection } from 'mysql2/promise';
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { connect as connectLibrary } from '../../src/client/library/entry.ts';
-import { launchBrowser } from '../../src/lab/browser.ts';
+import { launchBrowser } from '../support/browser.ts';
 import { obstandby, runProgram } from '../support/command.ts';
 import { isPresent } from '../support/requirement.ts';
 import { rowOf } from '../support/test-proxy.ts';

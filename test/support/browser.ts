@@ -1,7 +1,4 @@
-/**
- * The system's Chromium, headless and without its own network traffic. Import it lazily: only a checkout has
- * playwright-core.
- */
+/** The system's Chromium, headless and without its own network traffic. */
 import { execFileSync } from 'node:child_process';
 import { type Browser, chromium } from 'playwright-core';
 
