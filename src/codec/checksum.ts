@@ -41,3 +41,33 @@ export function chainRange(previous: number, bytes: Uint8Array, from: number, to
   for (; at < to; at++) sum = (table[(sum ^ (bytes[at] as number)) & 255] as number) ^ (sum >>> 8);
   return ~sum >>> 0;
 }
+
+/** Polynomials are reflected, as in zlib: x^0 is the highest bit. */
+const polynomial = 0xed_b8_83_20 | 0;
+export const polynomialOne = 1 << 31;
+
+export const timesX = (value: number): number => (value >>> 1) ^ (polynomial & -(value & 1));
+
+/** The product modulo the CRC's polynomial. */
+export function multiply(left: number, right: number): number {
+  let product = 0;
+  let power = right;
+  for (let rest = left; rest !== 0; rest <<= 1) {
+    product ^= power & (rest >> 31);
+    power = timesX(power);
+  }
+  return product;
+}
+
+/**
+ * Returns `chain(previous, bytes)` without the bytes, if `chain(known.previous, bytes)` is `known.sum`. A CRC
+ * is linear, so the two sums differ by the difference of their starts, times x^(8 * length).
+ */
+export function rechain(previous: number, length: number, known: Record<'previous' | 'sum', number>): number {
+  let difference = previous ^ known.previous;
+  for (let rest = length, power = polynomialOne >>> 8; rest > 0; rest >>>= 1) {
+    if ((rest & 1) === 1) difference = multiply(difference, power);
+    power = multiply(power, power);
+  }
+  return (known.sum ^ difference) >>> 0;
+}

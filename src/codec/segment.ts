@@ -9,6 +9,8 @@ import { crc32 } from 'node:zlib';
 import { assert } from '../base/assert.ts';
 import type { LogPosition } from '../base/log-access.ts';
 import { type LogStreamId, logStreamId, lsn, type RoleEpoch, roleEpoch, scn } from '../base/scalars.ts';
+import { rechain } from './checksum.ts';
+import { decodeGroupHeader, groupHeaderBytes, isProblem } from './clog.ts';
 import { segmentRawBytesMax } from './limits.ts';
 
 export const segmentHeaderBytes = 176;
@@ -16,6 +18,10 @@ const segmentVersion = 1;
 
 const magic = 0x4753424f; // "OBSG"
 const incarnationBytesMax = 64;
+/** A shorter payload is read sooner than its checksum is derived. */
+const derivedBytesMin = 32_768;
+/** After this many short groups in a row, the rest is read without a look at its headers. */
+const shortGroupsMax = 64;
 
 type SegmentCompression = 'none' | 'zstd';
 
@@ -58,12 +64,33 @@ export function encodeSegment(header: SegmentHeader, body: Uint8Array, into?: Ui
   view.setUint32(60, header.end.checksum, true);
   view.setUint32(64, header.rawBytes, true);
   view.setUint32(68, body.length, true);
-  view.setUint32(72, crc32(body), true);
+  view.setUint32(72, header.compression === 'none' ? crcOfGroups(header.start, body) : crc32(body), true);
   view.setUint8(76, name.length);
   bytes.set(name, 77);
   view.setUint32(172, crc32(bytes.subarray(0, 172)), true);
   bytes.set(body, segmentHeaderBytes);
   return bytes;
+}
+
+/**
+ * The CRC-32 of groups that have been verified. A large payload's share follows from its chained checksum,
+ * which saves the event loop a pass over it.
+ */
+function crcOfGroups(start: LogPosition, bytes: Uint8Array): number {
+  let [sum, summed, previous] = [0, 0, start.checksum];
+  for (let offset = 0, short = 0; offset < bytes.length && short < shortGroupsMax;) {
+    const header = decodeGroupHeader(bytes, offset, lsn(start.lsn + offset));
+    if (isProblem(header)) break;
+    const payload = offset + groupHeaderBytes;
+    offset = payload + header.payloadBytes;
+    if (header.payloadBytes >= derivedBytesMin && !header.padding && offset <= bytes.length) {
+      const known = { previous, sum: header.checksum };
+      sum = rechain(crc32(bytes.subarray(summed, payload), sum), header.payloadBytes, known);
+      [summed, short] = [offset, 0];
+    } else short += 1;
+    previous = header.checksum;
+  }
+  return crc32(bytes.subarray(summed), sum);
 }
 
 export function decodeSegment(bytes: Uint8Array): SegmentDecoding {

@@ -1,15 +1,10 @@
 /**
  * Derives the CRC-32 of a page from that of its previous image and the bytes that changed. A CRC is linear:
  * the two checksums differ by the remainder of `old XOR new`, and a run of n zero bytes multiplies a
- * remainder by x^(8n). zlib's `crc32_combine` uses the same property. Polynomials are reflected, as in zlib:
- * x^0 is the highest bit.
+ * remainder by x^(8n). zlib's `crc32_combine` uses the same property.
  */
+import { multiply, polynomialOne, timesX } from '../../codec/checksum.ts';
 import type { DeltaRanges } from '../../codec/page-delta.ts';
-
-const polynomial = 0xed_b8_83_20 | 0;
-const one = 1 << 31;
-
-const timesX = (value: number): number => (value >>> 1) ^ (polynomial & -(value & 1));
 
 const remainders = Int32Array.from({ length: 256 }, (_, byte) => {
   let value = byte;
@@ -21,23 +16,15 @@ const withByte = (remainder: number, byte: number): number =>
   (remainder >>> 8) ^ (remainders[(remainder ^ byte) & 0xff] as number);
 
 /** Entry n is x^(8n). The table grows on demand. */
-let powers = Int32Array.of(one);
+let powers = Int32Array.of(polynomialOne);
 
 function growPowers(pageBytes: number): void {
   powers = new Int32Array(pageBytes + 1);
-  powers[0] = one;
+  powers[0] = polynomialOne;
   for (let n = 1; n <= pageBytes; n++) powers[n] = withByte(powers[n - 1] as number, 0);
 }
 
-function withZeros(remainder: number, count: number): number {
-  let product = 0;
-  let power = powers[count] as number;
-  for (let rest = remainder; rest !== 0; rest <<= 1) {
-    product ^= power & (rest >> 31);
-    power = timesX(power);
-  }
-  return product;
-}
+const withZeros = (remainder: number, count: number): number => multiply(remainder, powers[count] as number);
 
 /** What to XOR into the CRC-32 of `before` to get that of `after`. The two are equal outside `ranges`. */
 export function crcChange(before: Uint8Array, after: Uint8Array, { bounds, count }: DeltaRanges): number {
