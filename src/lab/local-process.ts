@@ -20,13 +20,17 @@ const isPassedOn = ([name, value]: [string, string | undefined]): boolean =>
   !name.startsWith('OBSTANDBY_') || value !== process.env[name];
 
 /** Resolves when the process has exited. It is killed if it does not exit in time. */
-export async function endProcess(child: ChildProcess, signal: NodeJS.Signals = 'SIGKILL'): Promise<void> {
+export async function endProcess(
+  child: ChildProcess,
+  signal: NodeJS.Signals = 'SIGKILL',
+  graceMs = stopMs,
+): Promise<void> {
   if (!isAlive(child)) return;
   const exited = once(child, 'exit');
   child.kill(signal);
   // A paused process handles no other signal.
   if (signal !== 'SIGKILL') child.kill('SIGCONT');
-  const timer = setTimeout(() => child.kill('SIGKILL'), stopMs);
+  const timer = setTimeout(() => child.kill('SIGKILL'), graceMs);
   await exited;
   clearTimeout(timer);
 }
@@ -67,8 +71,8 @@ export class LocalProcess {
     return this.#end('SIGKILL');
   }
 
-  stop(): Promise<void> {
-    return this.#end('SIGTERM');
+  stop(graceMs = stopMs): Promise<void> {
+    return this.#end('SIGTERM', graceMs);
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -120,10 +124,10 @@ export class LocalProcess {
     };
   }
 
-  async #end(signal: NodeJS.Signals): Promise<void> {
+  async #end(signal: NodeJS.Signals, graceMs?: number): Promise<void> {
     const child = this.#child;
     this.#child = undefined;
     this.#isPaused = false;
-    if (child !== undefined) await endProcess(child, signal);
+    if (child !== undefined) await endProcess(child, signal, graceMs);
   }
 }

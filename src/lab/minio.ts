@@ -1,5 +1,5 @@
 /** A MinIO server on loopback, for benchmarks and tests. */
-import { spawn, spawnSync } from 'node:child_process';
+import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
 import { ObError } from '../base/errors.ts';
@@ -17,9 +17,6 @@ export interface Minio extends AsyncDisposable {
 }
 
 const startMs = 60_000;
-
-export const isOnPath = (program: string): boolean =>
-  spawnSync('sh', ['-c', 'command -v "$0"', program], { stdio: 'ignore' }).status === 0;
 
 export async function startMinio(directory: string): Promise<Minio> {
   const address = `127.0.0.1:${await freePort()}`;

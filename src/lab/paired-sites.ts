@@ -36,7 +36,7 @@ export async function pairSites(primary: LocalSite, standby: LocalSite, count: n
   return names;
 }
 
-const isFollowing = ({ status, switchoverStatus, standby }: TenantInfo): boolean =>
+export const isFollowing = ({ status, switchoverStatus, standby }: TenantInfo): boolean =>
   status === 'NORMAL' && switchoverStatus === 'NORMAL' && standby?.syncStatus === 'NORMAL';
 
 export async function untilFollowing(

@@ -7,7 +7,7 @@ import type { CliCommand } from '../cli-command.ts';
 import { exitCodes, usageError } from '../exit-codes.ts';
 import { table } from '../output.ts';
 
-const roundsMin = 5;
+const usualRounds = 5;
 
 interface BenchOptions {
   readonly rounds?: string;
@@ -16,6 +16,8 @@ interface BenchOptions {
   readonly small?: boolean;
   readonly minutes?: string;
   readonly tenants?: string;
+  readonly idle?: string;
+  readonly size?: string;
   readonly keep?: string;
   readonly only?: string;
   readonly singleServer?: boolean;
@@ -26,6 +28,12 @@ function numberOf(flag: string, text: string): number {
   const value = Number(text);
   if (Number.isFinite(value) && value >= 0) return value;
   throw usageError(`${flag} must be a non-negative number, not '${text}'`);
+}
+
+function integerOf(flag: string, text: string | undefined, min: 0 | 1): number | undefined {
+  if (text === undefined) return undefined;
+  if (/^\d{1,9}$/.test(text) && Number(text) >= min) return Number(text);
+  throw usageError(`${flag} must be a ${min === 0 ? 'non-negative' : 'positive'} integer, not '${text}'`);
 }
 
 function selectedParts(text: string, bench: string, parts: readonly string[] | undefined): string[] {
@@ -43,23 +51,31 @@ export function addBench(program: CliCommand): void {
     .option('--long', 'take more and longer samples (without it, a benchmark takes a few minutes)')
     .option(
       '--rounds <n>',
-      `rounds per figure, at least ${roundsMin} (default: ${roundsMin}; 2 for lag and 3 for observe, oltp and columnstore without --long)`,
+      `rounds per figure (default: ${usualRounds}; without --long, fewer for the slower benchmarks)`,
     )
     .option('--directory <dir>', 'directory on the disk to measure (default: the temporary directory)')
-    .option(
-      '--small',
-      'commit: use one server instead of three; arbitration --long: use fewer kills; observe: use 10 tenants; day, interfaces, fleet, proxy, archive, restore, columnstore: only check that it runs',
-    )
+    .option('--small', 'commit: use one server instead of three; most others: only check that it runs')
     .option(
       '--minutes <n>',
-      'rto, auto-failover: length of the full-load phase (default: 1; 10 with --long); fleet: length of the idle phase',
+      'rto: length of the full-load phase (default: 1; 10 with --long); fleet: length of the idle phase',
     )
     .option(
       '--tenants <n>',
-      'day, fleet: number of tenants (default: 200 for day; 50 for fleet, or 5000 with --long)',
+      'day, fleet, flush, cluster, pair: number of tenants (default: 200 for day, 100 for flush, 5000 for fleet --long, otherwise 50)',
+    )
+    .option(
+      '--idle <n>',
+      'cluster, pair: cold tenants beside the busy ones (default: 20 for cluster, 0 for pair)',
+    )
+    .option(
+      '--size <MiB>',
+      'cluster, pair, move: size of each busy tenant (default: 100 for move, otherwise 0)',
     )
     .option('--keep <dir>', 'fleet: keep the tenants in this directory, and reuse them in later runs')
-    .option('--only <names>', 'interfaces: run only these kinds of work, separated by commas')
+    .option(
+      '--only <names>',
+      'interfaces, cluster, pair: run only these kinds of work, events or sides, separated by commas',
+    )
     .option('--single-server', 'fleet: give the primary site one server instead of three, and no archive')
     .option(
       '--correctness-only',
@@ -72,6 +88,8 @@ export function addBench(program: CliCommand): void {
       'bench commit --json',
       'bench commit --small',
       'bench interfaces --only point-read,batch',
+      'bench cluster --only restart --idle 950 --rounds 1',
+      'bench pair --only kill,freeze,obstandby',
       'bench rto --long',
       'bench fleet --correctness-only',
     )
@@ -89,23 +107,18 @@ export function addBench(program: CliCommand): void {
       const bench = benches.find(candidate => candidate.name === name);
       if (bench === undefined) throw usageError(`unknown benchmark '${name}'`);
       const long = options.long === true;
-      const defaultRounds = long ? roundsMin : (bench.shortRounds ?? roundsMin);
-      const rounds =
-        options.rounds === undefined
-          ? defaultRounds
-          : Math.max(roundsMin, numberOf('--rounds', options.rounds));
+      const defaultRounds = long ? usualRounds : (bench.shortRounds ?? usualRounds);
       const minutes = options.minutes === undefined ? null : numberOf('--minutes', options.minutes);
-      const tenants = options.tenants === undefined ? null : Number(options.tenants);
-      if (tenants !== null && !(Number.isInteger(tenants) && tenants > 0))
-        throw usageError(`--tenants must be a positive integer, not '${options.tenants}'`);
       const report = await runBench(bench, {
         note: text => console.error(text),
-        rounds,
+        rounds: integerOf('--rounds', options.rounds, 1) ?? defaultRounds,
         directory: options.directory ?? tmpdir(),
         small: options.small === true,
         long,
         minutes,
-        tenants,
+        tenants: integerOf('--tenants', options.tenants, 1) ?? null,
+        idle: integerOf('--idle', options.idle, 0),
+        sizeMiB: integerOf('--size', options.size, 0),
         keep: options.keep,
         only: options.only === undefined ? undefined : selectedParts(options.only, name, bench.parts),
         singleServer: options.singleServer,

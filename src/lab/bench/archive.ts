@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { mkdtemp } from 'node:fs/promises';
 import { join } from 'node:path';
 import { segmentsInFlightMax, segmentTargetBytes } from '../../archive/limits.ts';
-import { isOnPath, type Minio, startMinio } from '../minio.ts';
+import { type Minio, startMinio } from '../minio.ts';
 import {
   type Bench,
   type BenchContext,
@@ -22,6 +22,7 @@ import {
   startLargeSite,
   writeRandomFile,
 } from './random-tenant.ts';
+import { isOnPath } from './tools.ts';
 
 async function run(context: BenchContext): Promise<Figures> {
   const { full, base } = sizesMiB(context);

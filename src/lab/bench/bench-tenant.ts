@@ -15,7 +15,7 @@ import { TenantCore } from '../../tenant/worker/tenant-core.ts';
 import type { Statement } from '../../tenant/worker-messages.ts';
 
 export const benchTableRows = 100_000;
-export const benchPageBytes = 4096;
+const benchPageBytes = 4096;
 const logStart: LogPosition = { lsn: lsn(0), scn: scn(0), checksum: 0 };
 
 /** The statements of sysbench's oltp_update_non_index and oltp_update_index. */
@@ -25,11 +25,11 @@ export const updates = {
 } as const;
 export type Load = keyof typeof updates;
 
-export const createTable = [
+const createTable = [
   'CREATE TABLE sbtest1(id INTEGER PRIMARY KEY, k INTEGER NOT NULL, c CHAR(120) NOT NULL, pad CHAR(60) NOT NULL)',
   'CREATE INDEX k_1 ON sbtest1(k)',
 ];
-export const insertRow = 'INSERT INTO sbtest1 VALUES (?, ?, ?, ?)';
+const insertRow = 'INSERT INTO sbtest1 VALUES (?, ?, ?, ?)';
 
 /** Repeatable load: the same seed gives the same rows and updates. */
 export class BenchLoad {

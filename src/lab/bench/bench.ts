@@ -13,7 +13,7 @@ export type Figures = Record<string, number>;
 interface Goal {
   readonly atLeast?: number;
   readonly atMost?: number;
-  /** The figure is left out, with a note, where a tool for it is missing. */
+  /** The figure is left out if a tool for it is missing, or if `--only` does not select it. */
   readonly optional?: true;
   /** The goal applies from this many tenants. With fewer, a server's fixed cost dominates. */
   readonly fromTenants?: number;
@@ -34,6 +34,9 @@ export interface BenchContext {
   /** The length of the timed phase. Null selects the benchmark's default. */
   readonly minutes: number | null;
   readonly tenants: number | null;
+  /** Tenants without a client, beside the busy ones. */
+  readonly idle?: number | undefined;
+  readonly sizeMiB?: number | undefined;
   /** A directory in which the data that was set up outlasts the run. */
   readonly keep?: string | undefined;
   readonly singleServer?: boolean | undefined;

@@ -2,6 +2,7 @@
  * The peer of `bench day`: PostgreSQL with a database for each tenant, two quorum standbys, a third standby
  * and a WAL archive. It has no proxy, and archives once a minute.
  */
+import { secondsOf } from './bench.ts';
 import { type DaySystem, migration, schema, update } from './day-load.ts';
 import { forEach } from './fleet-sites.ts';
 import { treeCpuMs } from './machine.ts';
@@ -33,11 +34,9 @@ export async function startDayPeer(directory: string, tenants: number): Promise<
       }),
     connect: async name => {
       const query = postgres.connect(0, name);
-      return {
-        // psql's own timing leaves out the pipe to it, which obstandby's clients do not have.
-        commit: async () => Number(/Time: ([\d.]+) ms/.exec(await query(`\\timing on\n${update()}`))?.[1]),
-        close: query.end,
-      };
+      // A session logs in at its first statement.
+      await query('');
+      return { commit: async () => 1_000 * (await secondsOf(() => query(update()))), close: query.end };
     },
     [Symbol.asyncDispose]: postgres[Symbol.asyncDispose],
   };

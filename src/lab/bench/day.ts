@@ -5,11 +5,12 @@
  */
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { isOnPath, startMinio } from '../minio.ts';
+import { startMinio } from '../minio.ts';
 import { type Bench, type BenchContext, type Figures, median, mustBeZero, percentile } from './bench.ts';
 import { type Customer, DayLoad, type DaySystem } from './day-load.ts';
 import { startDayPeer } from './day-peer.ts';
 import { DaySites } from './day-sites.ts';
+import { isOnPath } from './tools.ts';
 
 /** `pauseMs` outlasts a proxy's probes after a session, and the minute in which a commit is archived. */
 const sizes = {

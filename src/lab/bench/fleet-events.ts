@@ -14,8 +14,8 @@ import { must } from '../../base/assert.ts';
 import type { LocalCluster } from '../local-cluster.ts';
 import type { LocalSite } from '../local-site.ts';
 import { mustSucceed } from '../paired-sites.ts';
+import { ActiveClients, mysqlSession } from './active-clients.ts';
 import { type Figures, median, percentile, secondsOf } from './bench.ts';
-import { ActiveClients } from './fleet-clients.ts';
 import { type Fleet, forEach, secondsSince } from './fleet-sites.ts';
 import { Visitors } from './fleet-visitors.ts';
 
@@ -45,7 +45,7 @@ export class FleetEvents {
     const { names, active, regulars } = fleet;
     const idle = names.filter(name => !active.includes(name) && !regulars.includes(name));
     this.#fleet = fleet;
-    this.#clients = new ActiveClients(fleet.proxy.sqlPort, active);
+    this.#clients = new ActiveClients(active, name => mysqlSession(fleet.proxy.sqlPort, name));
     this.#visitors = new Visitors(fleet, idle);
     this.#note = note;
   }
@@ -171,7 +171,7 @@ export class FleetEvents {
   }
 
   async #countLost(figure: string): Promise<void> {
-    this.#record(figure, this.#visitors.lostCommits + (await this.#clients.lostCommits(this.#fleet)));
+    this.#record(figure, this.#visitors.lostCommits + (await this.#clients.lostCommits()).length);
   }
 
   async #kill(): Promise<void> {
@@ -212,12 +212,7 @@ export class FleetEvents {
   async #event(figure: string, event: () => Promise<unknown>): Promise<number> {
     const started = this.#mark();
     this.#record(figure, await this.#clients.pauseSeconds(event), started);
-    let errors = 0;
-    for (const [message, count] of this.#clients.errors) {
-      this.#note(`  ${count} writes failed: ${message}`);
-      errors += count;
-    }
-    this.#clients.errors.clear();
+    const errors = this.#clients.takeErrors(this.#note);
     for (const [message, count] of this.#fleet.retryCauses)
       this.#note(`  ${count} retries since the previous event: ${message}`);
     this.#fleet.retryCauses.clear();

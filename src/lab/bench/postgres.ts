@@ -3,22 +3,16 @@
  * synchronous_commit on). It runs alone, or with streaming standbys of which one must flush each commit
  * (`ANY 1`). It uses Debian's binaries, listens on loopback and keeps its data in the benchmark's directory.
  */
-import {
-  type ChildProcess,
-  type ChildProcessByStdio,
-  execFileSync,
-  spawn,
-  spawnSync,
-} from 'node:child_process';
+import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process';
 import { chmodSync, chownSync, existsSync, mkdirSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { createInterface } from 'node:readline';
-import type { Readable, Writable } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { must } from '../../base/assert.ts';
 import { ObError } from '../../base/errors.ts';
 import { freePort } from '../free-port.ts';
 import { endProcess } from '../local-process.ts';
+import type { Session } from './active-clients.ts';
+import { postgresSession } from './postgres-session.ts';
 import type { SlowDisk } from './slow-disk.ts';
 import type { SysbenchTarget } from './sysbench.ts';
 
@@ -32,7 +26,7 @@ export interface Postgres extends AsyncDisposable {
   readonly target: SysbenchTarget;
   /** Of the primary and its standbys. */
   readonly pids: readonly number[];
-  /** Connects to the primary (0) or a standby. Statements run one at a time and resolve with their output. */
+  /** Connects to the primary (0) or a standby. Statements run one at a time and resolve with one column. */
   connect(server: number, database?: string): Query & { readonly end: () => Promise<void> };
 }
 
@@ -67,9 +61,9 @@ export async function startPostgres(
     options,
   );
   const started: Instance[] = [];
-  const sessions: ChildProcess[] = [];
+  const sessions: Session[] = [];
   const stop = async (): Promise<void> => {
-    for (const session of sessions) session.kill();
+    for (const session of sessions) await session.end();
     for (const { child } of started.toReversed()) await endProcess(child, 'SIGINT');
   };
   try {
@@ -103,17 +97,10 @@ export async function startPostgres(
       );
     }
     const connect: Postgres['connect'] = (server, database = 'bench') => {
-      const port = String(must(started[server], 'a PostgreSQL server').port);
-      const session = spawn(
-        binary('psql'),
-        ['-h', '127.0.0.1', '-p', port, '-U', 'bench', '-XAtq', database],
-        {
-          cwd: '/',
-          stdio: ['pipe', 'pipe', 'ignore'],
-        },
-      );
+      const session = postgresSession(must(started[server], 'a PostgreSQL server').port, database);
       sessions.push(session);
-      return Object.assign(queriesOf(session), { end: () => endProcess(session) });
+      const query: Query = async sql => (await session.query(sql)).join('\n');
+      return Object.assign(query, { end: () => session.end() });
     };
     const pids = started.map(({ child }) => must(child.pid, 'a running PostgreSQL'));
     return { target: { driver: 'pgsql', port: primary.port }, pids, connect, [Symbol.asyncDispose]: stop };
@@ -123,26 +110,10 @@ export async function startPostgres(
   }
 }
 
-/** After each statement, psql prints a line that says whether it failed. */
-function queriesOf({ stdin, stdout }: ChildProcessByStdio<Writable, Readable, null>): Query {
-  const lines = createInterface({ input: stdout })[Symbol.asyncIterator]();
-  // A write to a psql that has ended fails. The end of its output reports that below.
-  stdin.on('error', () => {});
-  return async sql => {
-    stdin.write(`${sql};\n\\echo failed: :ERROR :LAST_ERROR_MESSAGE\n`);
-    const printed: string[] = [];
-    for (;;) {
-      const { value: line = 'failed: psql has ended' } = await lines.next();
-      if (line.startsWith('failed: false')) return printed.join('\n');
-      if (line.startsWith('failed: '))
-        throw new ObError('OBS_BENCH_TOOL_FAILED', { tool: 'psql', what: line });
-      printed.push(line);
-    }
-  };
-}
+export const hasPostgres = (): boolean => existsSync(binariesRoot);
 
-function findInstallation(): Installation {
-  const version = existsSync(binariesRoot) ? readdirSync(binariesRoot).sort().at(-1) : undefined;
+export function findInstallation(): Installation {
+  const version = hasPostgres() ? readdirSync(binariesRoot).sort().at(-1) : undefined;
   if (version === undefined)
     throw new ObError('OBS_BENCH_PEER_MISSING', { peer: 'PostgreSQL', packages: 'postgresql' });
   const user = process.getuid?.() === 0 ? 'postgres' : undefined;
@@ -152,7 +123,7 @@ function findInstallation(): Installation {
   };
 }
 
-function makeDirectory(parent: string, name: string, identity: Installation['identity']): string {
+export function makeDirectory(parent: string, name: string, identity: Installation['identity']): string {
   const path = join(parent, name);
   mkdirSync(path, { recursive: true, mode: 0o700 });
   if (identity !== undefined) chownSync(path, identity.uid, identity.gid);

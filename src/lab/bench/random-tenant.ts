@@ -14,8 +14,8 @@ import { benchTenant, query, rootPassword, startSite } from './primary-site.ts';
 export const mebibyte = 1_048_576;
 export const rowsPerMiB = 32;
 export const createRows = 'CREATE TABLE blobs (id INTEGER PRIMARY KEY, v LONGBLOB)';
-/** Adds 4 MiB. */
-export const insertRows = `WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < ${4 * rowsPerMiB}) INSERT INTO blobs (v) SELECT randomblob(${mebibyte / rowsPerMiB}) FROM n`;
+export const insertMiB = (sizeMiB: number): string =>
+  `WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < ${sizeMiB * rowsPerMiB}) INSERT INTO blobs (v) SELECT randomblob(${mebibyte / rowsPerMiB}) FROM n`;
 
 export const runProgram = promisify(execFile);
 
@@ -36,7 +36,7 @@ export async function fillTenant(site: LocalSite, sizeMiB: number, location: str
   await site.api.call('archive-dest', { name, dest: `LOCATION=${location}` });
   await archiveLog(site);
   await site.api.call('archive-stop', { name });
-  await query(site, [createRows, ...Array.from({ length: sizeMiB / 4 }, () => insertRows)]);
+  await query(site, [createRows, ...Array.from({ length: sizeMiB / 4 }, () => insertMiB(4))]);
 }
 
 export async function archiveLog({ api }: LocalSite): Promise<void> {

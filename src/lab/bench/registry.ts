@@ -10,6 +10,7 @@ import { interfacesBench } from './interfaces/interfaces.ts';
 import { lagBench } from './lag.ts';
 import { memoryBench } from './memory.ts';
 import { migrationBench } from './migration.ts';
+import { clusterBench, moveBench, pairBench } from './pauses/benches.ts';
 import { restoreBench } from './restore.ts';
 import { rtoBench } from './rto.ts';
 import { switchoverBench } from './switchover.ts';
@@ -22,6 +23,9 @@ export const benches: readonly Bench[] = [
   applyBench,
   lagBench,
   switchoverBench,
+  clusterBench,
+  pairBench,
+  moveBench,
   memoryBench,
   fleetBench,
   migrationBench,

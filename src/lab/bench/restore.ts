@@ -3,7 +3,6 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import Database from 'better-sqlite3';
 import { assert } from '../../base/assert.ts';
-import { isOnPath } from '../minio.ts';
 import {
   type Bench,
   type BenchContext,
@@ -17,13 +16,14 @@ import {
   archiveLog,
   createRows,
   fillTenant,
-  insertRows,
+  insertMiB,
   measure,
   rowsPerMiB,
   runProgram,
   sizesMiB,
   startLargeSite,
 } from './random-tenant.ts';
+import { isOnPath } from './tools.ts';
 
 async function run(context: BenchContext): Promise<Figures> {
   const { directory } = context;
@@ -82,7 +82,7 @@ async function litestreamReplica(directory: string, sizeMiB: number): Promise<st
   const database = new Database(path);
   database.pragma('journal_mode = WAL');
   database.exec(createRows);
-  for (let filled = 0; filled < sizeMiB; filled += 4) database.exec(insertRows);
+  for (let filled = 0; filled < sizeMiB; filled += 4) database.exec(insertMiB(4));
   database.close();
   const replica = `file://${directory}/litestream-replica`;
   await runProgram('litestream', ['replicate', '-once', path, replica]);
@@ -99,7 +99,7 @@ async function litestreamSeconds(directory: string, replica: string): Promise<nu
 export const restoreBench: Bench = {
   name: 'restore',
   description: "restoring incompressible rows to a queryable tenant, against Litestream's restore",
-  goals: { restoreToLitestream: { atLeast: 1, optional: true }, memoryRatio: { atMost: 1.5 } },
+  goals: { restoreToLitestream: { atLeast: 2.5, optional: true }, memoryRatio: { atMost: 1.5 } },
   smallGoals: {},
   shortRounds: 3,
   run,

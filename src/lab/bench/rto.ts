@@ -75,7 +75,7 @@ async function killLeader(cluster: LocalCluster, ledger: Ledger): Promise<number
 }
 
 /** Resolves when the server's replicas have all that their leaders had at the call. */
-export async function caughtUp(cluster: LocalCluster, server: LocalSite): Promise<void> {
+async function caughtUp(cluster: LocalCluster, server: LocalSite): Promise<void> {
   for (const tenant of ['sys', benchTenant]) {
     const wanted = Math.max(...[...(await cluster.replicasOf(tenant)).values()].map(({ endLsn }) => endLsn));
     const hasCaughtUp = async (): Promise<boolean> => {

@@ -24,9 +24,13 @@ export async function runTool(
   }
 }
 
-/** Runs an `obstandby` command against the site. */
-export const runCommand = (
+/** Runs an `obstandby` command against the site. The user's variables could name a real server instead. */
+export function runCommand(
   site: LocalSite,
   words: readonly string[],
   variables?: NodeJS.ProcessEnv,
-): Promise<string> => runTool(process.execPath, [program, ...words, '--config', site.configFile], variables);
+): Promise<string> {
+  const users = Object.keys(process.env).filter(name => name.startsWith('OBSTANDBY_'));
+  const env = { ...Object.fromEntries(users.map(name => [name, undefined])), ...variables };
+  return runTool(process.execPath, [program, ...words, '--config', site.configFile], env);
+}
