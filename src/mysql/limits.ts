@@ -25,3 +25,5 @@ export const sessionStateBytesMax = 134_217_728;
 export const watchedTenantsMax = 262_144;
 /** A request that kept its thread this long may be what ended its server, and is not sent to another. */
 export const longRequestMs = 5_000;
+/** The tenants that a probe between two regular ones compares with their last reports. */
+export const comparedTenantsMax = 64;

@@ -30,6 +30,8 @@ export const proxyCommand = {
   resolve: 0xf5,
   /** The next command does not run, and responds with the results that `resolve` has found. No response. */
   recall: 0xf6,
+  /** Ends a held probe, if there is one. No response. Only for a server that has reported `holds`. */
+  release: 0xf7,
 } as const;
 
 export const frameFlag = {
@@ -218,8 +220,13 @@ export const watchProbeSchema = z.object({
   spare: z.array(z.string()).optional(),
   /** The tenants to watch no longer. */
   forget: z.array(z.string()),
-  /** False skips the other watched tenants, in the extra probes while a request waits for a leader. */
+  /** False in the probes between two regular ones, which report only changes that the server knows of. */
   wantsChanges: z.boolean(),
+  /**
+   * With `offer`, the response says whether the server holds probes. With `now`, it comes when a watched
+   * tenant has changed, or at a `release`. It may also come early, and be empty.
+   */
+  hold: z.enum(['offer', 'now']).optional(),
   /** A change of `stalledMs` counts when it crosses this value. */
   stalledMsMax: z.number(),
   /** Passwords to check early. */
@@ -231,8 +238,12 @@ const namedReports = z.array(z.tuple([z.string(), replicaReportSchema]));
 
 /** A probe with `logins` also gets the status flags of each, or null where the login must wait. */
 export const watchResponseSchema = z.union([
-  namedReports.transform(reports => ({ reports, statuses: [] })),
-  z.object({ reports: namedReports, statuses: z.array(z.uint32().nullable()) }),
+  namedReports.transform(reports => ({ reports, statuses: [], holds: false })),
+  z.object({
+    reports: namedReports,
+    statuses: z.array(z.uint32().nullable()),
+    holds: z.boolean().default(false),
+  }),
 ]);
 
 export const noReplica = (leader: string | null): ReplicaReport => ({

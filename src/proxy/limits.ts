@@ -1,9 +1,11 @@
 /** Fixed limits and intervals of the proxy. */
 
-/** The least time between two probes of a server. It is their interval while requests wait for a leader. */
+/** The least time between two probes of a server. */
 export const probeGapMs = 20;
-/** After a probe for many tenants, the gap is this long for each. */
-export const probeGapMsPerTenant = 4;
+/** While requests wait for a leader, a server that is down, or does not hold a probe, is polled this often. */
+export const probePollMs = 100;
+/** Otherwise their tenants are named this often, which keeps them in demand and tests the server. */
+export const probeHoldMs = 500;
 /** The tenants in one probe whose replicas were not open. More would slow the server that is opening them. */
 export const probedUnopenedMax = 64;
 /** No user has a longer name. Such a login gets no early check, so that it cannot bloat a probe. */

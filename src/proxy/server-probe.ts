@@ -4,16 +4,17 @@
  * request is spent on re-admission.
  *
  * A probe names only the tenants that need a report. The server adds those whose state has changed, so an
- * idle tenant costs no message.
+ * idle tenant costs no message. While a request waits for a leader, the server holds a further probe between
+ * two regular ones, and responds as soon as a tenant changes.
  */
 import { isObError } from '../base/errors.ts';
 import type { Member, Observation } from '../client/routing.ts';
 import { probedLoginsMax } from '../mysql/limits.ts';
 import { proxyCommand, type WatchProbe, watchResponseSchema } from '../mysql/proxy-frames.ts';
 import { decodeJson, type EarlyCheck } from '../mysql/proxy-login.ts';
-import { type Clock, sleep } from '../platform/clock.ts';
+import { type Clock, sleep, type Timer } from '../platform/clock.ts';
 import type { Logger } from '../platform/logger.ts';
-import { hungReconnectTimeouts, probedUnopenedMax, probeGapMs, probeGapMsPerTenant } from './limits.ts';
+import { hungReconnectTimeouts, probedUnopenedMax, probeGapMs, probeHoldMs, probePollMs } from './limits.ts';
 import { type LinkOptions, type LinkOwner, ServerLink } from './server-link.ts';
 import type { ProxySettings } from './settings.ts';
 
@@ -30,9 +31,12 @@ export interface ProbeListener {
   needsReport(): boolean;
   /** True if a probe should not wake this replica. */
   isSpared(): boolean;
+  /** True if a request waits for a leader, so that a change must be reported at once. */
+  isAwaited(): boolean;
 }
 
 type Due = Pick<WatchProbe, 'ask' | 'spare'>;
+type Request = Due & Pick<WatchProbe, 'wantsChanges' | 'hold'>;
 
 /** A server's response to an early check. `status` is null if the login must wait. */
 interface CheckedLogin {
@@ -48,6 +52,7 @@ interface WaitingLogin {
 interface Response {
   readonly reports: ReadonlyMap<string, Observation>;
   readonly statuses: readonly (number | null)[];
+  readonly holds: boolean;
 }
 
 const probeLogin = { name: '', schema: null, capabilities: 0 };
@@ -68,10 +73,18 @@ export class ServerProbe implements LinkOwner {
   /** One for each login that waits for the next probe, even if its client has left meanwhile. */
   readonly #logins: WaitingLogin[] = [];
   #allDueAt = 0;
+  /** When the tenants that requests wait for were last named. */
+  #awaitedAskedAt = 0;
   #link: ServerLink | undefined;
   #response: Buffer[] = [];
   #failure: 'dead' | 'hung' | null = null;
-  #wake = Promise.withResolvers<void>();
+  /** The server at the other end of the link holds probes. */
+  #holds = false;
+  /** The last response had a report. */
+  #hadNews = false;
+  /** Set when there is reason for a probe that is not held. */
+  #isDue = false;
+  #onDue: (() => void) | undefined;
   #isStopped = false;
 
   /** `member`: any replica on the server. */
@@ -109,7 +122,7 @@ export class ServerProbe implements LinkOwner {
   hurry(listener?: ProbeListener): void {
     if (listener === undefined) this.#allDueAt = 0;
     else this.#hurried.add(listener);
-    this.#wake.resolve();
+    this.#wake();
   }
 
   /**
@@ -119,7 +132,7 @@ export class ServerProbe implements LinkOwner {
    */
   checkLogin(check: EarlyCheck): Promise<CheckedLogin | undefined> {
     if (this.#isStopped) return Promise.resolve(undefined);
-    this.#wake.resolve();
+    this.#wake();
     return new Promise(settle => this.#logins.push({ check, settle }));
   }
 
@@ -135,45 +148,111 @@ export class ServerProbe implements LinkOwner {
     this.hurry();
   }
 
+  #wake(): void {
+    this.#isDue = true;
+    this.#onDue?.();
+    this.#onDue = undefined;
+  }
+
+  async #untilDue(): Promise<void> {
+    if (this.#isDue) return;
+    await new Promise<void>(resolve => {
+      this.#onDue = resolve;
+    });
+  }
+
   async #run(): Promise<void> {
-    const { clock, settings } = this.#options;
-    await this.#wake.promise;
+    const { clock } = this.#options;
+    await this.#untilDue();
     while (!this.#isStopped) {
-      this.#wake = Promise.withResolvers();
-      const hadFailed = this.hasFailed;
-      const isForAll = hadFailed || clock.now() >= this.#allDueAt;
-      if (isForAll) this.#allDueAt = Number.POSITIVE_INFINITY;
-      const timers = [
-        clock.after(settings.probeTimeoutMs, () => this.#failed('hung', 'the server does not respond')),
-        clock.after(settings.probeTimeoutMs * hungReconnectTimeouts, () => this.#link?.close('timed out')),
-      ];
+      this.#isDue = false;
+      const isForAll = this.hasFailed || clock.now() >= this.#allDueAt;
+      if (isForAll) [this.#allDueAt, this.#awaitedAskedAt] = [Number.POSITIVE_INFINITY, clock.now()];
+      const timers = this.#beginDeadlines();
       let why = await this.#connect();
       const due = this.#takeDue(isForAll);
       const logins = this.#logins.splice(0, probedLoginsMax);
-      if (this.#logins.length > 0) this.#wake.resolve();
-      why ??= await this.#probe(due, isForAll, logins);
+      if (this.#logins.length > 0) this.#wake();
+      const hold = this.#holds ? undefined : 'offer';
+      why ??= await this.#probe({ ...due, wantsChanges: isForAll, hold }, logins);
       for (const { settle } of logins) settle(undefined);
-      for (const timer of timers) timer.cancel();
-      if (why !== null) {
-        this.#link?.close(why);
-        // Connections to a hung server may still be open, so it stays hung until it responds.
-        this.#failed(this.#failure ?? 'dead', why);
-      }
-      this.#allDueAt = Math.min(this.#allDueAt, clock.now() + settings.probeIntervalMs);
-      const interval = clock.after(Math.max(0, this.#allDueAt - clock.now()), () => this.hurry());
-      // Every waiting tenant hurries the probes of a server that stays down. Each may cost a TLS handshake.
-      const isHurried = !isForAll || (hadFailed && this.hasFailed);
-      const gapMs = Math.max(probeGapMs, isHurried ? due.ask.length * probeGapMsPerTenant : 0);
-      await Promise.all([sleep(clock, Math.min(gapMs, settings.probeIntervalMs)), this.#wake.promise]);
-      interval.cancel();
+      this.#end(timers, why);
+      await this.#rest();
     }
     for (const { settle } of this.#logins.splice(0)) settle(undefined);
+  }
+
+  get #isAwaited(): boolean {
+    return this.#listeners.keys().some(listener => listener.isAwaited());
+  }
+
+  /** Resolves when the next probe is due. Until then, it follows the changes that requests wait for. */
+  async #rest(): Promise<void> {
+    const { clock, settings } = this.#options;
+    const pause = (ms: number): Promise<void> => sleep(clock, Math.min(ms, settings.probeIntervalMs));
+    const after = (at: number, run: () => void): Timer => clock.after(Math.max(0, at - clock.now()), run);
+    this.#allDueAt = Math.min(this.#allDueAt, clock.now() + settings.probeIntervalMs);
+    const timers = [after(this.#allDueAt, () => this.hurry())];
+    // Until 0.10: a server of 0.8.0 holds no probe, and is polled.
+    const gapMs = this.#holds && !this.hasFailed ? probeHoldMs : probePollMs;
+    const awaitedDueAt = this.#awaitedAskedAt + gapMs;
+    // A probe for all tenants names the awaited ones too.
+    if (this.#isAwaited && awaitedDueAt + probeGapMs < this.#allDueAt)
+      timers.push(after(awaitedDueAt, () => this.#hurryAwaited()));
+    await pause(this.hasFailed ? probePollMs : probeGapMs);
+    while (!this.#isDue && this.#holds && !this.hasFailed && this.#isAwaited) {
+      await this.#hold();
+      if (this.#hadNews && !this.#isDue) await pause(probeGapMs);
+      else await Promise.race([pause(probePollMs), this.#untilDue()]);
+    }
+    await this.#untilDue();
+    for (const timer of timers) timer.cancel();
+  }
+
+  #hurryAwaited(): void {
+    this.#awaitedAskedAt = this.#options.clock.now();
+    for (const listener of this.#listeners.keys()) {
+      if (!listener.isAwaited()) continue;
+      if (!listener.isSpared()) this.#hurried.add(listener);
+      this.#wake();
+    }
+  }
+
+  /** The deadlines count from the release, which comes with the next regular probe at the latest. */
+  async #hold(): Promise<void> {
+    let timers: readonly Timer[] = [];
+    this.#onDue = () => {
+      timers = this.#beginDeadlines();
+      this.#link?.send(this.#options.writer.start(0).begin().u8(proxyCommand.release).end().take());
+    };
+    const why = await this.#probe({ ask: [], wantsChanges: false, hold: 'now' });
+    this.#onDue = undefined;
+    this.#end(timers, why);
+    if (why !== null) this.hurry();
+  }
+
+  #beginDeadlines(): readonly Timer[] {
+    const { clock, settings } = this.#options;
+    return [
+      clock.after(settings.probeTimeoutMs, () => this.#failed('hung', 'the server does not respond')),
+      clock.after(settings.probeTimeoutMs * hungReconnectTimeouts, () => this.#link?.close('timed out')),
+    ];
+  }
+
+  /** `why`: why the probe failed, if it did. */
+  #end(deadlines: readonly Timer[], why: string | null): void {
+    for (const timer of deadlines) timer.cancel();
+    if (why === null) return;
+    this.#link?.close(why);
+    // Connections to a hung server may still be open, so it stays hung until it responds.
+    this.#failed(this.#failure ?? 'dead', why);
   }
 
   /** Returns why it failed, or null. */
   async #connect(): Promise<string | null> {
     if (this.#link?.isClosed === false) return null;
     this.#link = new ServerLink(this.#member, this);
+    this.#holds = false;
     this.#informed.clear();
     this.#left.clear();
     const opened = await this.#link.open(this.#options, probeLogin, { purpose: 'probe' });
@@ -197,10 +276,10 @@ export class ServerProbe implements LinkOwner {
   }
 
   /** Returns why it failed, or null. */
-  async #probe(due: Due, isForAll: boolean, logins: readonly WaitingLogin[]): Promise<string | null> {
+  async #probe(request: Request, logins: readonly WaitingLogin[] = []): Promise<string | null> {
     if (this.#link?.isClosed !== false) return 'the server closed the connection';
     const { statementBytesMax } = this.#link;
-    const outcome = await this.#link.exchange(this.#request(due, isForAll, logins));
+    const outcome = await this.#link.exchange(this.#encode(request, logins));
     if (outcome.kind !== 'answered') return outcome.why;
     let response: Response;
     try {
@@ -209,11 +288,13 @@ export class ServerProbe implements LinkOwner {
       if (!isObError(error)) throw error;
       return error.message;
     }
-    const { reports, statuses } = response;
+    const { reports, statuses, holds } = response;
+    this.#holds ||= holds;
+    this.#hadNews = reports.size > 0;
     for (const [index, status] of statuses.entries()) logins[index]?.settle({ status, statementBytesMax });
     if (this.#failure !== null)
       this.#options.logger.info({ server: this.#member.address }, 'server re-admitted');
-    if (this.#failure !== null && due.ask.length < this.#listeners.size) this.hurry();
+    if (this.#failure !== null && request.ask.length < this.#listeners.size) this.hurry();
     this.#failure = null;
     for (const [listener, tenant] of reports.size > 0 ? [...this.#listeners] : []) {
       const report = reports.get(tenant);
@@ -226,16 +307,15 @@ export class ServerProbe implements LinkOwner {
     return null;
   }
 
-  #request(due: Due, wantsChanges: boolean, logins: readonly WaitingLogin[]): Buffer {
+  #encode(request: Request, logins: readonly WaitingLogin[]): Buffer {
     const { settings, writer } = this.#options;
     // A dropped tenant and its successor may share a name.
     if (this.#left.size > 0) for (const tenant of this.#listeners.values()) this.#left.delete(tenant);
     const forget = [...this.#left];
     this.#left.clear();
     const probe: WatchProbe = {
-      ...due,
+      ...request,
       forget,
-      wantsChanges,
       stalledMsMax: settings.probeTimeoutMs,
       ...(logins.length > 0 && { logins: logins.map(({ check }) => check) }),
     };
@@ -245,8 +325,8 @@ export class ServerProbe implements LinkOwner {
   /** The reports are by tenant name. Throws OBS_SQL_MALFORMED_PACKET. */
   #decode(): Response {
     const body = Buffer.concat(this.#response);
-    const { reports, statuses } = decodeJson(watchResponseSchema, body, 'probe response');
-    return { reports: new Map(reports), statuses };
+    const response = decodeJson(watchResponseSchema, body, 'probe response');
+    return { ...response, reports: new Map(response.reports) };
   }
 
   #failed(failure: 'dead' | 'hung', why: string): void {

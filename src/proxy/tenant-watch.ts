@@ -409,6 +409,7 @@ export class TenantWatch {
         observe: (observation, why) => this.#observed(member, observation, why),
         needsReport: () => !this.#isSpared(member) && this.#needsReports(),
         isSpared: () => this.#isSpared(member),
+        isAwaited: () => this.#isAwaited,
       };
       probes.set(this.#serverOf(member), probe);
       this.#listeners.set(member.key, { member, listener });
@@ -419,10 +420,7 @@ export class TenantWatch {
   #observed(member: Member, observation: Observation, why: string): void {
     if (typeof observation === 'string') this.#lastFailure = `${member.address}: ${why}`;
     // While any request waits, a dead server fails a probe many times a second, for all its tenants.
-    if (observation === 'dead' && this.#observations.get(member.key) === 'dead') {
-      if (this.#waiters.size > 0 && !this.#isSpared(member)) this.#hurry([member]);
-      return;
-    }
+    if (observation === 'dead' && this.#observations.get(member.key) === 'dead') return;
     if (this.#isWaking(member)) this.#wakingAt = this.#options.clock.now();
     if (typeof observation === 'string') this.#observations.set(member.key, observation);
     else {
@@ -441,7 +439,7 @@ export class TenantWatch {
     if (hasChanged) void this.attach(this.sessions);
     const hasWakeEnded = member.key === this.#waker && !this.#isWaking(member);
     if (hasWakeEnded || this.routing.primary?.answersWrites === true) this.#waker = undefined;
-    if (this.#isAwaited && !this.#isSpared(member)) this.#hurry(hasWakeEnded ? this.members : [member]);
+    if (hasWakeEnded && this.#isAwaited) this.#hurry();
   }
 
   /** A command that is stuck at a hung leader is not held, but it too moves as soon as another one leads. */
@@ -474,8 +472,8 @@ export class TenantWatch {
     return `${this.#options.siteKeys.has(site) ? site : `${site}/${identity}`}@${address}`;
   }
 
-  #hurry(members = this.members): void {
-    for (const member of members) this.probeOf(member)?.hurry(this.#listeners.get(member.key)?.listener);
+  #hurry(): void {
+    for (const member of this.members) this.probeOf(member)?.hurry(this.#listeners.get(member.key)?.listener);
   }
 
   #decide(): void {

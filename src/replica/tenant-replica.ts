@@ -63,6 +63,8 @@ export class TenantReplica {
   readonly recycler: LogRecycler;
   /** Each leader term sets this before promoting the engine. It remains for commits that outlive the term. */
   replyHold: ReplyHold | null = null;
+  /** Called at each `policyMayChange`. */
+  onPolicyChange: (() => void) | undefined;
   readonly #options: ReplicaOptions;
   readonly #engine: ReplicaEngine;
   readonly #recovery: ReplicaRecovery;
@@ -278,6 +280,7 @@ export class TenantReplica {
     this.waits.changed();
     this.#leaderPoll?.touch();
     this.#reviewTakeover();
+    this.onPolicyChange?.();
   }
 
   /** A leader serves only within its lease, as a suspended process does not yet know that its term ended. */

@@ -72,6 +72,7 @@ export function sqlDirectory(parts: Parts): TenantDirectory {
       await registry.whenAwake(name);
     },
     noteVisit: name => registry.find(name)?.noteVisit(),
+    onChange: listener => registry.watchStatus(listener),
     awaitsTenants: () => awaitsTenants(parts.control.node.topology),
     failoverMs: () => host.siteLease.failoverMs,
     isChangingRole(name) {

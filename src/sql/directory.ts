@@ -67,6 +67,11 @@ export interface TenantDirectory {
   noteVisit?(tenantName: string): void;
   /** Returns the tenant during its wake here, and the restart check that follows. It begins no wake. */
   waking?(tenantName: string): WakingTenant | undefined;
+  /**
+   * Calls `listener` when a tenant's status may have changed, until the returned function is called. Neither
+   * a lease nor a stalled worker has such an event.
+   */
+  onChange?(listener: (tenantName: string) => void): () => void;
   /** Whether a login that is refused now may be valid for a tenant that is still on its way. */
   awaitsTenants?(): boolean;
   /** The time from the loss of a site until its automatic failover begins, if this site is enrolled. */

@@ -12,9 +12,13 @@ export const demandPoll = z.object({
 });
 export type DemandPoll = z.output<typeof demandPoll>;
 
+/** Twice the default interval of a proxy's probes. */
+const askedBeforeMs = 1_000;
+
 export class PromotionDemand {
   readonly #clock: Clock;
-  readonly #asked = new Set<string>();
+  /** When each tenant was last named, the oldest first. */
+  readonly #asked = new Map<string, number>();
   readonly #ended = new Set<string>();
   readonly #waits = new Map<string, { readonly over: Promise<void>; readonly end: () => void }>();
   #batch: number | null = null;
@@ -24,9 +28,18 @@ export class PromotionDemand {
     this.#clock = clock;
   }
 
-  /** A login or a proxy's probe has named the tenant. */
+  /** A login or a probe has named the tenant. A proxy's last probe may have come just before the failover. */
   ask(name: string): void {
-    if (this.mayBeQueued(name)) this.#asked.add(name);
+    this.#asked.delete(name);
+    this.#asked.set(name, this.#clock.now());
+    this.#forgetOld();
+  }
+
+  #forgetOld(): void {
+    for (const [name, at] of this.#asked) {
+      if (this.#clock.now() - at < askedBeforeMs) return;
+      this.#asked.delete(name);
+    }
   }
 
   /** Resolves when the tenant's promotion ends, or after a bounded wait. Undefined if none is expected. */
@@ -53,7 +66,9 @@ export class PromotionDemand {
     if (batch !== this.#batch) this.#ended.clear();
     this.#batch = batch;
     this.#polledAt = this.#clock.now();
-    const names = [...new Set([...this.#waits.keys(), ...this.#asked])].slice(0, demandNamesMax);
+    this.#forgetOld();
+    const asked = this.#asked.keys().filter(name => this.mayBeQueued(name));
+    const names = [...new Set([...this.#waits.keys(), ...asked])].slice(0, demandNamesMax);
     this.#asked.clear();
     return names;
   }

@@ -68,6 +68,7 @@ export class TenantRegistry {
   #retried: { readonly id: TenantId; readonly ended: Promise<void> } | null = null;
   readonly #changeListeners: ((id: TenantId) => void)[] = [];
   readonly #commitListeners: ((id: TenantId) => void)[] = [];
+  readonly #statusListeners = new Set<(name: string) => void>();
   #started: Promise<unknown> = Promise.resolve();
   #isClosed = false;
 
@@ -102,9 +103,22 @@ export class TenantRegistry {
   /** Calls the listeners of `onChange`. The reports of a cold replica change without any event here. */
   announce(id: TenantId): void {
     for (const listener of this.#changeListeners) listener(id);
+    this.#announceStatus(id);
   }
 
-  #watch({ log, record: { id } }: UserTenant): void {
+  /** As `onChange`, but also for a change of the leadership or the role. Returns the function that ends it. */
+  watchStatus(listener: (name: string) => void): () => void {
+    this.#statusListeners.add(listener);
+    return () => void this.#statusListeners.delete(listener);
+  }
+
+  #announceStatus(id: TenantId): void {
+    const name = this.#replicas.get(id)?.file.tenant.name;
+    if (name !== undefined) for (const listener of this.#statusListeners) listener(name);
+  }
+
+  #watch({ log, replica, record: { id } }: UserTenant): void {
+    replica.onPolicyChange = () => this.#announceStatus(id);
     log.onStateChanged(() => this.announce(id));
     log.onCommitted(() => {
       for (const listener of this.#commitListeners) listener(id);

@@ -69,7 +69,16 @@ export class ProbingProxy {
       );
       if (serving === null) return Promise.resolve({ kind: 'lost', why: 'it is down' });
       const { sql } = serving;
-      const next = () => new Promise(resolve => requests.set(link, resolve));
+      const queue: object[] = [];
+      let arrived = (): void => {};
+      requests.set(link, packet => {
+        queue.push(packet);
+        arrived();
+      });
+      const next = async () => {
+        if (queue.length === 0) await new Promise<void>(resolve => (arrived = resolve));
+        return queue.shift();
+      };
       const send = (body: Buffer) => {
         this.reports += body.toString().split('"identity"').length - 1;
         probes.get(`${site}@${address}`)?.frame(link, null, body);
@@ -90,8 +99,11 @@ export class ProbingProxy {
       vi.spyOn(ServerLink.prototype, 'open').mockImplementation(function () {
         return open(this);
       }),
+      vi.spyOn(ServerLink.prototype, 'send').mockImplementation(function (bytes) {
+        requests.get(this)?.({ payload: Buffer.from(bytes.subarray(packetHeadBytes)) });
+      }),
       vi.spyOn(ServerLink.prototype, 'exchange').mockImplementation(function (bytes) {
-        requests.get(this)?.({ payload: bytes.subarray(packetHeadBytes) });
+        this.send(bytes);
         return response(this);
       }),
     ];

@@ -4,7 +4,7 @@
  */
 import { proxyParameterDefaults } from '../../../src/api/proxy/proxy-parameters.ts';
 import { isObError, ObError } from '../../../src/base/errors.ts';
-import { probeGapMs, probeGapMsPerTenant } from '../../../src/proxy/limits.ts';
+import { probeGapMs, probePollMs } from '../../../src/proxy/limits.ts';
 import type { TenantAccess } from '../../../src/sql/directory.ts';
 import type { SimRandom } from '../../support/sim/random.ts';
 import type { Scheduler } from '../clusters/scheduler.ts';
@@ -102,27 +102,39 @@ export class Clients {
     }
   }
 
+  /** Between two regular probes, a server reports the held tenants that have changed. */
   async #probe(server: Server): Promise<void> {
     const { probeIntervalMs, probeTimeoutMs } = proxyParameterDefaults;
     const { loop } = this.#scheduler;
+    const changed = new Set<string>();
+    const named = new Set<Client>();
+    let watched: Serving | null = null;
     for (let allDueAt = 0; ;) {
       const { serving } = server;
+      if (serving !== watched) {
+        serving?.sql.onChange?.(name => changed.add(name));
+        [watched, allDueAt] = [serving, 0];
+      }
       const held = this.all.filter(({ leader }) => leader === null || this.#hung.has(leader));
-      if (serving !== null && (held.length > 0 || loop.now >= allDueAt)) {
+      const asked = loop.now >= allDueAt ? held : held.filter(client => !named.has(client));
+      const hasNews = asked.length > 0 || held.some(({ name }) => changed.has(name));
+      named.clear();
+      for (const client of held) named.add(client);
+      if (serving !== null && (hasNews || loop.now >= allDueAt)) {
+        changed.clear();
         const cancel = loop.after(probeTimeoutMs, () => this.#hung.add(serving));
-        await request(serving, () => this.#report(serving, held)).catch(ignoreRefusal);
+        await request(serving, () => this.#report(serving, asked)).catch(ignoreRefusal);
         cancel();
         this.#hung.delete(serving);
-        allDueAt = loop.now + probeIntervalMs;
+        if (loop.now >= allDueAt) allDueAt = loop.now + probeIntervalMs;
       }
-      const gapMs = Math.max(probeGapMs, held.length * probeGapMsPerTenant);
-      await this.#scheduler.sleep(Math.min(gapMs, probeIntervalMs));
+      await this.#scheduler.sleep(serving === null ? probePollMs : probeGapMs);
     }
   }
 
-  #report(serving: Serving, held: readonly Client[]): void {
+  #report(serving: Serving, asked: readonly Client[]): void {
     for (const client of this.all) {
-      const interest = held.includes(client) ? 'use' : 'watch';
+      const interest = asked.includes(client) ? 'use' : 'watch';
       let status: ReturnType<TenantAccess['status']> | undefined;
       try {
         status = serving.sql.find(client.name, interest)?.status(interest);

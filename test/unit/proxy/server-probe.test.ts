@@ -6,7 +6,7 @@ import { nodeClock } from '../../../src/platform/clock.ts';
 import {
   lagAfterReadMs,
   probedUnopenedMax,
-  probeGapMsPerTenant,
+  probePollMs,
   roleChangeWaitMsMax,
 } from '../../../src/proxy/limits.ts';
 import { relayTo } from '../../support/client-rig.ts';
@@ -62,25 +62,91 @@ test('tenants without an open replica take turns in the probes', async () => {
     .toEqual([names.length, probedUnopenedMax]);
 });
 
-test('a server that stays down is probed less often the more tenants wait for it', async () => {
-  const down = createServer(socket => socket.destroy()).listen(0, '127.0.0.1');
+test('a server that stays down is polled while a request waits for it', async () => {
+  let connections = 0;
+  const down = createServer(socket => {
+    connections += 1;
+    socket.destroy();
+  }).listen(0, '127.0.0.1');
   onTestFinished(() => void down.close());
   await once(down, 'listening');
-  const names = Array.from({ length: 30 }, (_, n) => `t${n}`);
-  const tenants = Object.fromEntries(names.map(name => [name, name]));
   const addresses = [`127.0.0.1:${(down.address() as AddressInfo).port}`];
-  const waitsMs: number[] = [];
-  const after: typeof nodeClock.after = (ms, callback) => {
-    waitsMs.push(ms);
-    return nodeClock.after(ms, callback);
-  };
-  const table = tableOf({ cluster: 'a', addresses, tenants });
-  const settings = { probeIntervalMs: 3_600_000, holdMs: 3_600_000 };
-  const proxy = await startTestProxy(table, { a: 'key' }, settings, { clock: { ...nodeClock, after } });
+  const table = tableOf({ cluster: 'a', addresses, tenants: { acme: 'acme' } });
+  const proxy = await startTestProxy(table, { a: 'key' }, { probeIntervalMs: 3_600_000, holdMs: 3_600_000 });
   onTestFinished(() => proxy.stop());
-  for (const name of names) proxy.connect(`root@${name}`, rootPassword).catch(() => {});
-  const gapMs = names.length * probeGapMsPerTenant;
-  await expect.poll(() => waitsMs.filter(ms => ms === gapMs).length).toBeGreaterThan(2);
+  proxy.connect('root@acme', rootPassword).catch(() => {});
+  await until(() => expect(connections).toBeGreaterThan(4));
+});
+
+/** A login waits for `acme`, at a server that holds probes. No regular probe comes, and no hold expires. */
+async function heldProbe({ lacksLease = false } = {}) {
+  const listeners = new Set<(name: string) => void>();
+  const directory = {
+    find: name => (name === 'acme' || name === 'other' ? tenants[name] : undefined),
+    onChange: listener => (listeners.add(listener), () => listeners.delete(listener)),
+  };
+  const server = await startWholeFrontEnd({ proxyKey: 'key', directory });
+  onTestFinished(() => server.stop());
+  const serving = { ...server.report, identity: 'other' };
+  const tenants = {
+    acme: { ...server.tenant, writable: () => lacksLease },
+    other: { ...server.tenant, name: 'other', status: () => serving },
+  };
+  Object.assign(server.report, { leads: false, writable: false });
+  const relay = await relayTo(server.port);
+  const probes: string[] = [];
+  relay.alter = bytes => {
+    probes.push(
+      ...(Buffer.from(bytes)
+        .toString('latin1')
+        .match(/(?<=\xf3)\{.*\}$/) ?? []),
+    );
+    return bytes;
+  };
+  const addresses = [`127.0.0.1:${relay.address.port}`];
+  const table = tableOf({ cluster: 'a', addresses, tenants: { acme: 'acme', other: 'other' } });
+  const after = (ms, run) => nodeClock.after(ms > probePollMs ? 3_600_000 : ms, run);
+  const clock = { ...nodeClock, now: () => 0, after };
+  const proxy = await startTestProxy(table, { a: 'key' }, { probeIntervalMs: 3_600_000 }, { clock });
+  onTestFinished(() => proxy.stop());
+  const login = proxy.connect('root@acme', rootPassword);
+  login.catch(() => {});
+  await until(() => expect(probes.at(-1)).toContain('"hold":"now"'));
+  const open = () => Object.assign(server.report, { leads: true, writable: true });
+  return { proxy, relay, probes, login, open, listeners };
+}
+
+test('a held probe reports a new leader, without a further request', async () => {
+  const { probes, login, open, listeners } = await heldProbe();
+  const sent = probes.length;
+  open();
+  for (const listener of listeners) listener('acme');
+  await login;
+  expect(probes).toHaveLength(sent);
+});
+
+test('a leader that regains its lease is reported, although that has no event', async () => {
+  const { probes, login, open } = await heldProbe({ lacksLease: true });
+  const sent = probes.length;
+  open();
+  await login;
+  expect(probes.slice(sent).filter(probe => !probe.includes('"ask":[]'))).toEqual([]);
+});
+
+test('a held probe does not delay the login of another tenant', async () => {
+  const { proxy, probes } = await heldProbe();
+  await proxy.connect('root@other', rootPassword);
+  expect(probes).toContainEqual(expect.stringContaining('"ask":["other"]'));
+  await until(() => expect(probes.at(-1)).toContain('"hold":"now"'));
+});
+
+test('a held probe whose connection is lost is followed by a new one, and its watch ends', async () => {
+  const { relay, login, open, listeners } = await heldProbe();
+  const [first] = listeners;
+  open();
+  relay.cut();
+  await login;
+  await until(() => expect([listeners.size, listeners.has(first)]).toEqual([1, false]));
 });
 
 /** A session that has been idle for a while, at a primary `a` with a standby `b`. */
