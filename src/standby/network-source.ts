@@ -5,6 +5,9 @@
  * dead node is bypassed using the node list that the site last reported. That list and the primary's archive
  * location are refreshed while the source is followed, because they may be unobtainable once the connection
  * is lost.
+ *
+ * A site that recovers refuses most logins. So after a failure the next ones go through the tunnel, where
+ * a refusal costs no TLS handshake.
  */
 import { addressText, type NetAddress } from '../base/address.ts';
 import { must } from '../base/assert.ts';
@@ -31,6 +34,7 @@ export class PeerNetworkSource implements NetworkSource {
   readonly #options: NetworkSourceOptions;
   /** The nodes of the site, as its leader last reported them. */
   #told: readonly NetAddress[];
+  #hasFailed = false;
 
   constructor(options: NetworkSourceOptions) {
     this.#options = options;
@@ -41,11 +45,16 @@ export class PeerNetworkSource implements NetworkSource {
 
   async connect(address: number, knownEpoch: RoleEpoch): Promise<PeerConnection> {
     const named = must(this.#options.addresses[address], 'an address of the restore source');
+    const { tunnelTo, ...options } = this.#options;
+    const isRetry = this.#hasFailed;
+    this.#hasFailed = true;
     const connection = await connectLeader({
-      ...this.#options,
+      ...options,
+      ...(isRetry && tunnelTo && { tunnelTo, carriesLog: true }),
       addresses: joinAddresses([named], this.#told),
       knownEpoch,
     });
+    this.#hasFailed = false;
     this.#learn(connection.peer);
     this.#keepLearning(connection);
     return connection;

@@ -31,7 +31,7 @@ export interface PeerLinkOptions {
   /** Whether the route is known to lead to another site. */
   readonly isRemote?: (route: PeerRoute) => boolean;
   readonly isUnlisted?: true;
-  /** Connections carry one request and its response, so they may share a tunnel. `source` is unaffected. */
+  /** Connections carry one request and its response, so they may share a tunnel. */
   readonly isShort?: true;
   /** Nothing waits for its logins, so they wake no dormant tenant. */
   readonly mayWait?: true;
@@ -107,16 +107,20 @@ export class PeerLink {
   source(
     route: PeerRoute,
     nodes: Pick<NetworkSourceOptions, 'told' | 'onTold'> = {},
-    urgency?: Ranked,
+    urgency?: Ranked & { readonly isCalled?: boolean },
   ): PeerNetworkSource {
-    const { sourceServers } = this.#options.host;
+    const { host, localTenant } = this.#options;
+    const { sourceServers } = host;
+    const pins = pinsOf(route.credential.user);
     return new PeerNetworkSource({
       ...this.#identity(route),
       addresses: this.current(route).addresses,
       ...nodes,
       isCalledBack: urgency !== undefined,
       mayWait: () => mayLoginWait(urgency?.rank),
-      inTurn: (address, login) => sourceServers.login(address, login, urgency, pinsOf(route.credential.user)),
+      inTurn: (address, login) => sourceServers.login(address, login, urgency, pins),
+      // Commits may be waiting for a standby that has been called, and its login will hardly be refused.
+      tunnelTo: address => (urgency?.isCalled === true ? null : sourceServers.tunnelTo(address, localTenant, pins)),
     });
   }
 

@@ -38,7 +38,12 @@ export class PullRank implements Ranked {
     const writtenAt = Math.max(firstScn, clock.wall() - urgency.writtenAgoMs * 1_000);
     const mayLack = heard === null || heard - writtenAt < writtenMs * 1_000 || isProtecting();
     if (mayLack) return 'unshipped';
-    return this.#wasCalled && urgency.has('peer') ? 'peer' : 'idle';
+    return this.isCalled ? 'peer' : 'idle';
+  }
+
+  /** The source has probably just become ready. */
+  get isCalled(): boolean {
+    return this.#wasCalled && this.#options.urgency.has('peer');
   }
 
   watch(listener: () => void): () => void {

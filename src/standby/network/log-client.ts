@@ -53,6 +53,8 @@ export interface PeerConnectOptions {
   readonly mayWait?: () => boolean;
   /** Returns the tunnel that a login at that address should use, if any. */
   readonly tunnelTo?: (address: NetAddress) => Tunnel | null;
+  /** The connection will carry log, so a login in the tunnel only tests whether the server accepts it. */
+  readonly carriesLog?: boolean;
   /** Called with the server's identity once it is authenticated. */
   readonly onPeer?: (peer: { readonly site: string; readonly cluster: string }) => void;
 }
@@ -107,7 +109,9 @@ export async function connectPeer(options: PeerConnectOptions): Promise<PeerConn
   const tunnel = options.tunnelTo?.(address) ?? null;
   if (tunnel !== null) {
     try {
-      return await logInOn(tunnel.connect(), options);
+      const tunnelled = await logInOn(tunnel.connect(), options);
+      if (options.carriesLog !== true) return tunnelled;
+      tunnelled.close();
     } catch (error) {
       // The loss of a shared connection says nothing about the site.
       leftMs = Math.floor(deadline - clock.now());

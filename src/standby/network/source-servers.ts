@@ -177,6 +177,7 @@ class SourceServer implements ServerLinks {
 
   #responded(): void {
     this.#responses += 1;
+    if (this.#silence !== null) this.tunnel.serverReturned();
     this.#silence = null;
   }
 

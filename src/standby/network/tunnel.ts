@@ -1,6 +1,7 @@
 /**
  * A tunnel: one connection between two servers that carries the short connections of many tenants, such as
- * their restart checks and role messages. What they write in one turn of the event loop travels in one frame.
+ * their restart checks, role messages and repeated logins. What they write in one turn of the event loop
+ * travels in one frame.
  *
  * It replaces only TCP and TLS. Each tenant runs its own login inside, and seals its frames with its own
  * keys, so authorisation, epochs and answers stay per tenant, and the tunnel itself is trusted with nothing.
@@ -188,6 +189,11 @@ export class TunnelSlot {
 
   constructor(options: SourceLinkOptions) {
     this.#options = options;
+  }
+
+  /** The server has returned, so an attempt that failed while it was away no longer counts. */
+  serverReturned(): void {
+    if (Number.isFinite(this.#openAt)) this.#openAt = 0;
   }
 
   /** Null if this login should make a connection of its own. No login waits for a tunnel to open. */
