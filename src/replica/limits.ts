@@ -109,6 +109,12 @@ export const takeoversAtOnceMax = 64;
 export const returnsAtOnceMax = 16;
 /** A server with more replicas than this is ready before it has opened them, and opens them on demand. */
 export const eagerReplicasMax = 64;
+/** A server that starts with this many replicas has a start phase, which ends within the time limit. */
+export const startPhaseReplicasMin = 8;
+export const startPhaseMsMax = 15_000;
+export const startPhasePollMs = 100;
+/** The databases of followers that open at once after that phase. */
+export const lateOpensMax = 2;
 /** Wakes for clients that a server runs at once, including those that hold no slot. */
 export const clientWakesMax = 64;
 /** Replicas that a server opens at once as it starts, or for other servers. */

@@ -49,6 +49,8 @@ export interface ReplicaOptions {
   readonly delayMs?: number;
   /** Archives and standbys may need the log, so the replica keeps it all until their positions are known. */
   readonly isArchived?: boolean;
+  /** While the replica follows, its engine stays closed until `resumeEngine`. */
+  readonly putsEngineOff?: boolean;
   /** Starts the leader-only services. Every wait in it must end with the term. */
   readonly lead: (replica: TenantReplica, term: LeaderTerm) => Promise<Leadership>;
 }
@@ -83,12 +85,14 @@ export class TenantReplica {
   #isDirty = false;
   /** Set during a takeover. */
   #endRecovery: ((hasSucceeded?: boolean) => void) | undefined;
+  #putsEngineOff: boolean;
   #closed = false;
 
   private constructor(options: ReplicaOptions) {
     const { host, tenant } = options;
     this.#options = options;
     this.tenant = tenant;
+    this.#putsEngineOff = options.putsEngineOff === true;
     this.urgency = options.urgency ?? new Urgency(host.clock);
     this.waits = new ReplicaWaits(host.clock);
     this.recycler = new LogRecycler(this, host);
@@ -195,6 +199,16 @@ export class TenantReplica {
 
   get hasEngine(): boolean {
     return this.#engine.current !== null;
+  }
+
+  /** The replica follows, and has been told to leave its engine closed. */
+  get isEnginePutOff(): boolean {
+    return this.#putsEngineOff && this.#term === null;
+  }
+
+  resumeEngine(): void {
+    this.#putsEngineOff = false;
+    this.#change();
   }
 
   /** Returns the leader-only services, or null on a follower and while they start or stop. */
@@ -442,7 +456,7 @@ export class TenantReplica {
 
   #logChanged(): void {
     this.waits.changed();
-    if (!this.hasEngine && this.#recovery.rebuildNeed === null) this.#change();
+    if (!this.hasEngine && !this.isEnginePutOff && this.#recovery.rebuildNeed === null) this.#change();
   }
 
   #change(): void {
@@ -477,7 +491,7 @@ export class TenantReplica {
     else if (recovery.rebuildNeed !== null && term === null) await recovery.rebuild(recovery.rebuildNeed);
     else if (recovery.damagedPage !== null && recovery.hasPeers) await recovery.requestRebuild();
     else if (engine.current === null) {
-      if (!engine.mayOpen) return false;
+      if (!engine.mayOpen || this.isEnginePutOff) return false;
       await this.#tryOpenEngine();
     } else if (engine.isTruncated) await engine.close();
     // Leadership precedes recovery, so that an operator can handle damage when no other replica can lead.

@@ -12,6 +12,7 @@ import type { TenantEngine } from '../tenant/engine.ts';
 import { stillMsMax } from './cold/limits.ts';
 import type { TenantHost } from './host.ts';
 import { TenantLeader } from './leader/tenant-leader.ts';
+import { startPhaseOf } from './lifecycle/start-phase.ts';
 import { Wake } from './lifecycle/wake.ts';
 import { ForkState } from './rejoin/fork-state.ts';
 import type { ReplicaFile } from './storage/replica-file.ts';
@@ -27,6 +28,8 @@ export class UserTenant {
   readonly #forkState: ForkState;
   /** Null for a replica that was created or reopened by a command, until it has to wake. */
   #wake: Wake | null = null;
+  /** The replica was opened in the server's start phase, and its engine has not been asked for since. */
+  #isPutOff = false;
   #closed = false;
   #usedAt: number;
   #usedEnd = -1;
@@ -57,12 +60,15 @@ export class UserTenant {
     // A standalone server has no remote leader to report the delay.
     const delayMs = host.cluster === null ? await delayOf(host, record) : null;
     const forkState = new ForkState(host, record);
+    const phase = startPhaseOf(host);
+    const putsEngineOff = host.cluster !== null && birth?.late !== undefined && phase.ended !== null;
     const replica = await TenantReplica.open({
       host,
       tenant: record,
       stream: userLogStream,
       isArchived: true,
       urgency,
+      putsEngineOff,
       ...(birth === undefined ? {} : { birth }),
       ...(delayMs === null ? {} : { delayMs }),
       lead: (led, term) => {
@@ -76,7 +82,20 @@ export class UserTenant {
     forkState.start();
     const userTenant = new UserTenant(host, record, replica, forkState);
     if (birth?.cold !== undefined) userTenant.#visitedAt = Number.NEGATIVE_INFINITY;
+    userTenant.#isPutOff = putsEngineOff;
+    if (putsEngineOff) phase.openLater(async () => userTenant.#resumeEngine()?.ended).catch(host.onFatal);
     return userTenant;
+  }
+
+  /** Returns the wake that ends when the engine has applied the log, if one had to begin. */
+  #resumeEngine(): Wake | undefined {
+    if (!this.#isPutOff || this.#closed) return undefined;
+    this.#isPutOff = false;
+    this.replica.resumeEngine();
+    if (this.#wake?.outcome !== 'following') return undefined;
+    const wake = new Wake(this.#host, this.record.name, this.replica.urgency);
+    this.follow(wake);
+    return wake;
   }
 
   get log(): LogStream {
@@ -179,6 +198,7 @@ export class UserTenant {
    * against the users of the last checkpoint.
    */
   async whenAwake(demand: Demand = 'client'): Promise<void> {
+    this.#resumeEngine();
     const last = this.#wake;
     if (last?.isSpentFor(this.replica) ?? this.log.isDormant) {
       const wake = new Wake(this.#host, this.record.name, this.replica.urgency);

@@ -157,6 +157,11 @@ export abstract class LeaderServices {
     return this.#batch;
   }
 
+  /** A standby has responded to the restart check, so it knows that this site is alive, and will pull. */
+  protected get isVouchedFor(): boolean {
+    return this.#peers.isVouchedFor;
+  }
+
   get role(): RoleDriver {
     return must(this.#role, 'a role manager that has started');
   }

@@ -51,6 +51,8 @@ const switchoverOps: ReadonlySet<string> = new Set(['heir-notice', 'seal', 'conf
 export class RolePeers implements Peers {
   /** A restart check has begun to ask the standbys. */
   hasChecked = false;
+  /** A standby has responded to it. */
+  isVouchedFor = false;
   readonly #options: RolePeersOptions;
   #isSwitching = false;
   #kept: { readonly address: string; readonly connection: PeerConnection } | null = null;
@@ -143,6 +145,7 @@ export class RolePeers implements Peers {
     try {
       const reply = decodeControlReply(await connection.control(op, body, requestMs()));
       if (op === 'fence-notice') this.#options.onFenceNoticed?.();
+      this.isVouchedFor ||= op === 'vouch';
       if (this.#isSwitching && link === this.#options.link) this.#kept ??= { address, connection };
       if (this.#kept?.connection !== connection) connection.close();
       return reply;

@@ -31,6 +31,7 @@ import { LeaseHold } from './lease-hold.ts';
 import { NeededLog } from './needed-log.ts';
 import { isConfirming, isUnanswered } from './next-step.ts';
 import { peerAdapter } from './peer-adapter.ts';
+import { startPhaseOf } from '../lifecycle/start-phase.ts';
 import { momentOf } from '../moment.ts';
 import { PrimaryProtection } from './primary-protection.ts';
 import { protectionInfo } from './protection-info.ts';
@@ -60,6 +61,8 @@ export class TenantLeader extends LeaderServices implements Leadership {
   /** The root service may have closed the log up to this SCN while the tenant was cold. */
   readonly #floor: Scn;
   #loggedRefusal: string | null = null;
+  /** Ends the archiver's wait for the server's start phase. */
+  readonly #archiverDue = Promise.withResolvers<void>();
 
   private constructor(options: TenantLeaderOptions, stored: TenantStartState) {
     super(options, stored);
@@ -266,7 +269,14 @@ export class TenantLeader extends LeaderServices implements Leadership {
         }
       : null;
     if (writes) this.#removePlainDest(row);
-    this.archive.serve(archived, this.batch).catch(this.#options.host.onFatal);
+    if (!serves || running !== null) this.#archiverDue.resolve();
+    this.archive.serve(archived, this.batch ?? this.#afterStartPhase()).catch(this.#options.host.onFatal);
+  }
+
+  /** Without a standby, the archive has the only other copy of the log, and the only sign of this site's life. */
+  #afterStartPhase(): Promise<void> | null {
+    const { ended } = startPhaseOf(this.#options.host);
+    return ended !== null && this.isVouchedFor ? Promise.race([ended, this.#archiverDue.promise]) : null;
   }
 
   async storeDest(dest: StoredArchiveDest | null): Promise<void> {
@@ -358,6 +368,7 @@ export class TenantLeader extends LeaderServices implements Leadership {
   async close(): Promise<void> {
     if (this.isClosed) return;
     this.isClosed = true;
+    this.#archiverDue.resolve();
     const { host, record } = this.#options;
     // Disconnected standbys look for the next leader at once.
     host.forgetFollowers(record.incarnation);

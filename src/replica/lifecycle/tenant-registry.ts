@@ -12,7 +12,7 @@
  * replica that finished opening during shutdown.
  */
 import { must } from '../../base/assert.ts';
-import { isObError, ObError } from '../../base/errors.ts';
+import { isObError, ObError, unlessFailed } from '../../base/errors.ts';
 import { isTight } from '../../base/resource-plan.ts';
 import type { TenantId } from '../../base/scalars.ts';
 import { type Demand, Urgency } from '../../base/urgency.ts';
@@ -27,7 +27,7 @@ import { DormantReplicas } from './dormant-replicas.ts';
 import { fingerprintOf } from '../cold/files.ts';
 import type { TenantHost } from '../host.ts';
 import { HostedReplica, newDormancy } from './hosted-replica.ts';
-import { eagerReplicasMax } from '../limits.ts';
+import { eagerReplicasMax, startPhaseReplicasMin } from '../limits.ts';
 import type { ReplicaSpec } from './local-replicas.ts';
 import { findReplicas } from '../storage/found-replicas.ts';
 import {
@@ -40,6 +40,7 @@ import {
 } from '../storage/replica-file.ts';
 import type { ReplicaBirth } from '../storage/replica-log.ts';
 import { tenantPaths } from '../storage/tenant-paths.ts';
+import { startPhaseOf } from './start-phase.ts';
 import { UserTenant } from '../user-tenant.ts';
 import type { Wake } from './wake.ts';
 
@@ -213,6 +214,8 @@ export class TenantRegistry {
     const isCrowded = budget !== undefined && files.length > 0 && isTight(budget.resources, files.length);
     const ids = files.map(({ tenant }) => tenant.id);
     this.#dormant.add(found);
+    const [first] = found;
+    if (first !== undefined && found.length >= startPhaseReplicasMin) this.#beginStartPhase(first);
     if (ids.length > eagerReplicasMax || isCrowded) {
       this.#dormant.openInBackground(ids).catch(this.#host.onFatal);
       return;
@@ -222,6 +225,21 @@ export class TenantRegistry {
     this.#started = this.#dormant.openNow(ids).then(() => Promise.all(ids.map(openEngine)));
     // A member of a cluster may be elected as soon as it is open, and clients must then be able to reach it.
     if (this.#host.cluster === null) await this.#started;
+  }
+
+  /** No tenant of a cluster serves before `sys` responds. A single server takes no client before it has started. */
+  #beginStartPhase({ tenant }: ReplicaFile): void {
+    const host = this.#host;
+    const isKnown = unlessFailed(host.store.role(tenant.id)).then(() => this.#started);
+    const isAwaited = ({ userTenant, urgency, dormant }: HostedReplica): boolean => {
+      if (userTenant === undefined) return dormant !== undefined && urgency.has('client');
+      const { replica, log } = userTenant;
+      if (replica.wasServedRecently || log.state().accessMode !== 'APPEND') return false;
+      return (host.cluster === null || urgency.has('client')) && replica.leadership?.isOpening !== false;
+    };
+    startPhaseOf(host)
+      .begin(isKnown, () => this.#replicas.values().some(isAwaited))
+      .catch(host.onFatal);
   }
 
   /** Resolves when the replicas that `openAll` does not leave dormant have opened, or have failed to. */

@@ -181,7 +181,8 @@ export class Wake {
     if (leader !== null && !log.isDormant) this.#replayTo ??= end.lsn;
     if (this.#replayTo === undefined) return 'electing';
     if (replica.leads && replica.leadership?.isTakingRole !== false) return 'taking-role';
-    if (!replica.hasEngine) return 'replaying';
+    // Such a follower gets another wake when its engine opens.
+    if (!replica.hasEngine) return replica.isEnginePutOff ? null : 'replaying';
     const isHeldBack = apply.isLimited || (apply.delayMs > 0 && Number.isFinite(apply.delayMs));
     return apply.applied.lsn >= this.#replayTo || isHeldBack ? null : 'replaying';
   }

@@ -82,10 +82,14 @@ export class SimFleet {
     return this.call('tenant-create', { name, rootPassword: 'secret', primaryZone });
   }
 
-  /** Gives a tenant an archive and a standby. */
-  async protect(name: string): Promise<void> {
+  async archive(name: string): Promise<void> {
     await this.call('archive-dest', { name, dest: `LOCATION=${this.#archive.location}` });
     await this.call('archive-start', { name });
+  }
+
+  /** Gives a tenant an archive and a standby. */
+  async protect(name: string): Promise<void> {
+    await this.archive(name);
     const source = `SERVICE=${this.cluster.peerAddresses} USER=root@${name} PASSWORD=secret`;
     await this.call('standby-create', { name, source }, this.standby);
   }

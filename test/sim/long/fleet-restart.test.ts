@@ -9,13 +9,14 @@ import { writtenMs } from '../../../src/base/limits.ts';
 import { logStart } from '../../../src/logstream/log-stream-options.ts';
 import { PeerLink } from '../../../src/replica/leader/peer-link.ts';
 import { RolePeers } from '../../../src/replica/leader/role-peers.ts';
-import { eagerReplicasMax } from '../../../src/replica/limits.ts';
+import { StartPhase } from '../../../src/replica/lifecycle/start-phase.ts';
+import { eagerReplicasMax, startPhaseMsMax, startPhaseReplicasMin } from '../../../src/replica/limits.ts';
 import { Pressure } from '../../../src/replica/pressure.ts';
 import { peerSnapshotsMax } from '../../../src/standby/limits.ts';
 import { Tunnel } from '../../../src/standby/network/tunnel.ts';
 import { executeAt } from '../clusters/clients.ts';
 import { SimFleet } from '../clusters/fleet.ts';
-import { applyPatches, misreport, wrap } from '../patch.ts';
+import { applyPatches, misreport, type Patch, wrap } from '../patch.ts';
 
 const namesOf = (count: number) => Array.from({ length: count }, (_, index) => `t${index}`);
 
@@ -150,4 +151,110 @@ test('W1 catches the mutant that takes one answer of a site for all its tenants'
     },
   );
   expect(await writableAfterFailoverOf('t3', namesOf(4), [oneForAll])).toContain('t3');
+});
+
+const enginesOf = (fleet: SimFleet, names: readonly string[]): number =>
+  fleet.serving.flatMap(({ parts }) => names.filter(name => parts.registry.find(name)?.replica.hasEngine)).length;
+
+const leaderOf = (fleet: SimFleet, name: string) =>
+  fleet.serving.map(({ parts }) => parts.registry.find(name)?.leadership).find(Boolean);
+
+const archiving = (fleet: SimFleet, names: readonly string[]): string[] =>
+  names.filter(name => leaderOf(fleet, name)?.archive.status());
+
+/** Restarts these servers of the cluster, and leaves the others down. Clients ask for every tenant. */
+async function restart(fleet: SimFleet, names: readonly string[], count = 3): Promise<void> {
+  for (const server of fleet.cluster.servers) server.kill();
+  for (const server of fleet.cluster.servers.slice(0, count)) server.start();
+  const asked = new Set();
+  await fleet.until(() => {
+    for (const serving of fleet.serving.filter(each => !asked.has(each))) {
+      asked.add(serving);
+      for (const name of names) serving.parts.registry.want(name, 'client');
+    }
+    return asked.size === count;
+  });
+}
+
+const noPhase = wrap(
+  StartPhase.prototype,
+  it => it.begin,
+  async () => {},
+);
+const endlessPhase = misreport(
+  StartPhase.prototype,
+  it => it.ended,
+  () => new Promise<void>(() => {}),
+);
+const neverOpened = wrap(
+  StartPhase.prototype,
+  it => it.openLater,
+  async () => {},
+);
+
+test('N16: followers and archivers wait for the clients of a restarted site, but not for long', async () => {
+  const fleet = new SimFleet();
+  const names = namesOf(startPhaseReplicasMin);
+  const [alone, ...paired] = names;
+  const { scheduler } = fleet;
+  /** The work that was done when the last tenant served, and some time later. */
+  const trial = async (mutation: readonly Patch[]) => {
+    const undo = applyPatches(mutation);
+    const done = () => ({
+      hasAllEngines: enginesOf(fleet, names) === 3 * names.length,
+      archivers: archiving(fleet, paired).length,
+    });
+    try {
+      await restart(fleet, names);
+      await fleet.until(() => names.every(name => leaderOf(fleet, name)?.serves));
+      const before = { ...done(), archivesAlone: archiving(fleet, [alone]).length === 1 };
+      await scheduler.sleep(5_000);
+      return { before, after: done() };
+    } finally {
+      undo();
+    }
+  };
+  await fleet.run(async () => {
+    for (const [index, name] of names.entries()) await fleet.create(name, `zone${(index % 3) + 1}`);
+    await fleet.archive(alone);
+    await forEach(paired, peerSnapshotsMax, name => fleet.protect(name));
+    await scheduler.sleep(5_000);
+    fleet.network.siteLatencyMs = 100;
+    const everything = { hasAllEngines: true, archivers: paired.length };
+    expect(await trial([])).toEqual({
+      before: { hasAllEngines: false, archivers: 0, archivesAlone: true },
+      after: everything,
+    });
+    expect((await trial([noPhase])).before.hasAllEngines).toBe(true);
+    expect((await trial([endlessPhase])).after.archivers).toBe(0);
+    expect((await trial([neverOpened])).after.hasAllEngines).toBe(false);
+
+    await restart(fleet, names, 1);
+    await scheduler.sleep(1_000);
+    expect(enginesOf(fleet, names)).toBe(0);
+    await scheduler.sleep(startPhaseMsMax);
+    expect(enginesOf(fleet, names)).toBe(names.length);
+  });
+});
+
+test('N16: a login at a follower whose database was put off waits until that has the committed log', async () => {
+  const fleet = new SimFleet();
+  const names = namesOf(startPhaseReplicasMin);
+  const slowClients = wrap(
+    StartPhase.prototype,
+    it => it.begin,
+    (real, isKnown) => real(isKnown, () => true),
+  );
+  await fleet.run(async () => {
+    for (const name of names) await fleet.create(name, 'zone1');
+    onTestFinished(applyPatches([slowClients]));
+    await restart(fleet, names);
+    expect(await writes(fleet, 't0', 8_000)).toBe(true);
+    await fleet.scheduler.sleep(500);
+    const { parts, sql } = fleet.serving.find(each => !each.parts.registry.find('t0').replica.hasEngine);
+    const follower = parts.registry.find('t0');
+    expect(follower.wake.outcome).toBe('following');
+    await sql.wake('t0');
+    expect(follower.engine.state().appliedLsn).toBe(follower.log.state().end.lsn);
+  });
 });
