@@ -2,7 +2,7 @@
 
 /** The least time between two probes of a server. */
 export const probeGapMs = 20;
-/** While requests wait for a leader, a server that is down, or does not hold a probe, is polled this often. */
+/** While requests wait for a leader, a server that is down or holds no probe is polled this often. */
 export const probePollMs = 100;
 /** Otherwise their tenants are named this often, which keeps them in demand and tests the server. */
 export const probeHoldMs = 500;

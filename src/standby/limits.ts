@@ -94,7 +94,7 @@ export const pullLoginsWaitingMax = 65_536;
  */
 export const dormantLoginGapMs = 500;
 /** A leader calls the standbys that are not connected after this long. */
-export const standbyCallMs = { afterTakeover: 1_500, afterCommit: 10_000 } as const;
+export const standbyCallMs = { afterOpening: 150, afterTakeover: 1_500, afterCommit: 10_000 } as const;
 /**
  * A tunnel opens when this many tenants log in at one server within `tunnelIdleMs`. It is not used after
  * being idle for that long.

@@ -120,7 +120,8 @@ export class PeerLink {
       mayWait: () => mayLoginWait(urgency?.rank),
       inTurn: (address, login) => sourceServers.login(address, login, urgency, pins),
       // Commits may be waiting for a standby that has been called, and its login will hardly be refused.
-      tunnelTo: address => (urgency?.isCalled === true ? null : sourceServers.tunnelTo(address, localTenant, pins)),
+      tunnelTo: address =>
+        urgency?.isCalled === true ? null : sourceServers.tunnelTo(address, localTenant, pins),
     });
   }
 

@@ -14,7 +14,7 @@ import type { RolePeers } from './role-peers.ts';
 export interface StandbyCallOptions {
   readonly host: Pick<TenantHost, 'clock' | 'onFatal'>;
   readonly log: Pick<LogStream, 'onCommitted'>;
-  readonly peers: Pick<RolePeers, 'followers' | 'call' | 'hasChecked'>;
+  readonly peers: Pick<RolePeers, 'followers' | 'call' | 'hasChecked' | 'isVouchedFor'>;
   /** The standbys that have connected in this term. */
   readonly present: () => readonly FollowerView[];
   /** The site that this tenant is pulling from. Its logins get it listed here, although it is no standby. */
@@ -26,6 +26,7 @@ export class StandbyCall {
   #unsubscribe: (() => void) | null = null;
   /** Set until its round has ended. */
   #timer: Timer | null = null;
+  #opening: Timer | undefined;
   /** Set once all standbys that the sys tenant lists have connected in this term, apart from that source. */
   #seenAll: { readonly source: string | null } | null = null;
 
@@ -40,7 +41,21 @@ export class StandbyCall {
     this.#callAfter(wasCold ? 0 : standbyCallMs.afterTakeover, () => !peers.hasChecked);
   }
 
+  /**
+   * A new leader accepts writes, and its commits wait for a standby. Unless that has responded to the restart
+   * check, it may be in a long pause between two logins.
+   */
+  noteOpened(): void {
+    const { host, peers } = this.#options;
+    if (peers.isVouchedFor) return;
+    this.#opening ??= host.clock.after(
+      standbyCallMs.afterOpening,
+      () => void this.#call().catch(host.onFatal),
+    );
+  }
+
   close(): void {
+    this.#opening?.cancel();
     this.#unsubscribe?.();
     this.#timer?.cancel();
   }

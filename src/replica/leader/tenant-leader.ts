@@ -61,6 +61,8 @@ export class TenantLeader extends LeaderServices implements Leadership {
   /** The root service may have closed the log up to this SCN while the tenant was cold. */
   readonly #floor: Scn;
   #loggedRefusal: string | null = null;
+  /** The term began as that of a warm primary, which has not accepted writes yet. */
+  #isResuming = false;
   /** Ends the archiver's wait for the server's start phase. */
   readonly #archiverDue = Promise.withResolvers<void>();
 
@@ -118,6 +120,7 @@ export class TenantLeader extends LeaderServices implements Leadership {
       });
     leader.archive.awaitServe();
     leader.standbyCall.start(leader.restartCheckWaiver !== null);
+    leader.#isResuming = leader.restartCheckWaiver === null && holdsWrites(role.view().row);
     leader.follow(role.view());
     return leader;
   }
@@ -255,6 +258,8 @@ export class TenantLeader extends LeaderServices implements Leadership {
     if (row.role === 'PRIMARY') this.#options.replica.apply.setDelay(0);
     const { opening, switchoverStatus } = row;
     const serves = row.role === 'PRIMARY' && writesRefused === null;
+    if (serves && this.#isResuming && this.#isSynchronous) this.standbyCall.noteOpened();
+    this.#isResuming &&= !serves;
     // During a switchover the archiver runs until the seal is archived, even across a restart.
     const seals =
       switchoverStatus === 'PREPARE SWITCHING TO STANDBY' || switchoverStatus === 'SWITCHING TO STANDBY';
@@ -273,7 +278,7 @@ export class TenantLeader extends LeaderServices implements Leadership {
     this.archive.serve(archived, this.batch ?? this.#afterStartPhase()).catch(this.#options.host.onFatal);
   }
 
-  /** Without a standby, the archive has the only other copy of the log, and the only sign of this site's life. */
+  /** Without a standby, the archive is the only copy of the log elsewhere, and the only sign of life. */
   #afterStartPhase(): Promise<void> | null {
     const { ended } = startPhaseOf(this.#options.host);
     return ended !== null && this.isVouchedFor ? Promise.race([ended, this.#archiverDue.promise]) : null;

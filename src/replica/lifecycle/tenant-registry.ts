@@ -107,7 +107,7 @@ export class TenantRegistry {
     this.#announceStatus(id);
   }
 
-  /** As `onChange`, but also for a change of the leadership or the role. Returns the function that ends it. */
+  /** As `onChange`, and for a change of the leadership or the role. Returns the function that ends it. */
   watchStatus(listener: (name: string) => void): () => void {
     this.#statusListeners.add(listener);
     return () => void this.#statusListeners.delete(listener);
@@ -227,7 +227,7 @@ export class TenantRegistry {
     if (this.#host.cluster === null) await this.#started;
   }
 
-  /** No tenant of a cluster serves before `sys` responds. A single server takes no client before it has started. */
+  /** No client can ask a single server before it has opened its tenants, so all of those are awaited. */
   #beginStartPhase({ tenant }: ReplicaFile): void {
     const host = this.#host;
     const isKnown = unlessFailed(host.store.role(tenant.id)).then(() => this.#started);

@@ -12,8 +12,9 @@ import { RolePeers } from '../../../src/replica/leader/role-peers.ts';
 import { StartPhase } from '../../../src/replica/lifecycle/start-phase.ts';
 import { eagerReplicasMax, startPhaseMsMax, startPhaseReplicasMin } from '../../../src/replica/limits.ts';
 import { Pressure } from '../../../src/replica/pressure.ts';
-import { peerSnapshotsMax } from '../../../src/standby/limits.ts';
+import { peerSnapshotsMax, standbyCallMs } from '../../../src/standby/limits.ts';
 import { Tunnel } from '../../../src/standby/network/tunnel.ts';
+import { RetryPause } from '../../../src/standby/retry-pause.ts';
 import { executeAt } from '../clusters/clients.ts';
 import { SimFleet } from '../clusters/fleet.ts';
 import { applyPatches, misreport, type Patch, wrap } from '../patch.ts';
@@ -154,7 +155,8 @@ test('W1 catches the mutant that takes one answer of a site for all its tenants'
 });
 
 const enginesOf = (fleet: SimFleet, names: readonly string[]): number =>
-  fleet.serving.flatMap(({ parts }) => names.filter(name => parts.registry.find(name)?.replica.hasEngine)).length;
+  fleet.serving.flatMap(({ parts }) => names.filter(name => parts.registry.find(name)?.replica.hasEngine))
+    .length;
 
 const leaderOf = (fleet: SimFleet, name: string) =>
   fleet.serving.map(({ parts }) => parts.registry.find(name)?.leadership).find(Boolean);
@@ -256,5 +258,24 @@ test('N16: a login at a follower whose database was put off waits until that has
     expect(follower.wake.outcome).toBe('following');
     await sql.wake('t0');
     expect(follower.engine.state().appliedLsn).toBe(follower.log.state().end.lsn);
+  });
+});
+
+test('a new leader whose commits wait for a standby calls it as soon as it accepts writes', async () => {
+  const fleet = new SimFleet();
+  const longPauses = wrap(
+    RetryPause.prototype,
+    it => it.after,
+    () => 60_000,
+  );
+  await fleet.run(async () => {
+    await populate(fleet, ['t0']);
+    await fleet.call('tenant-protection', { name: 't0', mode: 'maximum-availability' });
+    await fleet.until(() => leaderOf(fleet, 't0')?.protection.level === 'maximum-availability');
+    onTestFinished(applyPatches([longPauses]));
+    fleet.cluster.servers.find(({ serving }) => serving.parts.registry.find('t0').replica.leads).kill();
+    await fleet.until(() => leaderOf(fleet, 't0')?.serves);
+    const isPulling = () => leaderOf(fleet, 't0').protection.polls.length > 0;
+    expect(await fleet.scheduler.until(isPulling, standbyCallMs.afterTakeover / 2)).toBe(true);
   });
 });

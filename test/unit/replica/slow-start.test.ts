@@ -129,7 +129,10 @@ async function restarted(
   const host = {
     ...hostDefaults(clock, expect.unreachable),
     cluster: { links: { onMessages }, isConnected: () => false },
-    store: { roleSummaries: after => sysResponds.promise.then(() => roles.filter(({ id }) => id > after)) },
+    store: {
+      role: () => sysResponds.promise,
+      roleSummaries: after => sysResponds.promise.then(() => roles.filter(({ id }) => id > after)),
+    },
     pool,
     load,
     pressure: new Pressure(clock, load),
