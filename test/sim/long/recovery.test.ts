@@ -30,8 +30,8 @@ describe('a restart', () => {
     );
   }, 3_000_000);
 
-  /** Fewer than a third of the warm tenants' replicas open during the pause. */
-  const idleTenantsWait = ({ ofIdle }: Outcome): boolean => ofIdle.opens < warm;
+  /** Fewer than a third of the warm tenants elect a leader during the pause. */
+  const idleTenantsWait = ({ ofIdle }: Outcome): boolean => ofIdle.elections < warm / 3;
 
   test('takes longer with less CPU time', () => {
     expect(starved.longestMs).toBeGreaterThan(alone.longestMs);
