@@ -25,6 +25,7 @@ import {
   wholeTransactionBytesMax,
   wholeTransactionWaitShare,
 } from './limits.ts';
+import { loginProfile } from './login-profile.ts';
 import { kill, visibleSessions } from './other-sessions.ts';
 import type {
   AlterPlan,
@@ -49,7 +50,6 @@ import { holds, mustAllow, mustHold } from './privileges.ts';
 import { withReals, withTypes } from './result-types.ts';
 import { areSteps, runSteps } from './write-steps.ts';
 import { mayNameTable, mayVary } from '../tenant/statement-guard.ts';
-import { readSessionDefaults } from './isolation.ts';
 import { takesWriter } from './running-read.ts';
 import { assign, refuseUnusedPragma } from './session-assignments.ts';
 import type { SessionHost } from './session-host.ts';
@@ -181,7 +181,7 @@ export class Session {
 
   async #readDefaults(): Promise<void> {
     const version = this.schemaVersion;
-    this.settings.tenantDefaults = await readSessionDefaults(this.owner.tenant.engine);
+    this.settings.tenantDefaults = await loginProfile.defaults(this.owner.tenant.engine);
     this.#defaultsVersion = version;
   }
 

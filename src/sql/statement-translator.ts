@@ -11,17 +11,17 @@ import { ColumnstoreDialect } from './columnstore-dialect.ts';
 import { readDatabaseInfo } from './database-statements.ts';
 import { isNestedTooDeeply } from './dialect/print/fragment.ts';
 import { largeTextMin, tableRequestsMax } from './limits.ts';
+import { loginProfile } from './login-profile.ts';
 import { nestStoredJson } from './native/stored-json.ts';
 import { NativeDialect } from './native/dialect.ts';
 import { readLocalZone, requireLocalZone, takeZoneOfServer, usesLocalTime } from './native/local-zone.ts';
-import { dialectVariable, readTenantDialect } from './native/tenant-dialect.ts';
+import { dialectVariable } from './native/tenant-dialect.ts';
 import type { Dialect, Plan, SchemaQuery, StatementServices, TableShape } from './plan.ts';
 import type { SessionState } from './session-state.ts';
 import { type SchemaView, tableKey } from './table-shapes.ts';
 import { decodePlans } from './translation/messages.ts';
 import type { TranslationThreads } from './translation/translation-threads.ts';
 import { withUtf8Bytes } from './utf16-text.ts';
-import { readWholeDoubles } from './whole-doubles.ts';
 import { kindsOf } from './parameter-kinds.ts';
 import type { ClientParameters } from './plan-parameters.ts';
 
@@ -208,7 +208,10 @@ export class StatementTranslator {
   async useTenantDialect(): Promise<void> {
     if (!this.#state.sys) {
       const { engine } = this.#state.owner.tenant;
-      const [tenant, wholeDoubles] = await Promise.all([readTenantDialect(engine), readWholeDoubles(engine)]);
+      const [tenant, wholeDoubles] = await Promise.all([
+        loginProfile.dialect(engine),
+        loginProfile.wholeDoubles(engine),
+      ]);
       const local = tenant.mayHaveZone ? await readLocalZone(engine) : undefined;
       if (local?.isNeeded === true) void takeZoneOfServer(this.#state.owner.tenant);
       if (tenant.mayNestJson) await nestStoredJson(this.#state.owner.tenant);
