@@ -6,7 +6,7 @@ import type { RoleStore } from '../role/ports.ts';
 import type { RoleRow } from '../role/row.ts';
 import type { JournalEntry, StepId } from '../role/steps.ts';
 import type { RowChange } from '../role/transition.ts';
-import { beginsOnSeal, sealTaken } from './seal-holder.ts';
+import { concernsCopies, sealRefusal } from './seal-holder.ts';
 import type { Draft } from './sys-plan.ts';
 import { groupsVersion } from './sys-schema.ts';
 import type { SysRow, SysSession } from './sys-session.ts';
@@ -91,13 +91,13 @@ export async function storeRoles(
     JSON.stringify(writes.map(({ id }) => id)),
   );
   const before = new Map(found.map(each => [Number(each['tenant_id']), parseRow(each)]));
-  const copies = await copiesOf(draft, writes.filter(beginsOnSeal));
+  const copies = await copiesOf(draft, writes.filter(concernsCopies));
   const after = new Map<TenantId, RoleRow>();
   const results = writes.map(({ id, expected, next }) => {
     const row = after.get(id) ?? before.get(id);
     if (comparedFields.some(field => row?.[field] !== expected[field])) return row;
     const others = copies.flatMap(([copy, its]) => (copy === id ? [] : (after.get(copy) ?? its)));
-    const refusal = beginsOnSeal({ expected, next }) ? sealTaken(next, others) : null;
+    const refusal = sealRefusal({ expected, next }, others);
     if (refusal !== null) return refusal;
     after.set(id, next);
     return 'stored';

@@ -15,6 +15,7 @@ import {
   overriddenTarget,
   requestOfOldEpoch,
   requestOfOldSwitchover,
+  rollbackAtOtherCopy,
   switchoverToCopy,
   twoCopiesOnOneSeal,
 } from './switchover-runs.ts';
@@ -134,6 +135,13 @@ export const lostSwitchoverMutants: readonly Mutant[] = [
     patches: [sharesSeal],
     caughtBy: /^(W1|X1)/,
     script: twoCopiesOnOneSeal,
+    seed: 1,
+  },
+  {
+    mistake: 'a copy gives back the seal on which another copy at its site has opened',
+    patches: [sharesSeal],
+    caughtBy: /^(W1|X1)/,
+    script: rollbackAtOtherCopy,
     seed: 1,
   },
   {

@@ -351,6 +351,24 @@ export const twoCopiesOnOneSeal = script(
   { servers: [1, 1, 1], heals: false },
 );
 
+/** The target is cut off once it has the seal. The sealed site's rollback then reaches the other copy. */
+export const rollbackAtOtherCopy = script(
+  scene => {
+    const { sim, world, tenant, b } = scene;
+    const copy = addCopy(scene, false);
+    tenant.command('B', freshCommand(tenant.roles, 'switchover'));
+    const cut = (): void => {
+      for (const link of ['A>B', 'B>A']) world.cutTenant(tenant, link);
+    };
+    atStep(scene, 'the claim', () => b.row.step === 'O4', cut);
+    runUntil(scene, 'the promotion', () => b.writable);
+    tenant.roles.misdirected.set(b.address, copy.address);
+    tenant.command('A', { kind: 'rollback' });
+    sim.runFor(thresholdMs);
+  },
+  { servers: [1, 1, 1], heals: false },
+);
+
 /** The holder's switchover stops after the seal, and an operator tries the copy instead. */
 export const copyOnHoldersSeal = script(
   scene => {

@@ -18,7 +18,7 @@ import type { Outcome, RoleOutput } from '../../../src/role/core.ts';
 import type { ChainHead, EpochClaim } from '../../../src/role/ports.ts';
 import type { EpochSign, RoleEffect } from '../../../src/role/procedure.ts';
 import { newPrimaryRow, newStandbyRow, type SealRecord, supersedes } from '../../../src/role/row.ts';
-import { beginsOnSeal, sealTaken } from '../../../src/sys/seal-holder.ts';
+import { sealRefusal } from '../../../src/sys/seal-holder.ts';
 import { archiveUnavailable, chainName, ModelChain } from './chain.ts';
 import { ModelSignChannels } from './sign-channels.ts';
 import { endOf, ModelSite, type ModelEntry, type PendingEffect } from './site.ts';
@@ -402,7 +402,7 @@ export class World {
       case 'store.compareAndSet': {
         const [expected, next, journal] = effect.parameters;
         if (site.row.revision !== expected.revision) return { stored: false, row: site.row };
-        if (beginsOnSeal({ expected, next })) this.refuseTakenSeal(site, next);
+        this.refuseTakenSeal(site, next);
         // What is stored has gone through JSON, as it does in the sys tenant.
         site.row = JSON.parse(JSON.stringify(next)) as typeof next;
         this.#noteFailover(site);
@@ -634,8 +634,8 @@ export class World {
   /** Models with the same site in their rows are copies that share a store. */
   refuseTakenSeal(site: ModelSite, next: ModelSite['row']): void {
     const copies = this.sites.filter(other => other !== site && other.row.site === next.site);
-    const refusal = sealTaken(
-      next,
+    const refusal = sealRefusal(
+      { expected: site.row, next },
       copies.map(({ row }) => row),
     );
     if (refusal !== null) throw refusal;

@@ -101,6 +101,40 @@ test('of several copies of a tenant, only one begins a switchover on a seal', as
   expect(await begin(third, 'op-3')).toMatchObject({ stored: true });
 });
 
+test('a copy cannot cancel a switchover on which another copy may open', async () => {
+  const { store } = await openStore();
+  const [target, other] = await Promise.all(['a', 'b'].map(name => withTenant(store, name)));
+  let { row } = target;
+  const standby = { role: 'STANDBY', switchoverStatus: 'NORMAL', operation: null, opening: null };
+  const setTarget = async (change: object) => {
+    const next = { ...row, ...standby, ...change, revision: row.revision + 1 };
+    ({ row } = await store.roleStore(target.id, () => {}).compareAndSet(row, next, []));
+  };
+  const cancel = () =>
+    store
+      .roleStore(other.id, () => {})
+      .compareAndSet(other.row, { ...other.row, revision: other.row.revision + 1, cancelled: ['op-1'] }, []);
+  const preparing = {
+    switchoverStatus: 'PREPARE SWITCHING TO PRIMARY',
+    operation: { id: 'op-1', kind: 'switchover', seal: null },
+  };
+  for (const state of [
+    preparing,
+    { switchoverStatus: 'SWITCHING TO PRIMARY', opening: { operationId: 'op-1' } },
+    { role: 'PRIMARY', opening: { operationId: 'op-2' } },
+    { switchoverStatus: 'FLASHBACK', operation: { id: 'op-2', kind: 'activate' } },
+  ]) {
+    await setTarget(state);
+    await expect(cancel()).rejects.toMatchObject({
+      code: 'OBS_ROLE_ROLLBACK_REFUSED',
+      hint: expect.stringContaining('obstandby history a'),
+    });
+  }
+  await setTarget(preparing);
+  await setTarget({ ...preparing, operation: { id: 'op-1', kind: 'undo' }, cancelled: ['op-1'] });
+  expect(await cancel()).toMatchObject({ stored: true });
+});
+
 test('the concurrent role changes of 40 tenants take four statements, and each has its own result', async () => {
   const { store, engine } = await openStore();
   const tenants = await Promise.all(Array.from({ length: 40 }, (_, n) => withTenant(store, `t${n}`)));
