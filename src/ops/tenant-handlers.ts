@@ -240,6 +240,8 @@ export class TenantHandlers implements LocalOperations {
       .some(each => each.site === site && each.connected);
     // A reachable standby can be promoted, so opening without contacting it could create a second primary.
     if (isConnected) throw new ObError('OBS_SERVER_FOLLOWER_CONNECTED', { tenant: name, site });
+    // The site may have asked for the seal before its connection ended. No site could then undo that seal.
+    if (userTenant.leadership?.role.isSealing === true) throw new ObError('OBS_ROLE_BUSY', { tenant: name });
     if (!(await this.#host.store.forgetFollower(userTenant.record.id, site))) {
       throw new ObError('OBS_SERVER_NO_SUCH_FOLLOWER', { tenant: name, site });
     }

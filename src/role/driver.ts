@@ -107,6 +107,11 @@ export class RoleDriver {
     this.#step({ kind: 'standby-seen', standby });
   }
 
+  /** Whether another site's request for the seal is running. The row shows it only after its checks. */
+  get isSealing(): boolean {
+    return this.view().running?.startsWith('seal ') === true;
+  }
+
   /** Skips the restart check at an operator's request. */
   openAnyway(): void {
     this.#step({ kind: 'open-anyway' });

@@ -1,6 +1,7 @@
 /** `tenant move` between two simulated pairs: crashes at each step, refusals, and what the old pair keeps. */
 import { expect, test } from 'vitest';
 import { Departures } from '../../../src/ops/move/departures.ts';
+import { TenantArchive } from '../../../src/replica/leader/tenant-archive.ts';
 import { EncryptedArchive } from '../clusters/encrypted-archive.ts';
 import { filesIn } from '../clusters/footprint.ts';
 import { mover, moveSeeds, TwoPairs } from '../clusters/move-runs.ts';
@@ -149,6 +150,29 @@ test('a new site that dies after its notice holds no standby back, and an erasur
     await world.start(c);
     await world.eventually('c has no copy', async () => !(await namesAt(world, c)).includes(mover));
     await world.eventually('the erasure has ended', async () => (await findings(world, a)).length === 0);
+  }).run());
+
+test('a move that is cancelled while the primary checks its request for the seal leaves a primary', () =>
+  new TwoPairs({}, async world => {
+    const { a, c } = world;
+    world.keepWriting();
+    const isChecking = Promise.withResolvers();
+    const slowArchive = wrap(
+      TenantArchive.prototype,
+      it => it.mustTakeSeal,
+      async real => {
+        isChecking.resolve();
+        await world.scheduler.sleep(8_000);
+        await real();
+      },
+    );
+    const undo = applyPatches([slowArchive]);
+    const moving = refusalOf(world.move(a, c));
+    await isChecking.promise.finally(undo);
+    await run(a, `tenant move ${mover} --cancel`);
+    await moving;
+    await world.scheduler.sleep(10_000);
+    expect([a, c]).toContain(await world.untilSettled());
   }).run());
 
 test('a switchover within the old pair overtakes a move that has held its standby back', () =>
