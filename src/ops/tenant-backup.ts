@@ -73,6 +73,9 @@ export async function backUpIfRecycled(
     // from before it looks restorable and would be reused. So the archiver must first pass the start of the
     // log.
     await userTenant.archive.flushTo(lsn(beginLsn + 1), archiveSealMs);
+    // It has inspected the archive by now. After a role change, it has found the former primary's backup.
+    const { backupTime = null, fault } = userTenant.archive;
+    if (backupTime !== null && fault === null) return;
     await backUpTenant(host, userTenant, { location, reuse, onBackup, progress: () => {} });
   } catch (error) {
     if (!isSurvivable(error)) throw error;

@@ -105,8 +105,8 @@ export class EpochFence {
     /** The claim fails unless its notices are stored, because a cold primary may learn of it no other way. */
     readonly mustNotify?: boolean;
   }): Promise<ClaimOutcome> {
-    const { store, tenant, clock, inBackground } = this.#options;
-    const siteId = claim.siteId ?? this.#options.siteId;
+    const { store, tenant, clock, inBackground, siteId: ownSite } = this.#options;
+    const siteId = claim.siteId ?? ownSite;
     const notify = (): Promise<boolean> =>
       claim.mustNotify === true ? this.#markers.announceClaim(claim.epoch) : this.announce(claim.epoch);
     let [head] = await Promise.all([this.#headBelow(claim.epoch), mustHaveKey(store, tenant.incarnation)]);
@@ -137,8 +137,9 @@ export class EpochFence {
       });
       if (next !== 'lost') {
         this.#recent.note(store, next);
-        // A sealed archiver has stopped, and was not idle at its end.
-        const notices = (owner?.sealed ?? null) === null ? notify() : Promise.resolve(false);
+        // An archiver that is sealed, or whose own site hands the epoch on, was not idle at its end.
+        const isHandedOn = claim.precedesWrites === true && owner?.siteId === ownSite && siteId !== ownSite;
+        const notices = isHandedOn || (owner?.sealed ?? null) !== null ? Promise.resolve(false) : notify();
         if (claim.mustNotify === true) await notices;
         const following = this.#afterClaim(state, epoch, claim.precedesWrites === true ? cut : null, notices);
         if (inBackground === undefined) await following;

@@ -13,6 +13,7 @@ import { roleEpoch, scnUnlimited } from '../../base/scalars.ts';
 import { onBehalfOf } from '../group/membership.ts';
 import { announceTarget } from './target-notice.ts';
 import { decide, refuseShorterLog } from '../opening.ts';
+import type { EpochClaim } from '../ports.ts';
 import { call, type Procedure, type RoleContext } from '../procedure.ts';
 import { confirmSeal } from '../fencing/restart-check.ts';
 import { newOperation, type RoleRow, type SealRecord, type SiteAddress } from '../row.ts';
@@ -262,6 +263,13 @@ export function* catchUp(context: RoleContext, row: RoleRow): Procedure<RoleRow>
   return yield* advance(context, row, 'O4', each => each, `at LSN ${end.lsn}`);
 }
 
+/** A primary claims the epoch for a target that has promised. To read that claim is quicker than to repeat it. */
+function* isClaimedBySource(seal: SealRecord, archive: string, claim: EpochClaim): Procedure<boolean> {
+  if (seal.promisedIn === undefined || seal.archiveName !== archive) return false;
+  const { epoch, site, operationId } = yield* call('archive', 'head');
+  return epoch === claim.epoch && site === claim.site && operationId === claim.operationId;
+}
+
 /** O4 and O5: get the right to continue this history, then decide. */
 export function* claimAndDecide(context: RoleContext, row: RoleRow): Procedure<RoleRow> {
   const { operation } = current(row);
@@ -282,8 +290,10 @@ export function* claimAndDecide(context: RoleContext, row: RoleRow): Procedure<R
   }
   if (archive !== null) {
     const claim = { epoch, site: row.site, operationId: operation.id };
-    const answer = yield* call('archive', 'claim', claim, !archiveDecides);
-    if (answer.kind === 'lost') throw claimLost(row, answer.to);
+    if (!(yield* isClaimedBySource(seal, archive, claim))) {
+      const answer = yield* call('archive', 'claim', claim, !archiveDecides);
+      if (answer.kind === 'lost') throw claimLost(row, answer.to);
+    }
     details.push(`claimed in ${archive}`);
   }
   return yield* decide(context, row, {

@@ -11,8 +11,11 @@ import { openHostStore } from '../../../src/replica/sites/host-store.ts';
 import { runCommand } from '../clusters/cli.ts';
 import { type CostKind, totals } from '../clusters/costs.ts';
 import { MeasuredSites } from '../clusters/measured.ts';
+import { SimObserver } from '../clusters/observer.ts';
 import { type DayLoad, OrdinaryDay, type Work } from '../clusters/ordinary-day.ts';
+import { enable, protect, untilArmed } from '../clusters/protected-runs.ts';
 import type { Server } from '../clusters/server.ts';
+import { SiteRoles } from '../clusters/site-roles.ts';
 
 const name = 'shop';
 
@@ -132,6 +135,41 @@ test('role changes stop writes for few round trips', async () => {
     );
     const starts = requests.filter(({ kind }) => kind === 'archive').map(({ at }) => at);
     within(18, Math.max(...starts) - Math.min(...starts));
+  }).run();
+});
+
+test('the switchovers of a busy tenant with automatic failover stay within their requests', async () => {
+  await new SiteRoles({ tenants: 1 }, async world => {
+    const { a, b, archive, scheduler } = world;
+    void new SimObserver(scheduler);
+    await protect(world, 'maximum-availability');
+    await enable(world);
+    archive.latencyMs = 20;
+    /** Returns the longest time without a commit. */
+    const write = async (): Promise<{ from: number; to: number }> => {
+      let [lastAt, pause] = [scheduler.now, { from: 0, to: 0 }];
+      for (const end = scheduler.now + 4_000; scheduler.now < end; await scheduler.sleep(20)) {
+        if (!(await world.write(a, 't0')) && !(await world.write(b, 't0'))) continue;
+        if (scheduler.now - lastAt > pause.to - pause.from) pause = { from: lastAt, to: scheduler.now };
+        lastAt = scheduler.now;
+      }
+      return pause;
+    };
+    // The first target has no destination yet, and sets its archive up after the promotion.
+    for (const [target, budget] of [
+      [b, { all: 86, paused: 10 }],
+      [a, { all: 70, paused: 19 }],
+    ] as const) {
+      await untilArmed(world, target);
+      await write();
+      const stop = scheduler.costs.record();
+      const [{ from, to }] = await Promise.all([write(), world.call(target, 'switchover', { name: 't0' })]);
+      const requests = stop().filter(({ kind }) => kind === 'archive');
+      const paused = requests.filter(({ at }) => at > from && at < to);
+      expect.soft(requests.length).toBeLessThanOrEqual(budget.all);
+      expect.soft(paused.length).toBeLessThanOrEqual(budget.paused);
+      expect.soft(paused).not.toEqual([]);
+    }
   }).run();
 });
 
