@@ -2,7 +2,7 @@
 import { type Ranked, RankedQueue } from './ranked-queue.ts';
 
 export class TaskLimiter {
-  readonly #tasksMax: number;
+  #tasksMax: number;
   #running = 0;
   readonly #waiting = new RankedQueue<() => void>();
 
@@ -16,9 +16,23 @@ export class TaskLimiter {
     try {
       return await work();
     } finally {
+      this.#running -= 1;
+      this.#startWaiting();
+    }
+  }
+
+  /** Running tasks are not affected by a lower limit. */
+  setLimit(tasksMax: number): void {
+    this.#tasksMax = tasksMax;
+    this.#startWaiting();
+  }
+
+  #startWaiting(): void {
+    while (this.#running < this.#tasksMax) {
       const [start] = this.#waiting.take();
-      if (start === undefined) this.#running -= 1;
-      else start();
+      if (start === undefined) return;
+      this.#running += 1;
+      start();
     }
   }
 }

@@ -13,6 +13,7 @@ import { type Clock, within } from '../../platform/clock.ts';
 import { type ChangeGroup, GroupChange } from '../group/group-change.ts';
 import type { PromotionQueue, RunningFailover } from './promotion-queue.ts';
 import { namesOf, type Page, type Remainder, type Unit, type WarmUnit } from './site-plan.ts';
+import { SwitchoverPace } from './switchover-pace.ts';
 
 export type Result = Omit<RoleChangeOutcome, 'tenant' | 'ms'>;
 
@@ -26,6 +27,8 @@ export interface Turns {
 export interface Authority {
   /** How many tenants and groups change at a time. Those that clients ask for do not count. */
   readonly parallel: number;
+  /** A tenant serves until its change begins, so fewer than `parallel` may change at a time. */
+  readonly pausesClients?: boolean;
   /** The members of a group are called together. Null leaves the tenant to a later plan. */
   changeTenant(name: string, group: GroupChange | null): Promise<Result | null>;
   /** Returns results by tenant. The other tenants then change alone. If it throws, they all fail. */
@@ -43,6 +46,7 @@ export interface SiteChangeOptions {
 export class SiteChange implements Turns, RunningFailover {
   readonly #options: SiteChangeOptions;
   readonly #authority: Authority;
+  readonly #pace: SwitchoverPace | null;
   readonly #slots: TaskLimiter;
   readonly #pageTurns = new TaskLimiter(1);
   /** The unit of each tenant whose change has not ended. */
@@ -62,7 +66,8 @@ export class SiteChange implements Turns, RunningFailover {
   constructor(options: SiteChangeOptions, authority: Authority) {
     this.#options = options;
     this.#authority = authority;
-    this.#slots = new TaskLimiter(authority.parallel);
+    this.#pace = authority.pausesClients === true ? new SwitchoverPace(authority.parallel) : null;
+    this.#slots = new TaskLimiter(this.#pace?.slots ?? authority.parallel);
   }
 
   /**
@@ -133,9 +138,30 @@ export class SiteChange implements Turns, RunningFailover {
     await this.#slots.run(async () => {
       if (!names.some(name => this.#urgent.has(name) || this.hasStarted(name))) await this.#afterUrgent();
       // A unit that has started ahead of its turn takes no slot.
-      if (!names.every(name => this.hasStarted(name))) await this.#start(unit);
+      if (names.every(name => this.hasStarted(name))) return;
+      await (this.#pace === null ? this.#start(unit) : this.#startPaced(unit, this.#pace));
     });
     await this.#start(unit);
+  }
+
+  async #startPaced(unit: WarmUnit, pace: SwitchoverPace): Promise<void> {
+    let isOverdue = false;
+    const timer = this.#options.clock.after(pace.overdueMs, () => {
+      isOverdue = true;
+      pace.countOverdue(1);
+      this.#slots.setLimit(pace.slots);
+    });
+    try {
+      await this.#start(unit);
+      const outcome = this.#outcomes.get(namesOf(unit)[0] ?? '');
+      // A tenant that is left to a later plan is idle, and so are those that follow it.
+      if (outcome === undefined) pace.widen();
+      else if (outcome.state === 'done') pace.switched(outcome.ms);
+    } finally {
+      timer.cancel();
+      if (isOverdue) pace.countOverdue(-1);
+      this.#slots.setLimit(pace.slots);
+    }
   }
 
   /**

@@ -59,6 +59,7 @@ const overtaken = 'its primary has reopened or changed since the command began';
 
 export class SiteCommand implements Authority {
   readonly parallel: number;
+  readonly pausesClients: boolean;
   readonly #options: SiteCommandOptions;
   readonly #request: Order;
   readonly #journal: BatchJournal | null;
@@ -93,6 +94,7 @@ export class SiteCommand implements Authority {
     const { kind, planOnly } = request;
     const cold = options.coldRoles?.() ?? null;
     this.parallel = request.parallel;
+    this.pausesClients = kind === 'switchover' && !planOnly;
     this.#options = options;
     this.#request = request;
     this.#journal = journal;

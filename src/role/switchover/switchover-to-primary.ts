@@ -263,7 +263,7 @@ export function* catchUp(context: RoleContext, row: RoleRow): Procedure<RoleRow>
   return yield* advance(context, row, 'O4', each => each, `at LSN ${end.lsn}`);
 }
 
-/** A primary claims the epoch for a target that has promised. To read that claim is quicker than to repeat it. */
+/** A primary claims the epoch for a target that has promised. Reading that is quicker than repeating it. */
 function* isClaimedBySource(seal: SealRecord, archive: string, claim: EpochClaim): Procedure<boolean> {
   if (seal.promisedIn === undefined || seal.archiveName !== archive) return false;
   const { epoch, site, operationId } = yield* call('archive', 'head');

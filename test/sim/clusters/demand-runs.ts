@@ -1,6 +1,10 @@
-/** A site's failover while clients wait for every tenant (Z19). Even seeds fail over to a cluster. */
+/**
+ * A site's failover while clients wait for every tenant (Z19), and its switchover on a busy processor (Z20).
+ * Even seeds fail over to a cluster.
+ */
 import { mustSucceed } from '../../../src/lab/paired-sites.ts';
 import { SiteChange } from '../../../src/ops/role-change/site-change.ts';
+import { SwitchoverPace } from '../../../src/ops/role-change/switchover-pace.ts';
 import { TenantHandlers } from '../../../src/ops/tenant-handlers.ts';
 import type { Mutant } from '../mutation.ts';
 import { applyPatches, wrap } from '../patch.ts';
@@ -62,6 +66,31 @@ export async function runDemand(
   return { ...(await world.reversed(isReversed).run()), 'commits in sys': commits };
 }
 
+/** Each switchover needs this much time of one processor, which they all share. */
+const switchoverCpuMs = 600;
+
+function switchOverOnOneProcessor(seed: number): Promise<Record<string, number>> {
+  const world = new SiteRoles({ tenants: 8, seed }, async () => {
+    let [running, together] = [0, 0];
+    const undo = applyPatches([
+      wrap(
+        TenantHandlers.prototype,
+        it => it.switchover,
+        async (real, ...request) => {
+          running += 1;
+          together = Math.max(together, running);
+          for (let leftMs = switchoverCpuMs; leftMs > 0; leftMs -= 50 / running)
+            await world.scheduler.sleep(50);
+          return real(...request).finally(() => (running -= 1));
+        },
+      ),
+    ]);
+    await world.changeRoles(world.b, { kind: 'switchover' }).then(mustSucceed).finally(undo);
+    if (together !== 2) throw new Violation(`Z20: ${together} switchovers shared one processor`);
+  });
+  return world.run();
+}
+
 export const demandMutants: readonly Mutant[] = [
   {
     mistake: 'a tenant that clients ask for waits for one of the slots of the command',
@@ -73,6 +102,20 @@ export const demandMutants: readonly Mutant[] = [
       ),
     ],
     caughtBy: /Z19/,
+    seed: 1,
+    seedsMax: 1,
+  },
+  {
+    mistake: 'more tenants switch over at a time, however long each takes',
+    patches: [
+      wrap(
+        SwitchoverPace.prototype,
+        it => it.switched,
+        real => real(0),
+      ),
+    ],
+    caughtBy: /Z20/,
+    script: switchOverOnOneProcessor,
     seed: 1,
     seedsMax: 1,
   },

@@ -35,8 +35,11 @@ function site(names, isSilent = false) {
   const isSourceSilent = vi.fn(async () => (isSilent ? new ObError('OBS_PEER_UNREACHABLE') : null));
   let now = 0;
   const after = (ms, callback) => {
-    now += ms;
-    queueMicrotask(callback);
+    const immediate = setImmediate(() => {
+      now += ms;
+      callback();
+    });
+    return { cancel: () => clearImmediate(immediate) };
   };
   const clock = { now: () => now, wall: () => 7, after };
   const changeGroup = vi.fn();

@@ -224,3 +224,46 @@ test('an uncatalogued error is thrown after the other tenants have had their tur
   await expect(outcomes).rejects.toThrow('a bug');
   expect(changeTenant).toHaveBeenCalledTimes(2);
 });
+
+/** Switches 30 tenants over. `rate` is the speed of each, given how many run. The first takes `firstMs`. */
+async function switchOver(ms, rate, firstMs = ms) {
+  const running = new Map();
+  const { clock, outcomes } = start({
+    warm: coldNames(30).map((name, index) => candidate(name, -index)),
+    kind: 'command',
+    parallel: 6,
+    pausesClients: true,
+    changeTenant: name =>
+      new Promise(end => void running.set(name, { leftMs: name === 't0' ? firstMs : ms, end })),
+  });
+  let together = 0;
+  for (await turn(); running.size > 0; await turn()) {
+    together = Math.max(together, running.size);
+    clock.advance(50);
+    const stepMs = 50 * rate(running.size);
+    for (const [name, each] of running) {
+      each.leftMs -= stepMs;
+      if (each.leftMs > 0) continue;
+      running.delete(name);
+      each.end(done);
+    }
+  }
+  const times = [...(await outcomes).values()].map(each => each.ms);
+  expect(times).toHaveLength(30);
+  return { together, longestMs: Math.max(...times), order: [...(await outcomes).keys()] };
+}
+
+test('switchovers that share a processor run at most two at a time', async () => {
+  expect(await switchOver(450, running => 1 / running, 1_200)).toMatchObject({
+    together: 2,
+    longestMs: 1_200,
+  });
+});
+
+test.for([100, 900, 5_000])('switchovers that wait %i ms for the network fill all the slots', async ms => {
+  expect(await switchOver(ms, () => 1)).toMatchObject({ together: 6, longestMs: ms });
+});
+
+test('a first switchover that hangs does not hold the others up', async () => {
+  expect((await switchOver(100, () => 1, 10_000)).order.at(-1)).toBe('t0');
+});
