@@ -7,6 +7,7 @@ import { archiveAsObserver } from '../../../api/site/auto-failover-types.ts';
 import { must } from '../../../base/assert.ts';
 import type { LocalCluster } from '../../local-cluster.ts';
 import type { Minio } from '../../minio.ts';
+import { isFollowing } from '../../paired-sites.ts';
 import { runCommand } from '../tools.ts';
 import type { Layout, PauseEvent } from './driver.ts';
 import { type Member, pairOf, restartDelayMs, signalTrees, stopGraceMs } from './pair.ts';
@@ -75,9 +76,7 @@ export async function clusterLayout(directory: string, tenants: Tenants): Promis
         await oslo.start();
         await until('the old primaries to be reinstated', async () => {
           await at(oslo, 'reinstate', '--all');
-          return (await oslo.call('tenant-list', {})).every(
-            ({ name, role }) => name === 'sys' || role === 'STANDBY',
-          );
+          return (await oslo.call('tenant-list', {})).every(info => info.name === 'sys' || isFollowing(info));
         });
       }
       const standby = primary === rome ? oslo : rome;
