@@ -82,7 +82,7 @@ export function checkingDigits(binder: Binder, name: string, args: readonly Valu
 export const refuseScaledResult = ({ statement }: Binder): void =>
   statement.differs(
     'a value that is computed from a FLOAT(M,D) or a DOUBLE(M,D) has other digits',
-    'declare the column as a DECIMAL, or CAST the value to one first',
+    'ROUND the value first, or declare the column as a DECIMAL',
   );
 
 /** Whether MySQL holds the texts of this character set in other bytes than those of UTF-8. */

@@ -123,7 +123,7 @@ function ownScale(printer: Printer, value: Value): Fragment {
 /** A DECIMAL with a fraction, as MySQL puts it into a document or a text column. */
 export function storedDigits(printer: Printer, value: Value): Fragment {
   const [number, scale] = [settled(printer, value), ownScale(printer, value)];
-  if (value.kind === 'call') printer.approximates();
+  if (scale[0] !== String(value.type.scale)) printer.approximates();
   return printer.isPortable ? decimalText(number, value.type.scale) : called(textFunction, number, scale);
 }
 
