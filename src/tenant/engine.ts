@@ -393,8 +393,11 @@ export interface TenantEngine {
    * Several calls may be pipelined; they apply in order.
    */
   apply(chunk: LogChunk, listsPages?: boolean): Promise<AppliedLog>;
-  /** Follower to leader, after the last apply: takes writes from here on. */
-  promote(): Promise<void>;
+  /**
+   * Follower to leader, after the last apply: takes writes from here on. `isJustVerified`: the caller has
+   * waited for `whenVerified`, so the pages need no second check.
+   */
+  promote(isJustVerified?: boolean): Promise<void>;
   /**
    * Rejects new writes with `why`, gives running ones `drainMs` to finish and rolls back the rest. Resolves
    * when the leader will append nothing more. `resumeWrites` reverses it.
@@ -424,6 +427,8 @@ export interface TenantEngine {
   snapshot(from?: number): Promise<EngineSnapshot>;
   /** Waits for the page check of a database that has just opened. `damage` is known only after it. */
   whenVerified?(): Promise<void> | undefined;
+  /** Gives up that check: work that waits for it fails with OBS_TENANT_NOT_OPEN. `close` must follow. */
+  beginClose?(): void;
   /** Verifies every page against its checksum while the tenant runs. Throws OBS_TENANT_PAGE_DAMAGED. */
   checkPages(options: PageCheckOptions): Promise<{ readonly pages: number }>;
   close(): Promise<void>;

@@ -10,10 +10,13 @@ import type { TenantRegistry } from '../../src/replica/lifecycle/tenant-registry
 import { tenantInfo } from '../../src/replica/status/replica-state.ts';
 import { tenantPaths } from '../../src/replica/storage/tenant-paths.ts';
 import { checksumsPath } from '../../src/tenant/database-path.ts';
+import { OpeningChecks } from '../../src/tenant/main/opening-checks.ts';
+import { SuspendableChannel } from '../../src/tenant/main/suspendable-channel.ts';
 import { WorkerPool } from '../../src/tenant/main/worker-pool.ts';
 import { flipIn } from '../support/checked-replica.ts';
 import { type NodesOptions, run, type TenantNode, TenantNodes, weakly } from '../support/tenant-nodes.ts';
 import { outcomeOf } from '../support/tenant-site.ts';
+import { until } from '../support/wait.ts';
 
 let cluster: TenantNodes;
 
@@ -176,3 +179,34 @@ test('a failover reports that the new primary has a damaged page', async () => {
     await there.close();
   }
 });
+
+test.for(['follows', 'is elected'])(
+  'a replica that %s stops without waiting for its page check',
+  async how => {
+    const leader = await start();
+    await enlarge(leader);
+    await cluster.digests();
+    const stopped = must(cluster.followersOf(leader)[0], 'a follower');
+    await stopped.close();
+    await run(leader, 'INSERT INTO last VALUES (1)');
+    // The check gets no turn until it is given up.
+    vi.spyOn(OpeningChecks.prototype, 'run').mockImplementation(async ({ step }) => {
+      await until(() => expect(beginClose).toHaveBeenCalled());
+      expect(await step()).toBe(true);
+    });
+    const beginClose = vi.spyOn(SuspendableChannel.prototype, 'beginClose');
+    const node = await cluster.startNode(stopped.id);
+    const { replica, log } = node.userTenant;
+    await until(() => expect(replica.apply.reached).toBeGreaterThan(replica.engine.state().appliedLsn));
+    if (how === 'is elected') {
+      const whenVerified = vi.spyOn(SuspendableChannel.prototype, 'whenVerified');
+      await leader.userTenant.log.transfer(node.id);
+      await until(() =>
+        expect([log.state().role, whenVerified.mock.calls.length > 0]).toEqual(['leader', true]),
+      );
+    }
+    const { channel } = replica.engine;
+    await node.close();
+    expect(channel.isAbandoned).toBe(true);
+  },
+);

@@ -202,7 +202,7 @@ export class SiteArchives implements KnownArchives {
         term.mustLast();
         await log.rawWrite(cut.chunk);
         // Applied log can be recycled, so the backlog may be larger than the log disk.
-        await apply.idle();
+        await term.race(apply.idle());
       }
     });
   }

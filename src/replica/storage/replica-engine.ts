@@ -109,12 +109,15 @@ export class ReplicaEngine {
   async promote(term: LeaderTerm): Promise<void> {
     term.mustLast();
     const { engine } = this.#replica;
+    // The check takes as long as the database is large, and a stop of the server ends the term.
+    const verification = engine.whenVerified?.();
+    if (verification !== undefined) await term.race(verification);
     await this.apply.stop();
     await this.tap.end();
     try {
       term.mustLast();
       this.#refuseTruncated();
-      await engine.promote().catch((error: unknown) => {
+      await engine.promote(verification !== undefined).catch((error: unknown) => {
         this.fail(error);
         throw error;
       });
@@ -192,6 +195,7 @@ export class ReplicaEngine {
   }
 
   async close(): Promise<void> {
+    this.current?.beginClose?.();
     await this.apply.stop();
     await this.tap.end();
     await this.current?.close();

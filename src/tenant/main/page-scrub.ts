@@ -161,11 +161,11 @@ export class PageScrub {
    * Waits for the whole verification of a database that has just opened. Otherwise it verifies a small one
    * again, for a bounded time. A suspended one is verified as it reopens.
    */
-  async beforeLeading(databaseBytes: number): Promise<void> {
+  async beforeLeading(databaseBytes: number, isJustVerified: boolean): Promise<void> {
     const { channel } = this.#options;
     const verification = channel.whenVerified();
     if (channel.isSuspended || verification !== undefined) return verification;
-    const pass = databaseBytes <= leadCheckBytesMax ? this.checkSoon() : this.#urgent;
+    const pass = !isJustVerified && databaseBytes <= leadCheckBytesMax ? this.checkSoon() : this.#urgent;
     if (pass !== undefined) await this.#wait(leadCheckWaitMs, pass);
   }
 

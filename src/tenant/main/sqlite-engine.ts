@@ -115,6 +115,7 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
   damage: ObError | null = null;
   readonly busy = new BusyTime();
   readonly whenVerified = (): Promise<void> | undefined => this.channel.whenVerified();
+  readonly beginClose = (): void => this.channel.beginClose();
   readonly #options: TenantEngineOptions;
   readonly #log: LogAppender & LogReader;
   readonly #sessions = new Set<TenantSession>();
@@ -345,10 +346,10 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
     }
   }
 
-  async promote(): Promise<void> {
+  async promote(isJustVerified = false): Promise<void> {
     this.#mustBe('follower');
     this.#outrun = false;
-    await this.#scrub.beforeLeading(this.#storage.databasePages * this.#storage.pageBytes);
+    await this.#scrub.beforeLeading(this.#storage.databasePages * this.#storage.pageBytes, isJustVerified);
     this.#mustBe('follower');
     await this.#checkpoints.pause();
     try {
@@ -464,6 +465,7 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
 
   async close(): Promise<void> {
     if (this.#mode === 'closed') return;
+    this.beginClose();
     if (this.#mode === 'leader') await this.drainWrites('the server is shutting down', 0);
     this.#mode = 'closed';
     this.#ticker.stop();
@@ -772,12 +774,10 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
   #backgroundFailure(error: unknown, what: string): void {
     // `#corrupt` has reported it.
     if (isObError(error, 'OBS_TENANT_PAGE_DAMAGED')) return;
+    if (this.channel.isAbandoned && isObError(error, 'OBS_TENANT_NOT_OPEN')) return;
     const { onDamage } = this.#options;
     // One tenant's corrupt data must not stop the other tenants.
-    if (isObError(error, 'OBS_SQL_CORRUPT') && onDamage !== undefined) {
-      onDamage(error);
-      return;
-    }
+    if (isObError(error, 'OBS_SQL_CORRUPT') && onDamage !== undefined) return onDamage(error);
     const fatal = !(error instanceof ObError) || ['disk', 'bug', 'corrupt'].includes(error.kind);
     if (fatal) this.#fatal(error);
     else this.#options.logger.warn({ tenant: this.tenant, code: error.code, what }, error.message);

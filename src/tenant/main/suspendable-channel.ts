@@ -79,6 +79,9 @@ export class SuspendableChannel implements WorkerChannel {
   #isVerifying = false;
   /** All pages were verified since the database was opened, and no damage was seen. */
   #isVerified = false;
+  #isClosing = false;
+  /** The verification was given up, so the worker gets no request but `close`. */
+  #isAbandoned = false;
   #isLost = false;
   /** Work that finds this changed after a wait leaves the channel alone. */
   #losses = 0;
@@ -97,6 +100,11 @@ export class SuspendableChannel implements WorkerChannel {
   /** True from the loss of its worker until the database is recovered. Its files cannot be read meanwhile. */
   get isLost(): boolean {
     return this.#isLost;
+  }
+
+  /** True once a close has cut the verification short. */
+  get isAbandoned(): boolean {
+    return this.#isAbandoned;
   }
 
   /** False only while the database is suspended, and known to have no column families. */
@@ -125,8 +133,10 @@ export class SuspendableChannel implements WorkerChannel {
       return;
     }
     this.#isClosed = kind === 'close';
-    if (this.#worker !== undefined) this.#worker.send(kind, request, settler);
+    if (this.#worker !== undefined && (!this.#isAbandoned || this.#isClosed))
+      this.#worker.send(kind, request, settler);
     else if (!this.#answerUnopened(kind, request, settler)) {
+      if (this.#isAbandoned) return this.#answerClosed(kind, settler);
       if (this.#refusal !== undefined) return this.#refuse(settler, this.#refusal);
       if (this.#isLost) void this.#recover();
       else this.#reopenInTurn();
@@ -189,12 +199,15 @@ export class SuspendableChannel implements WorkerChannel {
     return new Promise(resolve => this.send('barrier', { opens: true }, { settle: () => resolve() }));
   }
 
+  /** Gives up an outstanding verification, and refuses the requests that wait for it. `close` must follow. */
+  beginClose(): void {
+    this.#isClosing = true;
+  }
+
   async #verify(worker: Asker): Promise<void> {
     const { clock, pool, isAwaited } = this.#options;
     let first = 1;
     const step = async (size: { readonly runBytes?: number }): Promise<boolean> => {
-      // No request is served after a close.
-      if (this.#waiting?.[0]?.kind === 'close') return true;
       const { pages, isLast } = await worker.ask('verifyPages', { first, ...size });
       first += pages;
       this.#isVerified = isLast;
@@ -204,8 +217,14 @@ export class SuspendableChannel implements WorkerChannel {
     if (await step({})) return;
     await openingChecksOf(pool).run({
       clock,
-      isAwaited: () => isAwaited() || this.#waiting?.some(({ kind }) => !backgroundWork.has(kind)) === true,
-      step: () => step({ runBytes: openingCheckRunBytes }),
+      isAwaited: () =>
+        this.#isClosing ||
+        isAwaited() ||
+        this.#waiting?.some(({ kind }) => !backgroundWork.has(kind)) === true,
+      step: async () => {
+        this.#isAbandoned = this.#isClosing;
+        return this.#isAbandoned || (await step({ runBytes: openingCheckRunBytes }));
+      },
     });
   }
 

@@ -173,6 +173,17 @@ describe('a damaged follower whose check waits for its turn', () => {
     expect(follower.engine.damage?.code).toBe(damaged);
   });
 
+  test('refuses its waiting replay and checkpoint when it begins to close, and does not check', async () => {
+    const apply = vi.spyOn(follower.engine, 'apply');
+    const following = outcomeOf(follower.follow(leader));
+    await until(() => expect(apply).toHaveBeenCalled());
+    follower.engine.beginClose();
+    const checkpoint = outcomeOf(follower.engine.checkpoint());
+    expect([await following, await checkpoint]).toEqual(['OBS_TENANT_NOT_OPEN', 'OBS_TENANT_NOT_OPEN']);
+    expect(await read()).toBe('OBS_TENANT_NOT_OPEN');
+    expect(follower.engine.damage).toBeNull();
+  });
+
   test('closes without a check', async () => {
     await follower.engine.close();
     expect(follower.engine.damage).toBeNull();
