@@ -115,7 +115,7 @@ export class Arrivals {
   }
 
   async advance(move: Arrival, course: Course): Promise<Pace> {
-    const step = this.decide(move, await this.#look(move));
+    const step = this.decide(move, await this.#look(move, course));
     if (step.kind === 'wait') return { waitsFor: step.detail };
     return this.perform(move, step, course);
   }
@@ -181,7 +181,7 @@ export class Arrivals {
     return this.#ports.store.copiesOf(incarnation).find(copy => copy.name === name);
   }
 
-  async #look(move: Arrival): Promise<ArrivalView> {
+  async #look(move: Arrival, course: Course): Promise<ArrivalView> {
     const { store, operations } = this.#ports;
     const { incarnation, epoch, stage } = move;
     await store.update();
@@ -197,14 +197,14 @@ export class Arrivals {
       isStandby && !copy.isChangingRole && !isOwned && stage !== 'switching' && stage !== 'secured';
     // A `failover --all` here is about this pair's tenants, so only force opens the standby before its time.
     if (isHeld) await store.mark(copy, copy.epoch);
-    const isSecuring = isOwned && stage === 'opened' && !hasEnded && record !== undefined;
+    const isOpened = isOwned && stage === 'opened' && !hasEnded && record !== undefined;
     return {
       copy: copy === undefined ? 'none' : copy.isChangingRole ? 'changing' : isStandby ? 'standby' : 'other',
       isOwned,
       isRefused:
         isHeld && (await operations.tenant(move.name)).standby?.syncStatus === 'CHECK USER OR PASSWORD',
       has: this.#safeguards(move.name),
-      lacks: isSecuring ? await this.#secure(move, record, copy) : null,
+      lacks: isOpened ? await this.#secure(move, record, copy, course) : null,
       isFollowed: await isFollowed(this.#ports, move),
     };
   }
@@ -213,12 +213,23 @@ export class Arrivals {
    * Returns what the tenant still lacks. The site gives it an archive, a standby and its policy, as it does
    * for any primary. Only a mode that no policy covers is moved to the new standby here.
    */
-  async #secure(move: Arrival, record: TenantRecord, copy: Copy | undefined): Promise<string | null> {
+  async #secure(
+    move: Arrival,
+    record: TenantRecord,
+    copy: Copy | undefined,
+    course: Course,
+  ): Promise<string | null> {
     const { operations, site: state, catalogue, withArchive } = this.#ports;
     const { name, incarnation, needs } = move;
-    if (copy === undefined || copy.isChangingRole || copy.isFenced) return 'its role change to end';
+    if (copy === undefined || copy.isChangingRole || copy.isFenced) {
+      course.isSecuring = false;
+      return 'its role change to end';
+    }
     const info = await awakeStatus(operations, name);
     const partners = this.#partners(name);
+    course.isSecuring =
+      info.nextStepCode === 'wait-for-backup' ||
+      info.followers.some(({ site, isCopying }) => isCopying && partners.some(({ id }) => id === site));
     if (needs.archive || this.#safeguards(name).archive) {
       const location = record.archives.at(-1);
       // A tenant that has returned also has backups from before it left.

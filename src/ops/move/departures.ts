@@ -222,6 +222,7 @@ export class Departures {
       if (move.stage === 'moving')
         report = await this.#ask(move, isOrdered ? { order: 'switch', settings } : { order: 'copy' });
       course.heardAt = clock.now();
+      if (report?.isSecuring === true) course.changedAt = course.heardAt;
     } catch (error) {
       if (!isSurvivable(error)) throw error;
       if (clock.now() - course.heardAt >= moveSilenceMs)

@@ -31,4 +31,8 @@ export const moveRequest = z.object({
 });
 export type MoveRequest = z.output<typeof moveRequest>;
 
-export const moveReport = z.object({ stage: z.enum(arrivalStages), detail: z.string() });
+export const moveReport = z.object({
+  stage: z.enum(arrivalStages),
+  detail: z.string(),
+  isSecuring: z.boolean().optional(),
+});

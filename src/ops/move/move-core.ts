@@ -72,6 +72,8 @@ interface MoveState {
 export interface ArrivalReport {
   readonly stage: Arrival['stage'];
   readonly detail: string;
+  /** The new pair is taking the tenant's first backup, or copying it to its standby site. */
+  readonly isSecuring?: boolean | undefined;
 }
 
 /** Whether the other site may log in to the tenant. It may always log in to `sys`. */

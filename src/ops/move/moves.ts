@@ -10,7 +10,7 @@ import { transitionMs } from '../../base/limits.ts';
 import { BackgroundWork } from '../../platform/background-work.ts';
 import { sleep } from '../../platform/clock.ts';
 import { Periodic } from '../../platform/periodic.ts';
-import { type Copy, isUnconfirmed, movedAway, tenantOf } from '../catalogue/entries.ts';
+import { type Copy, fateOf, isUnconfirmed, movedAway, tenantOf } from '../catalogue/entries.ts';
 import { userOf } from '../site/pairing/credential.ts';
 import { Arrivals } from './arrivals.ts';
 import { Departures } from './departures.ts';
@@ -111,9 +111,12 @@ export class Moves {
       !this.#work.failures.has(move.id) &&
       !this.#isStalled(move);
     const own = new Set(this.#moves.map(({ incarnation }) => incarnation));
-    const leaving = store.copies.filter(({ incarnation }) => {
-      const entry = store.entry(incarnation);
-      return tenantOf(entry)?.movedTo !== undefined && !isUnconfirmed(entry) && !own.has(incarnation);
+    const leaving = store.copies.filter(copy => {
+      const entry = store.entry(copy.incarnation);
+      const record = tenantOf(entry);
+      if (record?.movedTo === undefined || isUnconfirmed(entry) || own.has(copy.incarnation)) return false;
+      // Only an operator can remove a copy that outlasts the move.
+      return record.drop === null || fateOf(copy, record) === 'remove';
     });
     return [...this.#moves.filter(isRunning), ...leaving].map(({ name }) => name);
   }
@@ -144,7 +147,8 @@ export class Moves {
     }));
     this.#wake(move);
     const detail = move.stage === 'cancelled' ? move.why : null;
-    return { stage: move.stage, detail: detail ?? this.#detailOf(move) };
+    const isSecuring = move.stage === 'opened' && course.isSecuring && !this.#work.failures.has(move.id);
+    return { stage: move.stage, detail: detail ?? this.#detailOf(move), isSecuring };
   }
 
   async #command(

@@ -35,11 +35,13 @@ export const departurePhases = [
 /** What a move is doing, in the memory of the root service. */
 export interface Course {
   detail: string;
-  /** When `detail` last changed, on the monotonic clock. */
+  /** When `detail` last changed or the new pair last reported `isSecuring`, on the monotonic clock. */
   changedAt: number;
   /** When the other site last responded. */
   heardAt: number;
   failedCopies: number;
+  /** At the new site: `ArrivalReport.isSecuring`, as of the last look. */
+  isSecuring?: boolean;
   /** How many of `departurePhases` have ended. */
   phase?: number;
   /** The tenant's settings, as the old site last sent them. */

@@ -63,7 +63,8 @@ export class FollowerRegistry {
       appliedLsn: follower.appliedLsn,
       appliedScn: follower.appliedScn,
       ackedTime: follower.ackedTime,
-      ...(follower.ackedTime === null && follower.hold !== null && { isCopying: true }),
+      // The hold may expire during a long copy.
+      ...(follower.ackedTime === null && (follower.hold ?? follower.endSnapshot) && { isCopying: true }),
     }));
   }
 

@@ -108,6 +108,6 @@ export interface FollowerView {
   readonly appliedScn: Scn;
   /** The time of its last report, on this site's wall clock. */
   readonly ackedTime: WallMicros | null;
-  /** Present from its first snapshot until it subscribes, or its log is released. */
+  /** Present from its first snapshot until it subscribes, or the copy is given up. */
   readonly isCopying?: true;
 }

@@ -1,4 +1,5 @@
 /** The two sides of a move, on ports that hold only what each decision reads. */
+import { setImmediate } from 'node:timers/promises';
 import { expect, test, vi } from 'vitest';
 import { listBaseBackups } from '../../../../src/archive/backup/base-backup.ts';
 import { ObError } from '../../../../src/base/errors.ts';
@@ -9,6 +10,7 @@ import { Moves } from '../../../../src/ops/move/moves.ts';
 import { withTemplate } from '../../../../src/ops/sign-up.ts';
 import { userOf } from '../../../../src/ops/site/pairing/credential.ts';
 import { tenantRecordOf } from '../../../support/catalogue-records.ts';
+import { ManualClock } from '../../../support/manual-clock.ts';
 
 vi.mock('../../../../src/archive/backup/base-backup.ts', async original => ({
   ...(await original()),
@@ -207,4 +209,35 @@ test('the standby of a third site does not secure a move', async () => {
   expect(await site.advance()).toBe('waiting for its standby');
   site.info.followers.push(followerAt('b'));
   expect(await site.advance()).toMatchObject({ stage: 'secured' });
+});
+
+test.for([
+  ['a first backup', { nextStepCode: 'wait-for-backup', archive: { fault: 'needs-backup' } }, false],
+  ['the copy of the standby', { followers: [{ site: 'b', connected: false, isCopying: true }] }, false],
+  ['a backup that does not run', { archive: { fault: 'needs-backup' } }, true],
+  ['a standby that is down', { followers: [{ site: 'b', connected: false }] }, true],
+] as const)('a long wait for %s', async ([, info, isStalled]) => {
+  const there = siteWith({ ...arrival, secret: `obsite_${'3'.repeat(16)}_${'4'.repeat(64)}` }, opened);
+  const here = siteWith({ ...departure, isOrdered: true }, { ...marked, copy: { isPrimary: false } });
+  Object.assign(there.info, info);
+  const clock = new ManualClock();
+  const [old, next] = [here, there].map(({ ports }) => new Moves(Object.assign(ports, { clock })));
+  here.ports.ask = (_route, request) => next.serve(userOf(there.state.moves[0].secret), request);
+  for (let ms = 0; ms < 2 * moveStallMs; ms += 10_000) {
+    clock.advance(10_000);
+    await setImmediate();
+  }
+  for (const moves of [old, next]) moves.stop();
+  expect(old.findings).toMatchObject(isStalled ? [{ problem: expect.stringContaining('waiting for') }] : []);
+  expect(old.moving).toEqual(isStalled ? [] : ['shop']);
+});
+
+test('a fenced copy that outlasts a move is not reported as moving', () => {
+  const record = { movedTo: 'paris', drop: { isArchived: true, withStandbys: true, data: 'retained' } };
+  const movingWith = isFenced => {
+    const site = siteWith(departure, { record, copy: { isPrimary: false, isFenced } });
+    site.state.moves = [];
+    return new Moves(site.ports).moving;
+  };
+  expect([movingWith(false), movingWith(true)]).toEqual([['shop'], []]);
 });
