@@ -84,6 +84,14 @@ export function coveredCount(rows: readonly RoleRow[], pairing: Pairing | undefi
   ).length;
 }
 
+export const promisedBy = (takeovers: readonly (Takeover | null)[]): number =>
+  takeovers.reduce((sum, each) => sum + (each?.synchronous ?? 0) + (each?.bounded ?? 0), 0);
+
+/** Whether a policy that covers this many primaries has yet to reach a standby that exists. */
+export const awaitsPolicy = (takeover: Takeover | null, covered: number): boolean =>
+  takeover !== null &&
+  promisedBy([takeover]) < Math.min(covered, promotedCount(takeover) + stayingCount(takeover));
+
 function withoutSpares({ stay }: FailoverPlan, { spares }: Census): FailoverPlan['stay'] {
   const names = new Set(spares);
   return stay.filter(({ row }) => !names.has(row.tenant));

@@ -37,7 +37,7 @@ import { parseBody } from '../../rpc/node-body.ts';
 import { SecretBox } from '../../rpc/secret-box.ts';
 import { isReaderCredential, userOf } from '../site/pairing/credential.ts';
 import { withoutThirdSites } from '../site/pairing/third-site-core.ts';
-import { type Census, censusOf, coveredCount, withAllPrimaries } from './census.ts';
+import { awaitsPolicy, type Census, censusOf, coveredCount, promisedBy, withAllPrimaries } from './census.ts';
 import { EnrolledSite } from './enrolled-site.ts';
 import type { Routes } from './failover-store.ts';
 import {
@@ -122,9 +122,6 @@ function timersOf(
     ? { thresholdMs: autoFailoverThresholdMs.short, peerLeaseMs: shortPeerLeaseMs }
     : { thresholdMs: autoFailoverThresholdMs.defaultWithArchive };
 }
-
-const promisedBy = (takeovers: readonly (Takeover | null)[]): number =>
-  takeovers.reduce((sum, each) => sum + (each?.synchronous ?? 0) + (each?.bounded ?? 0), 0);
 
 function cannotDisable(site: EnrolledSite, note: string): ObError {
   const what = `disable automatic failover${note}`;
@@ -341,8 +338,8 @@ export class FailoverControl implements AutoFailoverOperations {
     });
     const { plan, takeover: incoming, covered } = await this.#preview(there.site, others, routes.user);
     const previews = { incoming, outgoing: there.takeover };
-    const isCovered = promisedBy([there.takeover]) >= covered && promisedBy([incoming]) >= there.covered;
-    if (!isCovered && request.manual !== true && clock.now() < policyDeadline) {
+    const isEarly = awaitsPolicy(there.takeover, covered) || awaitsPolicy(incoming, there.covered);
+    if (isEarly && request.manual !== true && clock.now() < policyDeadline) {
       await sleep(clock, policyPollMs);
       return this.#enable(request, choice, routes, peer, policyDeadline);
     }

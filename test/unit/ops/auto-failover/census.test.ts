@@ -6,7 +6,7 @@ import { withReadiness } from '../../../../src/api/status/readiness.ts';
 import { autoFailoverLines } from '../../../../src/cli/text/auto-failover-lines.ts';
 import { autoFailoverText } from '../../../../src/cli/text/auto-failover-text.ts';
 import { linesText } from '../../../../src/cli/text/printable.ts';
-import { censusOf, emptyCensus } from '../../../../src/ops/auto-failover/census.ts';
+import { awaitsPolicy, censusOf, emptyCensus } from '../../../../src/ops/auto-failover/census.ts';
 import { infoOf, takeoverOf } from '../../../../src/ops/auto-failover/report.ts';
 import { uncopiedOf } from '../../../../src/ops/site/reconcile/uncopied.ts';
 import { gradeAutoFailover } from '../../../../src/server/doctor/production.ts';
@@ -128,4 +128,10 @@ test('a copy that is still being created is no standby', () => {
     theirs: [named('theirs')],
     theirCopied: [named('followed')],
   });
+});
+
+test('a new policy is awaited only at the standbys that exist', () => {
+  const of = (...losses) => takeoverOf(failoverPlan(losses), { from: 'oslo', to: 'rome' });
+  expect([awaitsPolicy(of(0, null), 2), awaitsPolicy(of(0, null), 1)]).toEqual([true, false]);
+  expect([awaitsPolicy(of(0, 0), 3), awaitsPolicy(null, 1)]).toEqual([false, false]);
 });
