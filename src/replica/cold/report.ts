@@ -8,6 +8,7 @@ import type { FollowingState, LeaderReport, LedState } from '../../api/status/te
 import type { TenantInfo } from '../../api/tenant-types.ts';
 import type { LogState } from '../../base/log-access.ts';
 import { type NodeId, type Scn, scn, type WallMicros, wallMicros } from '../../base/scalars.ts';
+import { isReaderUser } from '../../codec/pinned-user.ts';
 import { lowered, settingOf } from '../../role/protection/record.ts';
 import {
   type ColdEntry,
@@ -116,10 +117,11 @@ function primaryAdvice({ name, archive }: LeaderReport, { forecast }: ColdStandi
   return { code: 'restart-check-unanswered', text };
 }
 
-function standbyAdvice({ name }: LeaderReport, standing: ColdStanding): Advice | null {
+function standbyAdvice({ name, standby }: LeaderReport, standing: ColdStanding): Advice | null {
   if (standing.isHeard) return null;
-  const text = `Check the primary's site and the network. If that site is lost: obstandby failover ${name}`;
-  return { code: 'source-failing', text };
+  const isReader = isReaderUser(/ USER=([^@]*)/.exec(standby?.source ?? '')?.[1] ?? '');
+  const ifLost = isReader ? '' : ` If that site is lost: obstandby failover ${name}`;
+  return { code: 'source-failing', text: `Check the primary's site and the network.${ifLost}` };
 }
 
 /** The logs are equal, so the level is the mode. Maximum availability degrades only when the tenant wakes. */

@@ -333,9 +333,8 @@ function pullStep(situation: TenantSituation, source: SourceSituation): string |
   };
   const follow = (from: string | null): string => `obstandby standby source ${name} ${options(from)}`;
   const isReader = isReaderUser(source.user?.split('@')[0] ?? '');
-  const unreachable =
-    `The source is unreachable. If another site is now primary, follow it: ${follow(other)}` +
-    (isReader ? '' : `; if the primary is lost, promote this standby: obstandby failover ${name}`);
+  const ifLost = isReader ? '' : `; if the primary is lost, promote this standby: obstandby failover ${name}`;
+  const unreachable = `The source is unreachable. If another site is now primary, follow it: ${follow(other)}${ifLost}`;
   switch (status) {
     // A standby that has fallen back on the archive stays NORMAL although nothing more arrives there.
     case 'NORMAL':
@@ -343,8 +342,7 @@ function pullStep(situation: TenantSituation, source: SourceSituation): string |
       if (addresses.length > 0) return silentMs !== null && silentMs >= silenceMs ? unreachable : null;
       if (life?.state === 'unreadable') return repairArchive;
       return life?.state === 'silent'
-        ? `The primary is down, or cannot write to the archive. Run obstandby status ${name} at its site; ` +
-            `if the primary is lost, promote this standby: obstandby failover ${name}`
+        ? `The primary is down, or cannot write to the archive. Run obstandby status ${name} at its site${ifLost}`
         : null;
     case 'CHECK NETWORK':
     case 'FETCH LOG TIMEOUT':

@@ -53,3 +53,16 @@ test('a tenant that cooled while its log stream waited for a turn is no longer r
   expect(report.cold).toBe(true);
   expect(report).not.toHaveProperty('dormant');
 });
+
+test.for([
+  ['root@shop', true],
+  [`reader:${'1'.repeat(16)}${`:${'2'.repeat(32)}`.repeat(2)}@shop`, false],
+] as const)('a cold standby that logs in as %s is advised a failover: %s', ([user, isAdvised]) => {
+  const standing = {
+    entry: { role: 'STANDBY', epoch: 1, peer: 'a', time: 0 },
+    head: { contacts: {} },
+    isHeard: false,
+  };
+  const stored = tenantInfo({ role: 'STANDBY', standby: { source: `SERVICE=a:1 USER=${user}` } });
+  expect(coldState(stored, standing, 0).advice.text.includes('failover')).toBe(isAdvised);
+});
