@@ -47,3 +47,19 @@ test.for([
 ] as const)('the arguments "%s" name %j', ([words, names]) => {
   expect(namesIn({ tenant: null, detail: { arguments: words } })).toEqual(names);
 });
+
+test.for([
+  ['admin', 'token-create', null, 'admin admin', 'admin admin'],
+  ['base', 'token-create', null, 'web sign-up base', 'web sign-up (removed)'],
+  ['backup', 'job-run', 'shop', 'backup shop', 'backup shop'],
+  ['acme', 'archive-dest', 'shop', 'shop s3://b/acme', 'shop s3://b/(removed)'],
+  ['acme', 'cluster-set', null, 'size 1 acme', 'size 1 (removed)'],
+  ['oslo', 'invitation-create', null, 'invitee=oslo tenant=oslo', 'invitee=oslo tenant=(removed)'],
+  ['true', 'tenant-drop', 'true', 'true force=true', '(removed) force=true'],
+  ['true', 'tenant-sign-up', 'shop', 'shop template=true', 'shop template=(removed)'],
+] as const)(
+  'erasing %s takes only the tenant from the arguments of %s',
+  ([name, event, tenant, from, to]) => {
+    expect(withoutNames({ event, tenant, detail: { arguments: from } }, [name]).detail.arguments).toBe(to);
+  },
+);
