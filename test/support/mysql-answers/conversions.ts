@@ -276,6 +276,15 @@ export const conversionCases: Cases = {
     ['SELECT (SELECT COUNT(*) FROM t AS o WHERE o.k = t.k) FROM t GROUP BY id', '2|2'],
     ['SELECT (SELECT COUNT(*) FROM t AS o WHERE o.k = t.k) AS n, COUNT(*) FROM t GROUP BY n', '2,2'],
   ],
+  'a write fails over a literal that is no number without reading a row, and over a blank beside a DECIMAL': [
+    'CREATE TABLE t (i INT, p DECIMAL(8, 2)); SET sql_mode = DEFAULT',
+    ["DELETE FROM t WHERE IF(i > '7x', 1, 0)", { errno: 1292 }],
+    ["DELETE FROM t WHERE p = ''", { errno: 1292 }],
+    'INSERT INTO t VALUES (0, 0)',
+    ["DELETE FROM t WHERE p + 0 = ' '", { errno: 1292 }],
+    ["SELECT i FROM t WHERE p = ''", '0'],
+    ["DELETE FROM t WHERE i = '' AND p < ' 7 ' AND p < '+.5'", 1],
+  ],
   'the year 0 has four digits': [
     'CREATE TABLE t (y YEAR); INSERT INTO t VALUES (0)',
     ['SELECT y, CONCAT(y) FROM t', '0000,0000'],

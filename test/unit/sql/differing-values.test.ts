@@ -59,6 +59,11 @@ test('a FLOAT(M,D) equals a parameter only as a column in a condition, as in MyS
   expect(await executed(sql, '0.1', '0.1', '0.1')).toEqual([[0, 1]]);
 });
 
+test.each(['i', 'p'])('a write fails over a blank parameter beside %s, as in MySQL', async column => {
+  await expect(executed(`DELETE FROM t WHERE ${column} > ?`, '')).rejects.toMatchObject({ errno: 1292 });
+  expect(await executed(`DELETE FROM t WHERE ${column} > ?`, ' 1')).toMatchObject({ affectedRows: 1 });
+});
+
 test("a language's collation of the connection is refused only where it would compare", async () => {
   await client.query('SET NAMES utf8mb4 COLLATE utf8mb4_czech_ci');
   expect(await rowsOf(client, "SELECT id, 'a' FROM t WHERE s <> 'a'")).toEqual([[1, 'a']]);

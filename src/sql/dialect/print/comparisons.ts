@@ -20,6 +20,7 @@ import {
   forbiddenZeros,
   localFunction,
   momentFunction,
+  numberFunction,
   timeBoundFunction,
   timeFunction,
   zerosIn,
@@ -458,6 +459,26 @@ function isAtScale({ printer, operands }: Comparison): boolean {
   return !operands.some(isPlaceholder) && largestScale(operands) < Infinity;
 }
 
+/**
+ * MySQL converts a constant text for the number beside it before it reads a row. A blank one is invalid too
+ * beside a DECIMAL, and as a parameter beside an integer. Null where `asNumber` does all that is needed.
+ */
+function checkedNumeral({ printer, operands }: Comparison, value: Value): Fragment | null {
+  const { statement, options } = printer.binder;
+  const other = operands.length === 2 ? operands.find(each => each !== value)?.type : undefined;
+  const isText = value.kind === 'string' ? parseDecimal(value.text) === null : value.type.holds === 'text';
+  if (other === undefined || !isNumeric(other) || !isText || printer.isPortable) return null;
+  const refusesBlank =
+    value.kind === 'string' ? other.kind === 'decimal' : value.kind === 'parameter' && isExact(other);
+  const failsNow =
+    printer.isStrictWrite && statement.refusesDifferences && options.triggerTable === undefined;
+  if (value.kind === 'string' && failsNow && (refusesBlank || value.text.trim() !== ''))
+    throw new ObError('OBS_SQL_TRUNCATED_VALUE', { type: 'DOUBLE', value: value.text.slice(0, 64) });
+  if (!refusesBlank || !printer.checks()) return null;
+  const text = printer.value(value);
+  return called(numberFunction, sql`iif(trim(${text}) = '', '(blank)', ${text})`);
+}
+
 function numbersOf(comparison: Comparison): readonly Fragment[] {
   const { printer, operands, values } = comparison;
   const areNumbers = !values.some(({ type }) => isTextual(type) || isTemporal(type));
@@ -466,6 +487,8 @@ function numbersOf(comparison: Comparison): readonly Fragment[] {
   return operands.map((value, at) => {
     const { kind, holds, name } = value.type;
     if (name === 'scaled float' && isAtScale(comparison)) return printer.value(value);
+    const checked = checkedNumeral(comparison, value);
+    if (checked !== null) return checked;
     if (kind === 'text' && !mayBeNumber(value)) printer.approximates();
     if (kind === 'text' && printer.isPortable && value.kind === 'string')
       return withoutAffinity(sql`CAST(${printer.value(value)} AS NUMERIC)`);
