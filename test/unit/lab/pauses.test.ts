@@ -2,11 +2,12 @@ import { expect, test } from 'vitest';
 import { measurePauses } from '../../../src/lab/bench/pauses/driver.ts';
 
 /** One tenant, whose only event runs `fault` on its rows. */
-async function run(fault: (rows: number[]) => unknown, losesLastCommits?: true) {
+async function run(fault: (rows: number[]) => unknown, losesLastCommits?: true, failures = 0) {
   const rows: number[] = [];
   const steps: string[] = [];
   const step = (name: string) => async () => void steps.push(name);
   const query = async (sql: string) => {
+    if (failures-- > 0) throw new Error('refused');
     if (sql.startsWith('INSERT')) rows.push(Number(/\d+/.exec(sql)?.[0]));
     return rows;
   };
@@ -26,6 +27,11 @@ test.concurrent('an event begins on a recovered layout, and loses nothing', asyn
   const { steps, figures } = await run(() => {});
   expect(steps).toEqual(['start', 'recover', 'prepare', 'recover', 'end']);
   expect(figures).toMatchObject({ lostCommits: 0, killAllErrors: 0 });
+});
+
+test.concurrent('a write that fails outside an event is counted', async () => {
+  const { figures } = await run(() => {}, undefined, 1);
+  expect(figures).toMatchObject({ errorsBetweenEvents: 1, killAllErrors: 0 });
 });
 
 test.concurrent('a missing commit is counted', async () => {

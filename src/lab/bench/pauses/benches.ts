@@ -127,7 +127,7 @@ export const pairBench: Bench = {
 export const moveBench: Bench = {
   name: 'move',
   description: "the pause of a tenant's client while tenant move takes 100 MiB to another pair",
-  goals: { lostCommits: mustBeZero, moveErrors: mustBeZero },
+  goals: { lostCommits: mustBeZero, moveErrors: mustBeZero, errorsBetweenEvents: mustBeZero },
   shortRounds: 3,
   async run(context) {
     const sizeMiB = context.sizeMiB ?? (context.small ? 1 : 100);

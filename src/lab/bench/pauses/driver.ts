@@ -35,6 +35,8 @@ interface Outcome {
   /** The duration of the fault or the command. */
   readonly seconds: number;
   readonly errors: number;
+  /** The writes that failed since the previous event. */
+  readonly errorsBefore: number;
   /** The event may lose the writes that were sent in this time. */
   readonly atRisk: readonly [from: number, to: number] | null;
 }
@@ -61,7 +63,13 @@ export async function measurePauses(
     for (let round = 0; round < context.rounds; round += 1)
       for (const name of events) outcomes.push(await measureEvent(context, layout, clients, name));
     await clients.stop();
-    return { ...figuresOf(outcomes, await clients.lostCommits()), commits: clients.commits };
+    const errorsAfter = clients.takeErrors(text => context.note(text));
+    const errorsBetweenEvents = outcomes.reduce((sum, { errorsBefore }) => sum + errorsBefore, errorsAfter);
+    return {
+      ...figuresOf(outcomes, await clients.lostCommits()),
+      errorsBetweenEvents,
+      commits: clients.commits,
+    };
   };
   try {
     // Frozen processes and PostgreSQL's postmaster would outlive the signals that end the other children.
@@ -90,7 +98,7 @@ async function measureEvent(
   const waited = ((readyAt - preparedFrom) / 1_000).toFixed(0);
   note(`Ready after ${waited} s, with a longest pause of ${earlier.toFixed(2)} s meanwhile`);
   await clients.pauseSeconds(() => sleep(lengths[context.small ? 'small' : 'usual'].restMs));
-  clients.takeErrors(note);
+  const errorsBefore = clients.takeErrors(note);
   const startedAt = performance.now();
   let seconds = 0;
   const pauseSeconds = await clients.pauseSeconds(async () => {
@@ -98,7 +106,7 @@ async function measureEvent(
   });
   note(`${name}: a longest pause of ${pauseSeconds.toFixed(2)} s; the event took ${seconds.toFixed(2)} s`);
   const atRisk = event.losesLastCommits === true ? ([readyAt, startedAt] as const) : null;
-  return { name, pauseSeconds, seconds, errors: clients.takeErrors(note), atRisk };
+  return { name, pauseSeconds, seconds, errors: clients.takeErrors(note), errorsBefore, atRisk };
 }
 
 export const camelCase = (name: string): string =>
