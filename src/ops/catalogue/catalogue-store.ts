@@ -316,7 +316,8 @@ export class CatalogueStore {
       this.links.set(String(pairing), { id: String(id), received: Number(received) });
   }
 
-  async #scan(): Promise<void> {
+  /** Returns the ids that it has read. */
+  async #readChanges(): Promise<number[]> {
     const { session } = this.#options;
     const isFirst = this.#scanned === null;
     const missing = isFirst ? await session.withoutExisting(catalogueSchema) : [];
@@ -343,6 +344,14 @@ export class CatalogueStore {
       await this.#readCopies(ids.slice(at, at + catalogueRowsMax));
     this.list.isComplete = true;
     this.#scanned = Number(changes?.['last'] ?? this.#scanned ?? 0);
+    return ids;
+  }
+
+  async #scan(): Promise<void> {
+    const ids = await this.#readChanges().catch((error: unknown) => {
+      this.list.isComplete = false;
+      throw error;
+    });
     const shared = ids.includes(0) || this.isReconfigured ? await this.#siteEntries() : [];
     const own = shared.map(({ record }) => record).find(record => record.kind === 'site');
     if (own !== undefined) await this.#applyEdit(own);

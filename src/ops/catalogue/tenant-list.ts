@@ -21,7 +21,7 @@ export function fitted(tenants: readonly ListedTenant[]): ListedTenant[] {
 }
 
 export class TenantList {
-  /** The rows of all tenants have been read. A paired site would take a missing tenant for dropped. */
+  /** The last scan has read all changed rows. A paired site would take a missing tenant for dropped. */
   isComplete = false;
   cursor: ListingCursor;
   /** The tenants whose rows have been read again. The reader of their statuses empties this set. */

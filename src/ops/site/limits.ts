@@ -11,7 +11,7 @@ export const reconcileMsPerTenant = { network: 2.5, archive: 10 };
 export const settleMs = 30_000;
 /** How often the status of all tenants is read: at rest, and at most, as an amount per tenant. */
 export const statusRoundMs = 30_000;
-export const statusRoundMsPerTenant = 20;
+export const statusRoundMsPerTenant = 10;
 /** If more tenants than this have changed or are unsettled, all are read. */
 export const partialReadMax = 32;
 /** How long a request for the site's status waits for a comparison that was skipped. */

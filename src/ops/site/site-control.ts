@@ -164,7 +164,7 @@ export class SiteControl extends Invitations implements Omit<SiteOperations, 'si
       ...options,
       own,
       local: tenants,
-      poll: (pairing, isWanted) => this.#polls.poll(pairing, isWanted),
+      poll: (pairing, need) => this.#polls.poll(pairing, need),
       hasWork: () =>
         this.#reports.hasReplaced || this.#policies.findings.length + this.#enrolment.findings.length > 0,
       handovers: () => this.catalogue.sites.handovers,

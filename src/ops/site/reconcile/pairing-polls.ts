@@ -24,10 +24,18 @@ import { pageOfWholeList, wantsWholeList } from './whole-list.ts';
 import { movedTo, type Pairing, type Reader } from '../site-store.ts';
 import type { ThirdSites } from '../pairing/third-sites.ts';
 
+/**
+ * Which statuses the other site reads for the obstacles in its list. `rest`: only those that it would read
+ * anyway. `recent`: those that may have changed. `complete`: all, even while it recovers.
+ */
+export type PollNeed = 'rest' | 'recent' | 'complete';
+
 export interface PolledSite {
   /** The same object until the site's tenants change. */
   readonly revision: object;
   readonly tenants: () => readonly RemoteTenant[];
+  /** The site is recovering, and has left out its tenants. */
+  readonly isPutOff: boolean;
 }
 
 export interface PairingPollsOptions extends SiteControlOptions {
@@ -96,39 +104,38 @@ export class PairingPolls {
     { secret }: Pick<Pairing, 'secret'>,
     request: ListingRequest,
   ): Promise<Omit<Listing, 'archive'>> {
-    const { ports, own, catalogue, thirdSites } = this.#options;
-    const { since } = request;
+    const { ports, own, catalogue, thirdSites, isRecovering, siteId } = this.#options;
+    const { since, after, isAtRest, omitsTenants, mayPutOff } = request;
+    const partners = thirdSites.partnersFor(userOf(secret ?? ''));
+    const site = { id: siteId, site: ports.name, pin: ports.pin, partners };
+    // A recovering site reads no statuses, and without their obstacles every copy would look healthy.
+    if (mayPutOff === true && after === '' && isRecovering()) return { ...site, isPutOff: true, tenants: [] };
     // Until 0.10: a site of 0.8.0 sends no `since`.
     const isWanted = since === undefined ? wantsWholeList(request) : request.isWanted === true;
-    if (isWanted || own.isStale) await own.read(isWanted);
+    const isBusy = isAtRest !== true && omitsTenants !== true && mayPutOff === true && after === '';
+    if (isWanted || isBusy || own.isStale) await own.read(isWanted);
     // An update that cannot store its records, as on a full disk, has still brought the list up to date.
     await catalogue.catchUp();
     const { list } = catalogue;
     if (!list.isComplete)
       throw new ObError('OBS_PEER_NOT_READY', { tenant: 'sys', why: 'its catalogue cannot be read' });
-    return {
-      id: this.#options.siteId,
-      site: ports.name,
-      pin: ports.pin,
-      partners: thirdSites.partnersFor(userOf(secret ?? '')),
-      ...(since === undefined ? pageOfWholeList(list, request) : list.changesAfter(since)),
-    };
+    return { ...site, ...(since === undefined ? pageOfWholeList(list, request) : list.changesAfter(since)) };
   }
 
   /** An announced address replaces the operator's only if the old address fails and the new one works. */
-  async poll(pairing: Pairing, isWanted: boolean): Promise<PolledSite> {
+  async poll(pairing: Pairing, need: PollNeed): Promise<PolledSite> {
     const { store, ports, logger } = this.#options;
     for (const site of this.#known.keys())
       if (!store.state.pairings.some(each => each.site === site)) this.#known.delete(site);
     const announced = this.#announced.get(pairing.site);
     try {
-      return await this.#pollAt(pairing, isWanted, {
+      return await this.#pollAt(pairing, need, {
         from: pairing.from,
         advertised: pairing.advertised ?? announced,
       });
     } catch (error) {
       if (!isSurvivable(error) || announced === undefined || !isNewAddress(pairing, announced)) throw error;
-      const found = await this.#pollAt(pairing, isWanted, movedTo(pairing, announced));
+      const found = await this.#pollAt(pairing, need, movedTo(pairing, announced));
       logger.info({ site: pairing.site, from: pairing.from, to: announced }, 'a paired site has moved');
       ports.publishMoves();
       return found;
@@ -137,19 +144,19 @@ export class PairingPolls {
 
   /** Reads all tenants of a site or an archive, which learns nothing of this site's addresses from that. */
   async list(route: Route): Promise<Response & { readonly tenants: readonly RemoteTenant[] }> {
-    const response = await this.#ask(route, null, noTenants, true);
+    const response = await this.#ask(route, null, noTenants, 'complete');
     return { ...response, tenants: tenantsOf(response.known) };
   }
 
   async #pollAt(
     pairing: Pairing,
-    isWanted: boolean,
+    need: PollNeed,
     place: Pick<Pairing, 'from' | 'advertised'>,
   ): Promise<PolledSite> {
     const { ports, promises, archives, policies, catalogue, thirdSites, archiveAfter } = this.#options;
     const before = this.#known.get(pairing.site) ?? noTenants;
-    const response = await this.#ask({ ...pairing, ...place }, ports.advertise(), before, isWanted);
-    const { id = '', site, known, archive, pin = pairing.pin, promise } = response;
+    const response = await this.#ask({ ...pairing, ...place }, ports.advertise(), before, need);
+    const { id = '', site, known, archive, pin = pairing.pin, promise, isPutOff = false } = response;
     this.#known.set(pairing.site, known);
     // Store the archive's id before its location, so that nothing uses the location without the id.
     await archives.learn(pairing, response.archiveIds);
@@ -163,14 +170,14 @@ export class PairingPolls {
       catalogue.withHistory(
         tenantsOf(known).map(each => (each.obstacle ? { ...each, at: { id, site } } : each)),
       );
-    return { revision: known, tenants };
+    return { revision: known, tenants, isPutOff };
   }
 
   async #ask(
     { from, secret, pattern, archive, protection }: Route,
     ownAddresses: string | null,
     before: KnownTenants,
-    isWanted: boolean,
+    need: PollNeed,
   ): Promise<Response> {
     const { ports, catalogue } = this.#options;
     if (from === null || secret === null) {
@@ -179,7 +186,14 @@ export class PairingPolls {
       const known = { cursor: null, tenants: new Map(valid.entries()) };
       return { site: publicLocation(archive ?? ''), archive: null, known };
     }
-    const request = { from: ownAddresses, pattern, protection };
+    const isWanted = need === 'complete';
+    const request = {
+      from: ownAddresses,
+      pattern,
+      protection,
+      isAtRest: need === 'rest',
+      mayPutOff: !isWanted,
+    };
     return readListing(from, before, position =>
       ports.requestListing(from, secret, {
         ...request,

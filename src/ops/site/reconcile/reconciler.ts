@@ -1,7 +1,7 @@
 /**
  * Drives `reconcile-core.ts` on the root service's leader: polls the paired sites for changes, plans if
  * either site has any, and runs the tasks. The polls must go on at rest, because the other site takes them
- * for signs of life (W13). While this site recovers, planning waits unless a command needs it.
+ * for signs of life (W13). While either site recovers, planning waits unless a command needs it.
  */
 import type { ServerOperations } from '../../../api/operations.ts';
 import { unlistedProblem } from '../../../api/status/problem.ts';
@@ -15,7 +15,7 @@ import type { ServicePorts } from '../../../platform/service-ports.ts';
 import type { Destinations } from '../../catalogue/destinations.ts';
 import { reconcileMs, reconcileMsPerTenant, reconcileRefreshMs, settleMs, statusRoundMs } from '../limits.ts';
 import type { OwnTenants } from './own-tenants.ts';
-import type { PolledSite } from './pairing-polls.ts';
+import type { PolledSite, PollNeed } from './pairing-polls.ts';
 import {
   FindingAges,
   findingOf,
@@ -40,7 +40,7 @@ export interface ReconcilerOptions extends ServicePorts {
   readonly own: OwnTenants;
   /** Reads this site's tenants without waiting for a read in progress. */
   readonly local: () => Promise<Observation['local']>;
-  readonly poll: (pairing: Pairing, isWanted: boolean) => Promise<PolledSite>;
+  readonly poll: (pairing: Pairing, need: PollNeed) => Promise<PolledSite>;
   readonly isRecovering: () => boolean;
   /** Whether `onObserved` has something to try again. */
   readonly hasWork: () => boolean;
@@ -194,7 +194,9 @@ export class Reconciler {
     // A command may have begun to wait during the poll.
     const skip = async (): Promise<'skipped' | 'ended'> =>
       this.#isWanted && revision === this.#revision ? this.#reconcile() : 'skipped';
-    const { sites, failures } = await this.#pollSites(isWanted);
+    const need = isWanted ? 'complete' : isAtRest || isRecovering() ? 'rest' : 'recent';
+    const { sites, failures } = await this.#pollSites(need);
+    if (sites.values().some(each => each.isPutOff)) return skip();
     // A site that does not respond is reported even during a recovery.
     if (!isWanted && isRecovering() && failures.length === 0) return skip();
     if (revision !== this.#revision) return 'ended';
@@ -218,11 +220,11 @@ export class Reconciler {
   }
 
   /** `sites` has those that have responded, in the order of the pairings. */
-  async #pollSites(isWanted: boolean): Promise<{ sites: Map<string, PolledSite>; failures: SiteFinding[] }> {
+  async #pollSites(need: PollNeed): Promise<{ sites: Map<string, PolledSite>; failures: SiteFinding[] }> {
     const failures: SiteFinding[] = [];
     const polls = this.#reachable.map(async (pairing): Promise<[string, PolledSite][]> => {
       try {
-        return [[pairing.site, await this.#options.poll(pairing, isWanted)]];
+        return [[pairing.site, await this.#options.poll(pairing, need)]];
       } catch (error) {
         if (!isSurvivable(error)) throw error;
         const finding = findingOf(pairing.site, unlistedProblem, error);

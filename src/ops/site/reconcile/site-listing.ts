@@ -46,6 +46,10 @@ export const listingRequest = z.object({
   since: listingCursor.nullable().optional(),
   /** A command waits at the sender, so the receiver reads the status of every tenant first. */
   isWanted: z.boolean().optional(),
+  /** The sender has nothing to do, so the receiver reads no status for its sake. */
+  isAtRest: z.boolean().optional(),
+  /** The response may be `isPutOff`. */
+  mayPutOff: z.boolean().optional(),
   ...wholeListFields,
   protection: sharedPolicy.optional(),
 });
@@ -64,6 +68,8 @@ const listing = z.object({
   partners: z.array(z.string().max(128)).max(pairingsMax).optional(),
   /** For a reader, which the site never calls: its current peer addresses. */
   from: addresses.nullish(),
+  /** The site is recovering, and has left out its tenants. */
+  isPutOff: z.boolean().optional(),
   /** The tenants that have changed. */
   tenants: z.array(listedTenant),
   changes: z.object({ cursor: listingCursor, gone: z.array(z.int()), isLast: z.boolean() }).optional(),
@@ -86,7 +92,7 @@ const pagesMax = (listingMax + goneTenantsMax) / listingPageMax;
 
 /**
  * Reads all pages of changes, so that the result never lacks a tenant. Its `known` is `before` itself if
- * there are none. Throws OBS_PEER_PROTOCOL.
+ * there are none, or if the site has put them off. Throws OBS_PEER_PROTOCOL.
  */
 export async function readListing(
   address: string,
@@ -101,6 +107,7 @@ export async function readListing(
   let known = before;
   for (let pages = 0; pages < pagesMax && known.tenants.size <= listingMax; pages++) {
     const { tenants: changed, changes, ...site } = await read({ since: known.cursor, after: '' });
+    if (site.isPutOff === true) return { ...site, known: before };
     // Until 0.10: a site of 0.8.0 sends no changes.
     if (changes === undefined) {
       const whole = await readWholeList(changed, async after => (await read({ after })).tenants);

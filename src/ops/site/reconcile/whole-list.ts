@@ -5,23 +5,21 @@
 import { z } from 'zod';
 import { fitted, type TenantList } from '../../catalogue/tenant-list.ts';
 import { listingMax, listingPageMax } from '../limits.ts';
-import type { KnownTenants, ListedTenant } from './site-listing.ts';
+import type { KnownTenants, ListedTenant, ListingRequest } from './site-listing.ts';
 
 export const wholeListFields = {
   /** The last name of the previous page. */
   after: z.string(),
   omitsTenants: z.boolean().optional(),
-  mayPutOff: z.boolean().optional(),
 };
-type WholeListRequest = z.output<z.ZodObject<typeof wholeListFields>>;
 
 /** Whether a command waits at the sender. */
-export const wantsWholeList = ({ after, omitsTenants, mayPutOff }: WholeListRequest): boolean =>
+export const wantsWholeList = ({ after, omitsTenants, mayPutOff }: ListingRequest): boolean =>
   after === '' && omitsTenants !== true && mayPutOff !== true;
 
 export function pageOfWholeList(
   list: TenantList,
-  { after, omitsTenants }: WholeListRequest,
+  { after, omitsTenants }: ListingRequest,
 ): { revision: string; tenants: ListedTenant[] } {
   const later = omitsTenants === true ? [] : list.tenants.filter(({ name }) => name > after);
   later.sort((one, other) => (one.name < other.name ? -1 : 1));

@@ -95,3 +95,15 @@ test('the list has every finished copy, also when no record can be stored', asyn
   await expect(store.update()).rejects.toThrow('the disk is full');
   expect(store.list.changesAfter(cursor)).toMatchObject({ tenants: [], changes: { gone: [2] } });
 });
+
+test('the list is incomplete from a failed read of the rows until the next read', async () => {
+  const { session, store } = await siteOf('a');
+  await store.update();
+  const { query } = session;
+  session.query = () => Promise.reject(new Error('no lease'));
+  await expect(store.update()).rejects.toThrow('no lease');
+  expect(store.list.isComplete).toBe(false);
+  session.query = query;
+  await store.update();
+  expect(store.list.isComplete).toBe(true);
+});

@@ -123,7 +123,7 @@ class Site {
     this.reconciler = new Reconciler({
       ...shared,
       own,
-      poll: (pairing, isWanted) => this.polls.poll(pairing, isWanted),
+      poll: (pairing, need) => this.polls.poll(pairing, need),
       hasWork: () => this.hasWork,
       handovers: () => ({ archiveFrom: new Set(), tenantsFrom: new Set(), tenantsTo: new Set() }),
       onObserved: async observation => {
@@ -167,10 +167,9 @@ async function atRest(count: number, warm = 0) {
 /** Too many to read at every poll, and few enough for the shortest interval between polls. */
 const many = 500;
 
-test('a poll costs at most 1.5 times as much with 5,000 idle tenants as with 50', async () => {
+test('a poll costs at most 1.5 times as much with 5,000 idle tenants as with 50, if as many are warm', async () => {
   const costOf = async (count: number) => {
-    const defaultWarmMax = 200;
-    const { a, during } = await atRest(count, defaultWarmMax);
+    const { a, during } = await atRest(count, 50);
     expect(a.observed.remote.get('other')).toHaveLength(count);
     return during(20 * statusRoundMs);
   };
@@ -233,6 +232,17 @@ test('a site that is not at rest finds a further fault sooner', async () => {
   expect(a.reconciler.unready).toHaveLength(2);
 });
 
+test('a site that is not at rest finds a fault at a small site that is, at the next poll', async () => {
+  const { a, b, during } = await atRest(3);
+  a.tenants.set(4, tenant(4, { role: 'STANDBY', ...refused }));
+  await during(2 * settleMs);
+  for (const id of [1, 2]) {
+    b.tenants.set(id, tenant(id, { role: 'STANDBY', ...refused }));
+    await during(reconcileMs);
+    expect(a.reconciler.unready).toHaveLength(1 + id);
+  }
+});
+
 test('a fault that all idle tenants share is found for all in the next round', async () => {
   const { a, b, during } = await atRest(many);
   for (const id of b.tenants.keys()) b.tenants.set(id, tenant(id, { role: 'STANDBY', ...refused }));
@@ -292,16 +302,29 @@ test('a recovery puts off the plan, but no poll and no new settings', async () =
   expect(a.observed.remote.get('other')).toMatchObject([{ name: 't3' }]);
 });
 
-test('a site that recovers lists its tenants without reading a status', async () => {
-  const { a, b, clock, during } = await atRest(many, many);
+test('the obstacles of a site stay reported while it restarts, and it reads no status for a poll', async () => {
+  const { a, b, clock, during } = await atRest(3);
+  b.change(1, tenant(1, { role: 'STANDBY', ...refused }));
+  await during(reconcileMs);
   b.isRecovering = true;
-  b.tenants.delete(1);
   b.lead(clock);
   await during(reconcileMs);
-  expect(a.observed.remote.get('other')).toHaveLength(many - 1);
-  b.reconciler.stop();
-  await during(statusRoundMs);
-  expect(b.counts.work).toBe(0);
+  expect(await during(3 * reconcileMs)).toMatchObject({ polls: 3, plans: 0 });
+  expect([a.reconciler.unready.length, b.counts.work]).toEqual([1, 0]);
+  b.change(2, undefined);
+  b.isRecovering = false;
+  await during(reconcileMs);
+  expect([a.reconciler.unready.length, a.remote('t2')]).toEqual([1, undefined]);
+});
+
+test('a recovering site puts off only the first page for a site of 0.8.0, and none for a command', async () => {
+  const { b } = await atRest(3);
+  b.isRecovering = true;
+  const ask = (after: string, mayPutOff: boolean) =>
+    b.polls.serve(b.pairing, { from: null, pattern: '*', after, mayPutOff });
+  expect(await ask('', true)).toMatchObject({ isPutOff: true, tenants: [] });
+  expect((await ask('t1', true)).tenants).toHaveLength(2);
+  expect((await ask('', false)).tenants).toHaveLength(3);
 });
 
 test('a full page of tenants with long names and obstacles fits one response', () => {
