@@ -66,8 +66,9 @@ export class SiteChange implements Turns, RunningFailover {
   constructor(options: SiteChangeOptions, authority: Authority) {
     this.#options = options;
     this.#authority = authority;
-    this.#pace = authority.pausesClients === true ? new SwitchoverPace(authority.parallel) : null;
-    this.#slots = new TaskLimiter(this.#pace?.slots ?? authority.parallel);
+    const { parallel, pausesClients = false } = authority;
+    this.#pace = pausesClients ? new SwitchoverPace(parallel, options.clock.now()) : null;
+    this.#slots = new TaskLimiter(this.#pace?.slots ?? parallel);
   }
 
   /**
@@ -145,8 +146,9 @@ export class SiteChange implements Turns, RunningFailover {
   }
 
   async #startPaced(unit: WarmUnit, pace: SwitchoverPace): Promise<void> {
+    const { clock } = this.#options;
     let isOverdue = false;
-    const timer = this.#options.clock.after(pace.overdueMs, () => {
+    const timer = clock.after(pace.overdueMs, () => {
       isOverdue = true;
       pace.countOverdue(1);
       this.#slots.setLimit(pace.slots);
@@ -155,7 +157,7 @@ export class SiteChange implements Turns, RunningFailover {
       await this.#start(unit);
       const outcome = this.#outcomes.get(namesOf(unit)[0] ?? '');
       // A tenant that is left to a later plan is idle, and so are those that follow it.
-      if (outcome === undefined) pace.widen();
+      if (outcome === undefined || pace.isBehind(outcome.ms, this.#pending.size, clock.now())) pace.widen();
       else if (outcome.state === 'done') pace.switched(outcome.ms);
     } finally {
       timer.cancel();

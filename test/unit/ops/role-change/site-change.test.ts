@@ -225,45 +225,55 @@ test('an uncatalogued error is thrown after the other tenants have had their tur
   expect(changeTenant).toHaveBeenCalledTimes(2);
 });
 
-/** Switches 30 tenants over. `rate` is the speed of each, given how many run. The first takes `firstMs`. */
-async function switchOver(ms, rate, firstMs = ms) {
+/** Switches tenants over. `msOf` gives each one's time by its place, and `rate` its speed by how many run. */
+async function switchOver(count, msOf, { rate = _running => 1, result = done } = {}) {
   const running = new Map();
   const { clock, outcomes } = start({
-    warm: coldNames(30).map((name, index) => candidate(name, -index)),
+    warm: coldNames(count).map((name, index) => candidate(name, -index)),
     kind: 'command',
     parallel: 6,
     pausesClients: true,
     changeTenant: name =>
-      new Promise(end => void running.set(name, { leftMs: name === 't0' ? firstMs : ms, end })),
+      new Promise(end => void running.set(name, { leftMs: msOf(Number(name.slice(1))), end })),
   });
-  let together = 0;
+  let [together, totalMs] = [0, 0];
   for (await turn(); running.size > 0; await turn()) {
     together = Math.max(together, running.size);
     clock.advance(50);
+    totalMs += 50;
     const stepMs = 50 * rate(running.size);
     for (const [name, each] of running) {
       each.leftMs -= stepMs;
       if (each.leftMs > 0) continue;
       running.delete(name);
-      each.end(done);
+      each.end(result);
     }
   }
   const times = [...(await outcomes).values()].map(each => each.ms);
-  expect(times).toHaveLength(30);
-  return { together, longestMs: Math.max(...times), order: [...(await outcomes).keys()] };
+  expect(times).toHaveLength(count);
+  return { together, totalMs, longestMs: Math.max(...times), order: [...(await outcomes).keys()] };
 }
 
 test('switchovers that share a processor run at most two at a time', async () => {
-  expect(await switchOver(450, running => 1 / running, 1_200)).toMatchObject({
-    together: 2,
-    longestMs: 1_200,
-  });
+  const run = await switchOver(50, index => (index === 0 ? 1_200 : 450), { rate: running => 1 / running });
+  expect(run).toMatchObject({ together: 2, longestMs: 1_200 });
 });
 
 test.for([100, 900, 5_000])('switchovers that wait %i ms for the network fill all the slots', async ms => {
-  expect(await switchOver(ms, () => 1)).toMatchObject({ together: 6, longestMs: ms });
+  expect(await switchOver(30, () => ms)).toMatchObject({ together: 6, longestMs: ms });
 });
 
 test('a first switchover that hangs does not hold the others up', async () => {
-  expect((await switchOver(100, () => 1, 10_000)).order.at(-1)).toBe('t0');
+  expect((await switchOver(30, index => (index === 0 ? 10_000 : 100))).order.at(-1)).toBe('t0');
+});
+
+test('one unusually quick switchover does not make the others run in turn', async () => {
+  expect(await switchOver(30, index => (index === 0 ? 300 : 900))).toMatchObject({ together: 6 });
+});
+
+test.for([
+  ['take different times', index => (index % 3 === 0 ? 400 : 1_500), done],
+  ['end incomplete', () => 1_000, { state: 'incomplete', detail: '' }],
+])('200 switchovers that %s fit into the minute of a stop', async ([, msOf, result]) => {
+  expect((await switchOver(200, msOf, { result })).totalMs).toBeLessThan(50_000);
 });
