@@ -82,11 +82,6 @@ export class PacketChannel {
     this.#reader.payloadBytesMax = bytes;
   }
 
-  /** A proxy has authenticated. If its connection is shared, it may open more streams there. */
-  trustProxy(): void {
-    if (this.#socket instanceof SharedStream) this.#socket.trust();
-  }
-
   /** The next packet; undefined when the client is gone. Throws what `PacketReader.next` throws. */
   next(): Promise<Packet | undefined> {
     assert(this.#waiter === undefined, 'one reader a connection');

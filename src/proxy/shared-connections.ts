@@ -113,7 +113,8 @@ class SharedConnection {
       stream.removeAllListeners().destroy();
       this.#target.reconnect(user);
     };
-    clock.after(settings.probeTimeoutMs, () => afterEvents(clock, leaveIfSilent));
+    const timer = clock.after(settings.probeTimeoutMs, () => afterEvents(clock, leaveIfSilent));
+    stream.once('data', () => timer.cancel());
   }
 
   retire(): void {

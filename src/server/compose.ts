@@ -23,7 +23,6 @@ import { type Clock, nodeClock } from '../platform/clock.ts';
 import { nodeDisk } from '../platform/disk.ts';
 import { LoadShedder } from '../platform/load-shedder.ts';
 import { nodeLogger, type ProcessLogger } from '../platform/logger.ts';
-import { acceptStreams } from '../platform/multiplexer.ts';
 import { nodeNet } from '../platform/net.ts';
 import { taskUsage } from '../platform/process-usage.ts';
 import { nodeRandom } from '../platform/random.ts';
@@ -457,7 +456,7 @@ async function listenForSites(
       services: {
         // A client that offers several services gets the first of them.
         'obstandby-sessions': socket =>
-          acceptStreams(socket, stream => (listeners.sql ? listeners.sql.accept(stream) : stream.destroy())),
+          listeners.sql ? listeners.sql.acceptShared(socket) : socket.destroy(),
         'obstandby-sql': socket => (listeners.sql ? listeners.sql.accept(socket) : socket.destroy()),
         'obstandby-routes': socket => (listeners.http ? listeners.http.accept(socket) : socket.destroy()),
       },

@@ -63,10 +63,14 @@ export interface ConnectionHost extends SessionHost {
   onFatal(error: unknown): void;
 }
 
+/** Called when a proxy has authenticated, with the hash of its token if it has one. */
+export type ProxyListener = (tokenHash: string | undefined) => void;
+
 export class Connection {
   readonly id: number;
   readonly #host: ConnectionHost;
   readonly #channel: PacketChannel;
+  readonly #onProxy: ProxyListener | undefined;
   readonly #finished = Promise.withResolvers<void>();
   #session: Session | undefined;
   #commands: ConnectionCommands | undefined;
@@ -87,9 +91,10 @@ export class Connection {
   /** The hash of the token with which a proxy has logged in. */
   #proxyToken: string | undefined;
 
-  constructor(id: number, socket: Socket | SharedStream, host: ConnectionHost) {
+  constructor(id: number, socket: Socket | SharedStream, host: ConnectionHost, onProxy?: ProxyListener) {
     this.id = id;
     this.#host = host;
+    this.#onProxy = onProxy;
     this.#lastActive = host.clock.now();
     this.#channel = new PacketChannel(socket, {
       payloadBytesMax: loginBytesMax,
@@ -262,7 +267,7 @@ export class Connection {
       this.#proxyToken = login.proxyTokens && verifyToken(claim, attempt.challenge.bytes, login.proxyTokens);
     };
     requireToken();
-    this.#channel.trustProxy();
+    this.#onProxy?.(this.#proxyToken);
     const offersContinuity = this.#host.continuity && claim.purpose !== 'probe' && claim.resolves === true;
     const { statementBytesMax } = limits;
     encodeProxyAccepted(writer.start(sequence), { statementBytesMax, offersContinuity });

@@ -4,7 +4,7 @@
  */
 import { once } from 'node:events';
 import { createServer, type Server, type Socket } from 'node:net';
-import { createSecureContext, type SecureContext } from 'node:tls';
+import { createSecureContext, type SecureContext, type TLSSocket } from 'node:tls';
 import type { Caller } from '../api/cluster/event-types.ts';
 import type { ServerOperations } from '../api/operations.ts';
 import type { TenantSessions } from '../api/status/overview-types.ts';
@@ -19,7 +19,7 @@ import type { ProxyTokens } from '../mysql/proxy-login.ts';
 import { serverVersion } from '../mysql/wire-constants.ts';
 import type { Clock } from '../platform/clock.ts';
 import type { Logger } from '../platform/logger.ts';
-import type { SharedStream } from '../platform/multiplexer.ts';
+import { acceptStreams, type SharedStream } from '../platform/multiplexer.ts';
 import type { ServerTls } from '../platform/net.ts';
 import { Periodic } from '../platform/periodic.ts';
 import type { Random } from '../platform/random.ts';
@@ -27,7 +27,7 @@ import type { ResourceBudget } from '../platform/resource-budget.ts';
 import type { ServicePorts } from '../platform/service-ports.ts';
 import type { ByteSocket } from '../platform/socket-reading.ts';
 import { housekeepingMs, onTick } from '../platform/tick.ts';
-import { Connection, type ConnectionHost } from './connection.ts';
+import { Connection, type ConnectionHost, type ProxyListener } from './connection.ts';
 import type { DirectoryOwner, LoginOptions } from './connection-login.ts';
 import type { TenantAccess, TenantDirectory } from './directory.ts';
 import { type FrontEndLimits, frontEndLimits } from './front-end-limits.ts';
@@ -86,6 +86,8 @@ export class MysqlFrontEnd implements ConnectionHost {
   readonly #unauthenticated = new Set<Connection>();
   /** The newest connection of each proxied session that uses this server as its leader. */
   readonly #leaderLinks = new Map<string, Connection>();
+  /** The hash of the token with which each shared connection last had a login. */
+  readonly #sharedTokens = new Map<TLSSocket, string>();
   readonly #connectionsOfTenant = new Map<string, number>();
   readonly #startedAt: MonoMs;
   #server: Server | undefined;
@@ -261,7 +263,7 @@ export class MysqlFrontEnd implements ConnectionHost {
   }
 
   /** Takes a connection of its own listener, or a proxy's connection or stream at the peer port. */
-  accept(socket: Socket | SharedStream): void {
+  accept(socket: Socket | SharedStream, onProxy?: ProxyListener): void {
     if (this.#server === undefined) return void socket.destroy();
     const { size } = this.#connections;
     const isFull = size >= this.limits.connectionsMax;
@@ -274,10 +276,20 @@ export class MysqlFrontEnd implements ConnectionHost {
     }
     // Ids are 32-bit on the wire.
     this.#lastConnectionId = (this.#lastConnectionId + 1) >>> 0 || 1;
-    const connection = new Connection(this.#lastConnectionId, socket, this);
+    const connection = new Connection(this.#lastConnectionId, socket, this, onProxy);
     this.#connections.set(connection.id, connection);
     this.#unauthenticated.add(connection);
     void connection.run();
+  }
+
+  /** Takes a connection that a proxy's sessions share. It outlives them, but not the proxy's token. */
+  acceptShared(socket: TLSSocket): void {
+    acceptStreams(socket, stream =>
+      this.accept(stream, tokenHash => {
+        stream.trust();
+        if (tokenHash !== undefined) this.#sharedTokens.set(socket, tokenHash);
+      }),
+    );
   }
 
   #turnAway(socket: ByteSocket, error: ObError): void {
@@ -300,5 +312,9 @@ export class MysqlFrontEnd implements ConnectionHost {
     const now = this.clock.now();
     const proxyTokens = new Set(this.login.proxyTokens?.hashes());
     for (const connection of this.#connections.values()) connection.closeIfDue(now, proxyTokens);
+    for (const [socket, tokenHash] of this.#sharedTokens) {
+      if (!proxyTokens.has(tokenHash)) socket.destroy();
+      if (socket.destroyed) this.#sharedTokens.delete(socket);
+    }
   }
 }

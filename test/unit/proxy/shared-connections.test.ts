@@ -2,12 +2,14 @@
 import { connect } from 'node:net';
 import type { TLSSocket } from 'node:tls';
 import { createConnection } from 'mysql2/promise';
-import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
-import { acceptStreams } from '../../../src/platform/multiplexer.ts';
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
+import { type Clock, nodeClock } from '../../../src/platform/clock.ts';
 import { nodeNet } from '../../../src/platform/net.ts';
 import { derivePinnedKey } from '../../../src/platform/pinned-key.ts';
 import { setPinSuccessors } from '../../../src/platform/pinned-tls.ts';
 import type { ProxySettings } from '../../../src/proxy/settings.ts';
+import { SharedConnections } from '../../../src/proxy/shared-connections.ts';
+import type { ProxyWorkerOptions } from '../../../src/proxy/worker.ts';
 import { rootPassword } from '../../support/front-end.ts';
 import { TcpProxy } from '../../support/tcp-proxy.ts';
 import { rowOf, startTestProxy, tableOf } from '../../support/test-proxy.ts';
@@ -16,10 +18,11 @@ import { startWholeFrontEnd, type WholeFrontEnd } from '../../support/whole-fron
 
 const proxyKey = 'the key';
 const keys = ['first', 'second'].map(secret => derivePinnedKey(secret, 'site'));
+const proxyTokens = { hashes: () => ['first', 'second'], isRequired: () => false };
 let server: WholeFrontEnd;
 
 beforeAll(async () => {
-  server = await startWholeFrontEnd({ proxyKey, continuity: true });
+  server = await startWholeFrontEnd({ proxyKey, proxyTokens, continuity: true });
   Object.assign(server.report, { intactSince: 1 });
   const direct = await createConnection({ port: server.port, user: 'root@acme', password: rootPassword });
   await direct.query('CREATE TABLE t (v TEXT)');
@@ -29,14 +32,18 @@ beforeAll(async () => {
 });
 afterAll(() => server.stop());
 
-async function start(settings: Partial<ProxySettings> = {}, isShared = true) {
+async function start(
+  settings: Partial<ProxySettings> = {},
+  isShared = true,
+  more: Partial<ProxyWorkerOptions> = {},
+) {
   /** The server's ends of the connections, by service. */
   const [shared, single]: TLSSocket[][] = [[], []];
   const services = {
     ...(isShared && {
       'obstandby-sessions': socket => {
         shared.push(socket);
-        acceptStreams(socket, stream => server.frontEnd.accept(stream));
+        server.frontEnd.acceptShared(socket);
       },
     }),
     'obstandby-sql': socket => {
@@ -49,14 +56,14 @@ async function start(settings: Partial<ProxySettings> = {}, isShared = true) {
   const relay = await new TcpProxy(listener.address).start();
   const addresses = [`127.0.0.1:${relay.address.port}`];
   const table = tableOf({ cluster: 'a', addresses, tenants: { acme: 'acme' }, pin: keys[0].pin });
-  const proxy = await startTestProxy(table, { a: proxyKey }, settings);
+  const proxy = await startTestProxy(table, { a: proxyKey }, settings, more);
   onTestFinished(async () => {
     await proxy.stop();
     await until('all connections close', () => [...shared, ...single].every(({ destroyed }) => destroyed));
     await Promise.all([relay.close(), listener.close()]);
     expect([...proxy.logged, ...server.fatal]).toEqual([]);
   });
-  const root = (more = {}) => proxy.connect('root@acme', rootPassword, more);
+  const root = (client = {}) => proxy.connect('root@acme', rootPassword, client);
   const crowd = (count: number) => Promise.all(Array.from({ length: count }, () => root()));
   return { ...proxy, shared, single, root, crowd };
 }
@@ -156,6 +163,39 @@ test("the end of the probe's connection retires the sessions' connection", async
   await until('the idle connection closes', () => proxy.shared[0].destroyed);
   await proxy.root();
   expect(proxy.shared).toHaveLength(2);
+});
+
+test('a revoked token ends its connection, even an idle one that the proxy would keep', async () => {
+  const holding = (hash: string) => start({}, true, { tokenHashes: new Map([['a', hash]]) });
+  const [revoked, other] = [await holding('first'), await holding('second')];
+  await (await revoked.root()).end();
+  const client = await other.root();
+  await until('only one session is left', () => server.frontEnd.sessions().length === 1);
+  const spies = [
+    vi.spyOn(SharedConnections.prototype, 'retire').mockReturnValue(),
+    vi.spyOn(proxyTokens, 'hashes').mockReturnValue(['second']),
+  ];
+  onTestFinished(() => {
+    for (const spy of spies) spy.mockRestore();
+  });
+  await until("the probe's connection closes", () => revoked.single[0].destroyed);
+  expect([revoked.shared[0].destroyed, other.shared[0].destroyed]).toEqual([true, false]);
+  expect(await rowOf(client, 'SELECT 1')).toEqual([1]);
+});
+
+test('a login that was greeted leaves no timer, which would keep its session in memory', async () => {
+  const probeTimeoutMs = 600_000;
+  const pending = new Set<unknown>();
+  const after: Clock['after'] = (delayMs, callback) => {
+    const timer = nodeClock.after(delayMs, callback);
+    if (delayMs !== probeTimeoutMs) return timer;
+    pending.add(timer);
+    return { cancel: () => void (pending.delete(timer) && timer.cancel()) };
+  };
+  const proxy = await start({ probeTimeoutMs }, true, { clock: { ...nodeClock, after } });
+  await proxy.crowd(10);
+  // The connection has one, and a running probe another.
+  expect(pending.size).toBeLessThanOrEqual(2);
 });
 
 test('after a key rotation, new sessions use a connection with the new key', async () => {
