@@ -64,6 +64,16 @@ test.each(['i', 'p'])('a write fails over a blank parameter beside %s, as in MyS
   expect(await executed(`DELETE FROM t WHERE ${column} > ?`, ' 1')).toMatchObject({ affectedRows: 1 });
 });
 
+test('a parameter that a text column cannot hold is refused without a row', async () => {
+  await client.query('CREATE TABLE narrow (s VARCHAR(9) CHARSET ascii, w TEXT)');
+  await expect(executed('DELETE FROM narrow WHERE s <= ?', 'Я')).rejects.toThrow('ascii lacks');
+  await expect(executed('SELECT 1 FROM narrow WHERE w = ?', Buffer.of(255))).rejects.toThrow('invalid UTF-8');
+  await client.query("INSERT INTO narrow VALUES ('a', 'é')");
+  expect(await executed('SELECT s FROM narrow WHERE s = ? AND w = ?', 'a', Buffer.from('é'))).toEqual([
+    ['a'],
+  ]);
+});
+
 test("a language's collation of the connection is refused only where it would compare", async () => {
   await client.query('SET NAMES utf8mb4 COLLATE utf8mb4_czech_ci');
   expect(await rowsOf(client, "SELECT id, 'a' FROM t WHERE s <> 'a'")).toEqual([[1, 'a']]);

@@ -4,10 +4,11 @@
  * every row. As in MySQL, it fails for any such row that it examines, which depends on the plan. If the
  * session accepts differences, it fails only if the row matches.
  */
+import { describeCollation } from '../../../base/collations.ts';
 import { contains, isCall, type Value } from '../bind/typed-tree.ts';
 import { server } from '../operations/operation.ts';
 import { asTruth } from './conversions.ts';
-import { type Fragment, infix, rank, sql } from './fragment.ts';
+import { type Fragment, infix, quoteText, rank, sql } from './fragment.ts';
 import type { Printer } from './printer.ts';
 import { repeatedParametersMax } from '../../limits.ts';
 
@@ -25,7 +26,25 @@ function printTerms(printer: Printer, condition: Value, omits?: (term: Value) =>
       'a condition on literals alone fails over an invalid value only if the write finds a row',
       'compare literals of one type, or leave the condition out',
     );
-  return term;
+  return parameterChecks(printer, condition).reduce(
+    (all, check) => infix(all, 'AND', sql`typeof(${check}) NOT NULL`, rank.and),
+    term,
+  );
+}
+
+/** MySQL converts a parameter for a text column before it reads a row. SQLite runs these terms then. */
+function parameterChecks(printer: Printer, term: Value): Fragment[] {
+  const args = isCall(term, '=', '<>', '<', '<=', '>', '>=', '<=>', 'between', 'like') ? term.args : [];
+  const collation = args.find(({ kind }) => kind === 'column')?.type.collation;
+  if (collation === undefined || printer.isPortable) return [];
+  const set = quoteText(describeCollation(collation.declared ?? '').characterSet);
+  return args.flatMap(arg => {
+    if (arg.kind !== 'parameter') return [];
+    if (arg.type.holds === 'bytes') return [server('valid_text', printer.value(arg), printer.acceptance)];
+    return collation.keepsSet === true
+      ? [server('within_set', printer.value(arg), set, printer.acceptance)]
+      : [];
+  });
 }
 
 const isOfLiterals = (value: Value): boolean =>
