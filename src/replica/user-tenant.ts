@@ -83,8 +83,14 @@ export class UserTenant {
     const userTenant = new UserTenant(host, record, replica, forkState);
     if (birth?.cold !== undefined) userTenant.#visitedAt = Number.NEGATIVE_INFINITY;
     userTenant.#isPutOff = putsEngineOff;
-    if (putsEngineOff) phase.openLater(async () => userTenant.#resumeEngine()?.ended).catch(host.onFatal);
+    if (putsEngineOff) phase.openLater(() => userTenant.#openLate()).catch(host.onFatal);
     return userTenant;
+  }
+
+  /** Other replicas wait for this, so it does not wait for an election. */
+  async #openLate(): Promise<void> {
+    const wake = this.#resumeEngine();
+    await (wake?.stage === 'replaying' ? wake.ended : this.replica.engineAttempted());
   }
 
   /** Returns the wake that ends when the engine has applied the log, if one had to begin. */
@@ -92,7 +98,9 @@ export class UserTenant {
     if (!this.#isPutOff || this.#closed) return undefined;
     this.#isPutOff = false;
     this.replica.resumeEngine();
-    if (this.#wake?.outcome !== 'following') return undefined;
+    const { outcome = null, failure } = this.#wake ?? {};
+    // A wake whose election was late has ended too, and the replica may follow by now.
+    if (outcome === null || outcome === 'leading' || failure !== undefined) return undefined;
     const wake = new Wake(this.#host, this.record.name, this.replica.urgency);
     this.follow(wake);
     return wake;

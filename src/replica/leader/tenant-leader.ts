@@ -373,7 +373,6 @@ export class TenantLeader extends LeaderServices implements Leadership {
   async close(): Promise<void> {
     if (this.isClosed) return;
     this.isClosed = true;
-    this.#archiverDue.resolve();
     const { host, record } = this.#options;
     // Disconnected standbys look for the next leader at once.
     host.forgetFollowers(record.incarnation);
@@ -386,6 +385,8 @@ export class TenantLeader extends LeaderServices implements Leadership {
     this.protection.close();
     this.standbyProtection.close();
     await this.role.close();
+    // Any earlier, this would start an archiver after the term.
+    this.#archiverDue.resolve();
     await this.archive.close();
     await this.pull.close();
   }

@@ -3,6 +3,7 @@ import { globSync, utimesSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { attention } from '../../../src/api/status/tenant-attention.ts';
+import { Archiver } from '../../../src/archive/archiver/driver.ts';
 import { isObError, ObError } from '../../../src/base/errors.ts';
 import { forEach } from '../../../src/lab/bench/fleet-sites.ts';
 import { writtenMs } from '../../../src/base/limits.ts';
@@ -10,7 +11,12 @@ import { logStart } from '../../../src/logstream/log-stream-options.ts';
 import { PeerLink } from '../../../src/replica/leader/peer-link.ts';
 import { RolePeers } from '../../../src/replica/leader/role-peers.ts';
 import { StartPhase } from '../../../src/replica/lifecycle/start-phase.ts';
-import { eagerReplicasMax, startPhaseMsMax, startPhaseReplicasMin } from '../../../src/replica/limits.ts';
+import {
+  eagerReplicasMax,
+  startPhaseMsMax,
+  startPhaseReplicasMin,
+  wakeStageMs,
+} from '../../../src/replica/limits.ts';
 import { Pressure } from '../../../src/replica/pressure.ts';
 import { peerSnapshotsMax, standbyCallMs } from '../../../src/standby/limits.ts';
 import { Tunnel } from '../../../src/standby/network/tunnel.ts';
@@ -239,17 +245,26 @@ test('N16: followers and archivers wait for the clients of a restarted site, but
   });
 });
 
-test('N16: a login at a follower whose database was put off waits until that has the committed log', async () => {
-  const fleet = new SimFleet();
-  const names = namesOf(startPhaseReplicasMin);
+/** Keeps every start phase running until the returned function is called, or its time is up. */
+function prolongStartPhase(): () => void {
+  let isAwaited = true;
   const slowClients = wrap(
     StartPhase.prototype,
     it => it.begin,
-    (real, isKnown) => real(isKnown, () => true),
+    real => real(Promise.resolve(), () => isAwaited),
   );
+  onTestFinished(applyPatches([slowClients]));
+  return () => {
+    isAwaited = false;
+  };
+}
+
+test('N16: a login at a follower whose database was put off waits until that has the committed log', async () => {
+  const fleet = new SimFleet();
+  const names = namesOf(startPhaseReplicasMin);
   await fleet.run(async () => {
     for (const name of names) await fleet.create(name, 'zone1');
-    onTestFinished(applyPatches([slowClients]));
+    prolongStartPhase();
     await restart(fleet, names);
     expect(await writes(fleet, 't0', 8_000)).toBe(true);
     await fleet.scheduler.sleep(500);
@@ -258,6 +273,74 @@ test('N16: a login at a follower whose database was put off waits until that has
     expect(follower.wake.outcome).toBe('following');
     await sql.wake('t0');
     expect(follower.engine.state().appliedLsn).toBe(follower.log.state().end.lsn);
+  });
+});
+
+test('N16: a login at a follower waits for its database also if the first election was late', async () => {
+  const fleet = new SimFleet();
+  const names = namesOf(startPhaseReplicasMin);
+  await fleet.run(async () => {
+    for (const name of names) await fleet.create(name, 'zone2');
+    // Its shorter log keeps the first server from leading.
+    fleet.cluster.servers[0].kill();
+    expect(await writes(fleet, 't0', 20_000)).toBe(true);
+    onTestFinished(applyPatches([neverOpened]));
+    await restart(fleet, names, 1);
+    const [{ parts, sql }] = fleet.serving;
+    await fleet.until(() => names.every(name => parts.registry.find(name)?.wake.failure));
+    for (const server of fleet.cluster.servers.slice(1)) server.start();
+    await fleet.until(() => fleet.serving.length === 3);
+    for (const serving of fleet.serving.slice(1)) serving.parts.registry.want('t0', 'client');
+    const { log, replica } = parts.registry.find('t0');
+    await fleet.until(() => leaderOf(fleet, 't0')?.serves && !log.isDormant && log.state().leader !== null);
+    expect(replica.hasEngine).toBe(false);
+    await sql.wake('t0');
+    expect(replica.hasEngine).toBe(true);
+  });
+});
+
+test('N16: followers that have lost their leaders do not delay the late opens of the others', async () => {
+  const fleet = new SimFleet();
+  const names = namesOf(startPhaseReplicasMin);
+  await fleet.run(async () => {
+    for (const name of names) await fleet.create(name, 'zone1');
+    const endPhase = prolongStartPhase();
+    await restart(fleet, names);
+    const hasOnlyFollowers = ({ serving }) =>
+      names.every(name => serving.parts.registry.find(name)?.wake.outcome === 'following');
+    await fleet.until(() => fleet.cluster.servers.some(hasOnlyFollowers));
+    const survivor = fleet.cluster.servers.find(hasOnlyFollowers);
+    for (const server of fleet.cluster.servers) if (server !== survivor) server.kill();
+    const { userTenants } = survivor.serving.parts.registry;
+    await fleet.until(() => userTenants.every(({ log }) => log.isDormant || log.state().leader === null));
+    expect(enginesOf(fleet, names)).toBe(0);
+    endPhase();
+    await fleet.scheduler.sleep(wakeStageMs / 2);
+    expect(enginesOf(fleet, names)).toBe(names.length);
+  });
+});
+
+test('N16: a leader whose term ends in the start phase does not begin to archive', async () => {
+  const fleet = new SimFleet();
+  const names = namesOf(startPhaseReplicasMin);
+  await fleet.run(async () => {
+    for (const name of names) await fleet.create(name, 'zone1');
+    await fleet.protect('t0');
+    await fleet.scheduler.sleep(5_000);
+    prolongStartPhase();
+    await restart(fleet, names);
+    await fleet.until(() => leaderOf(fleet, 't0')?.serves);
+    await fleet.scheduler.sleep(500);
+    expect(archiving(fleet, ['t0'])).toEqual([]);
+    const leader = leaderOf(fleet, 't0');
+    const { role } = leader;
+    const closeRole = role.close.bind(role);
+    // A step of the role manager is still running.
+    role.close = () => closeRole().then(() => fleet.scheduler.sleep(500));
+    const start = vi.spyOn(Archiver.prototype, 'start');
+    onTestFinished(() => start.mockRestore());
+    await leader.close();
+    expect(start).not.toHaveBeenCalled();
   });
 });
 
