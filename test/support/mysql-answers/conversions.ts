@@ -285,6 +285,12 @@ export const conversionCases: Cases = {
     ["SELECT i FROM t WHERE p = ''", '0'],
     ["DELETE FROM t WHERE i = '' AND p < ' 7 ' AND p < '+.5'", 1],
   ],
+  'a trigger writes the result of FLOOR and CEIL without a fraction': [
+    'CREATE TABLE t (p DECIMAL(8, 2)); CREATE TABLE l (s TEXT)',
+    "CREATE TRIGGER a AFTER INSERT ON t FOR EACH ROW BEGIN INSERT INTO l VALUES (CEIL(-1.25)); INSERT INTO l VALUES (CONCAT('a', FLOOR(NEW.p) + 1)); END",
+    'INSERT INTO t VALUES (1.5)',
+    ['SELECT s FROM l ORDER BY s', '-1|a2'],
+  ],
   'the year 0 has four digits': [
     'CREATE TABLE t (y YEAR); INSERT INTO t VALUES (0)',
     ['SELECT y, CONCAT(y) FROM t', '0000,0000'],

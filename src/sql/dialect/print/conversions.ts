@@ -197,6 +197,9 @@ const unpaddedText: Convert = (printer, value) => {
   if (value.type.name === 'year' && value.kind === 'column') return yearText(printer.value(value));
   if (value.type.name === 'float' && !printer.isPortable)
     return called(`${functionPrefix}single_text`, printer.value(value));
+  // SQLite's own functions give a REAL, whose text has a fraction.
+  if (contains(value, each => isCall(each, 'floor', 'ceil', 'ceiling')) && isExact(value.type))
+    printer.approximates();
   const mayBeReal = kind === 'double' || kind === 'number' || (kind === 'decimal' && value.kind !== 'column');
   return mayBeReal && !printer.isPortable ? called(textFunction, printer.value(value)) : printer.value(value);
 };
