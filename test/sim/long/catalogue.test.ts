@@ -120,7 +120,7 @@ test('an erase removes every file, and finishes at a server, a site and an archi
         await run(a, 'reinstate t0');
         return traces(world, tenant).some(path => path.includes('diverged'));
       });
-      expect((await run(a, 'tenant erase t0 --yes')).output).toContain('at another site');
+      expect((await run(a, 'tenant erase t0 --yes')).output).toContain('is at b');
       expect((await run(b, 'tenant erase t0')).output).toContain('OBS_CLI_ERASE_UNCONFIRMED');
       expect(await world.write(b, 't0')).toBe(true);
 
