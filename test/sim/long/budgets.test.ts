@@ -66,10 +66,10 @@ test('each operation stays within its budget', async () => {
 /**
  * The work of all servers, with a little room for where a window cuts the background work. An idle tenant's
  * remainder is of that kind. The window at rest has each site's stamp of the archive, which takes two requests
- * and a commit of `sys` once a minute.
+ * and two commits of `sys` once a minute: one for its own stamp, and one for having found the other's.
  */
 const dayBudgets: Record<keyof Work, Record<DayLoad, number>> = {
-  entry: { rest: 0.32, idle: 0, commitEvery1s: 1.1, commitEvery10s: 1.1 },
+  entry: { rest: 0.34, idle: 0, commitEvery1s: 1.1, commitEvery10s: 1.1 },
   paxos: { rest: 1.3, idle: 0, commitEvery1s: 6.5, commitEvery10s: 6.5 },
   heartbeat: { rest: 15, idle: 0, commitEvery1s: 0, commitEvery10s: 0 },
   siteMessage: { rest: 10.5, idle: 0, commitEvery1s: 3.5, commitEvery10s: 3.5 },
@@ -77,7 +77,7 @@ const dayBudgets: Record<keyof Work, Record<DayLoad, number>> = {
   scrub: { rest: 0.5, idle: 0.3, commitEvery1s: 0.3, commitEvery10s: 3 },
   // Four are the commit's. Each server also saves its durable ends, which only the commits of one second share.
   flush: { rest: 0.7, idle: 0, commitEvery1s: 5, commitEvery10s: 8 },
-  sysCommit: { rest: 0.32, idle: 0, commitEvery1s: 0.01, commitEvery10s: 0.05 },
+  sysCommit: { rest: 0.34, idle: 0, commitEvery1s: 0.01, commitEvery10s: 0.05 },
   login: { rest: 0, idle: 0, commitEvery1s: 0, commitEvery10s: 0 },
   archive: { rest: 0.14, idle: 0, commitEvery1s: 0.2, commitEvery10s: 1.5 },
   watermark: { rest: 0.4, idle: 0.05, commitEvery1s: 0.21, commitEvery10s: 2.1 },
