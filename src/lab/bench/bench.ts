@@ -159,8 +159,11 @@ function meets(value: number | undefined, goal: Goal): boolean {
 const rounded = (value: number): number =>
   Math.abs(value) >= 100 ? Math.round(value) : Number(value.toPrecision(4));
 
+/** Of an even number of values, the mean of the middle two, so that neither side of a comparison gains. */
 export function median(values: readonly number[]): number {
-  return percentile(values, 0.5);
+  const sorted = values.toSorted((a, b) => a - b);
+  const middle = (sorted.length - 1) / 2;
+  return ((sorted[Math.floor(middle)] ?? Number.NaN) + (sorted[Math.ceil(middle)] ?? Number.NaN)) / 2;
 }
 
 /** `share` from 0 to 1; NaN for an empty list. */

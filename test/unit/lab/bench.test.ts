@@ -2,7 +2,7 @@ import { globSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } 
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { keepOnlyLogs, mustBeZero, runBench } from '../../../src/lab/bench/bench.ts';
+import { keepOnlyLogs, median, mustBeZero, runBench } from '../../../src/lab/bench/bench.ts';
 
 /** Runs a benchmark that writes these files and then measures, against a target and a gate. */
 async function run(files: string[], measure: () => number, { lost = 0, correctnessOnly = false } = {}) {
@@ -80,4 +80,8 @@ test('a run that compared nothing does not say that it passed', async () => {
   const bench = { goals: { wrongResults: mustBeZero }, run: async () => ({ compared: 0, wrongResults: 0 }) };
   await runBench(bench, { directory: tmpdir(), note: text => notes.push(text) });
   expect(notes[0]).toBe('Correctness: nothing was compared');
+});
+
+test('the median of an even number of rounds favours neither side', () => {
+  expect([median([3, 1, 2]), median([3, 2]), median([])]).toEqual([2, 2.5, Number.NaN]);
 });
