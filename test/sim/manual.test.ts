@@ -19,6 +19,8 @@ const variable: readonly (readonly [RegExp, string])[] = [
   [/[\d.]+ (ms|s|B|KiB)\b|\d{3,}/g, 'N'],
   [/\d+ (manifests?|segments?|pages)\b|(proposal|round|piece) \d+/g, 'N'],
   [/\ba\d:/g, 'SERVER:'],
+  // A standby tries a lost site's servers in turn, and shows the failure of its last attempt.
+  [/\b(ETIMEDOUT|ECONNREFUSED)\b/g, 'NO CONNECTION'],
   [/ACTIVE +\d|root service/g, ''],
   [/─+/g, '─'],
   [/ +/g, ' '],
